@@ -21,6 +21,13 @@ type binding struct {
 	kind string
 	set  func(s *Settings, text string) error
 	get  func(s *Settings) string
+
+	bounds string // "1s to 24h", for the documentation; empty if the kind has none
+}
+
+func (b binding) between(low, high string) binding {
+	b.bounds = low + " to " + high
+	return b
 }
 
 func bind[T any](kind string, field func(*Settings) *T, parse func(string) (T, error), format func(T) string) binding {
@@ -95,7 +102,7 @@ func integer(field func(*Settings) *int, low, high int) binding {
 			return 0, fmt.Errorf("%d is not between %d and %d", n, low, high)
 		}
 		return n, nil
-	}, strconv.Itoa)
+	}, strconv.Itoa).between(strconv.Itoa(low), strconv.Itoa(high))
 }
 
 func parsePort(v string) (int, error) {
@@ -186,7 +193,7 @@ func duration(field func(*Settings) *time.Duration, low, high time.Duration) bin
 			return 0, fmt.Errorf("%s is not between %s and %s", v, formatDuration(low), formatDuration(high))
 		}
 		return d, nil
-	}, formatDuration)
+	}, formatDuration).between(formatDuration(low), formatDuration(high))
 }
 
 // parseDuration is time.ParseDuration with days.

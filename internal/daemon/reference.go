@@ -6,30 +6,35 @@ import (
 	"strings"
 )
 
-// Reference returns the documentation of all settings as Markdown: a table for each group, then the RocketMQ keys.
+// Reference returns the documentation of all settings as Markdown: a table for each group.
 func Reference() string {
 	var b strings.Builder
 	group := ""
 	for _, t := range Table {
 		if t.Group != group {
 			group = t.Group
-			fmt.Fprintf(&b, "\n### %s\n\n| setting | default | meaning | RocketMQ key |\n| --- | --- | --- | --- |\n", group)
+			fmt.Fprintf(&b, "\n## %s\n\n| Setting | Default | Range | Description | RocketMQ key |\n| --- | --- | --- | --- | --- |\n", group)
 		}
 		help := t.Help
-		if t.Unit != "" {
+		if t.Unit != "" && t.Unit != "bytes" {
 			help += " (" + t.Unit + ")"
 		}
 		if t.Reloadable {
 			help += " *Reloadable.*"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", t.Name, code(t.Default), help, code(t.RocketMQ...))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", t.Name, code(t.Default), t.bounds, help, code(t.RocketMQ...))
 	}
-	b.WriteString("\n### Keys of broker.conf and namesrv.conf that set nothing\n\n")
-	b.WriteString("| keys | what happens |\n| --- | --- |\n")
+	return strings.TrimPrefix(b.String(), "\n")
+}
+
+// ForeignReference returns a Markdown table of the RocketMQ keys that map to no setting.
+func ForeignReference() string {
+	var b strings.Builder
+	b.WriteString("| Keys | Result |\n| --- | --- |\n")
 	for _, row := range foreignRows() {
 		fmt.Fprintf(&b, "| %s | %s |\n", code(row.keys...), row.text)
 	}
-	return strings.TrimPrefix(b.String(), "\n")
+	return b.String()
 }
 
 func code(words ...string) string {
@@ -54,9 +59,9 @@ func foreignRows() (rows []foreignRow) {
 			if f.verdict != v {
 				continue
 			}
-			text := "not needed, because " + f.reason
+			text := "Ignored: " + f.reason
 			if v == guarded {
-				text = "refused where it asks for more than there is, because " + f.reason
+				text = "Rejected unless harmless: " + f.reason
 			}
 			i := slices.IndexFunc(rows, func(r foreignRow) bool { return r.text == text })
 			if i < 0 {

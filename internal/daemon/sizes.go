@@ -64,12 +64,12 @@ func parseSizeBetween(v string, low, high int64) (int64, error) {
 }
 
 func size(field func(*Settings) *int64, low, high int64) binding {
-	return bind("bytes", field, func(v string) (int64, error) { return parseSizeBetween(v, low, high) }, FormatSize)
+	return bind("bytes", field, func(v string) (int64, error) { return parseSizeBetween(v, low, high) }, FormatSize).between(FormatSize(low), FormatSize(high))
 }
 
 func intSize(field func(*Settings) *int, low, high int64) binding {
 	return bind("bytes", field, func(v string) (int, error) {
 		n, err := parseSizeBetween(v, low, high)
 		return int(n), err
-	}, func(n int) string { return FormatSize(int64(n)) })
+	}, func(n int) string { return FormatSize(int64(n)) }).between(FormatSize(low), FormatSize(high))
 }

@@ -24,30 +24,30 @@ const (
 // Table lists every setting, in the order of the documentation.
 var Table = []Setting{
 	{
-		Name: "data", Group: "Place and names", Default: "./data", RocketMQ: []string{"storePathRootDir"},
-		Help:    "Folder of everything the server keeps. One process at a time uses it.",
+		Name: "data", Group: "Data and identity", Default: "./data", RocketMQ: []string{"storePathRootDir"},
+		Help:    "Data folder. Only one process can use it at a time.",
 		binding: text(func(s *Settings) *string { return &s.Data }),
 	}, {
-		Name: "ready-file", Group: "Place and names",
-		Help:    "File written, atomically, once sends are accepted: JSON with `pid` and the address of each listener. Removed at stop.",
+		Name: "ready-file", Group: "Data and identity",
+		Help:    "File to write once the server accepts sends. It holds `pid` and each listener's address as JSON, appears atomically and is removed at shutdown.",
 		binding: optionalText(func(s *Settings) *string { return &s.ReadyFile }),
 	}, {
-		Name: "cluster", Group: "Place and names", Default: "DefaultCluster", RocketMQ: []string{"brokerClusterName"},
-		Help:    "Name that clients and tools see as cluster.",
+		Name: "cluster", Group: "Data and identity", Default: "DefaultCluster", RocketMQ: []string{"brokerClusterName"},
+		Help:    "Cluster name shown to clients and tools.",
 		binding: name(func(s *Settings) *string { return &s.Cluster }),
 	}, {
-		Name: "shard", Group: "Place and names", Default: "broker-a", RocketMQ: []string{"brokerName"},
-		Help:    "Name that clients see as brokerName.",
+		Name: "shard", Group: "Data and identity", Default: "broker-a", RocketMQ: []string{"brokerName"},
+		Help:    "Broker name shown to clients and tools.",
 		binding: name(func(s *Settings) *string { return &s.Shard }),
 	},
 
 	{
 		Name: "bind", Group: "Listeners", Default: "127.0.0.1", RocketMQ: []string{"bindAddress"},
-		Help:    "Address of all listeners. Anything but loopback is refused unless `allow-anonymous` is on, since clients are not authenticated.",
+		Help:    "IP address to listen on. Clients are not authenticated, so any address other than loopback requires `allow-anonymous`.",
 		binding: address(func(s *Settings) *string { return &s.Bind }),
 	}, {
 		Name: "allow-anonymous", Group: "Listeners", Default: "false",
-		Help:    "Whoever reaches the ports may send, consume and administrate. Needed for any `bind` but loopback.",
+		Help:    "Allow binding to an address other than loopback. Anyone who can reach the ports can then send, consume and administer.",
 		binding: toggle(func(s *Settings) *bool { return &s.AllowAnonymous }),
 	}, {
 		Name: "nameserver-port", Group: "Listeners", Default: "9876", Unit: portUnit, RocketMQ: []string{"listenPort (namesrv.conf)"},
@@ -55,15 +55,15 @@ var Table = []Setting{
 		binding: port(func(s *Settings) *int { return &s.NameserverPort }),
 	}, {
 		Name: "broker-port", Group: "Listeners", Default: "10911", Unit: portUnit, RocketMQ: []string{"listenPort"},
-		Help:    "Port of the broker, which is the one that routes name.",
+		Help:    "Port of the broker, as published in routes.",
 		binding: port(func(s *Settings) *int { return &s.BrokerPort }),
 	}, {
 		Name: "vip-port", Group: "Listeners", Default: auto, Unit: portUnit,
-		Help:    "Port for clients that use the \"VIP channel\": they compute it, so `auto` is the broker's port − 2, or any free one beside a free broker port.",
+		Help:    "Port of the \"VIP channel\". `auto` is the broker's port − 2, as clients expect, or any free port if `broker-port` is 0.",
 		binding: vipPort(),
 	}, {
 		Name: "grpc-port", Group: "Listeners", Default: "8081", Unit: portUnit,
-		Help:    "Port for v5 (gRPC) clients.",
+		Help:    "Port on which v5 (gRPC) clients are told that gRPC is not supported.",
 		binding: port(func(s *Settings) *int { return &s.GRPCPort }),
 	}, {
 		Name: "http-port", Group: "Listeners", Default: "8080", Unit: portUnit,
@@ -71,26 +71,26 @@ var Table = []Setting{
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
 	}, {
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
-		Help: "Addresses told to clients instead of the one by which they reached us: for NAT and containers. " +
-			"Listeners: nameserver, broker, vip, grpc, http; a host alone stands for all of them.",
+		Help: "Addresses to give to clients, for NAT and port mapping. By default a client gets the local address of its connection. " +
+			"The listeners are nameserver, broker, vip, grpc and http; a bare host applies to all.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
 	}, {
 		Name: "nameservers", Group: "Listeners", Unit: "`host:port;…`", RocketMQ: []string{"namesrvAddr"},
-		Help:    "Other name servers to register with, Apache's or ours.",
+		Help:    "External name servers to register with, Apache's or MetaQ's.",
 		binding: addresses(func(s *Settings) *[]string { return &s.Nameservers }),
 	},
 
 	{
 		Name: "durability", Group: "Log", Default: "sync", Unit: "`sync` or `async`", RocketMQ: []string{"flushDiskType"},
-		Help:    "What an acknowledgement means. `sync`: the message is on the disk. `async`: it is in the page cache, and on the disk within `sync-interval`.",
+		Help:    "When a send is acknowledged. `sync`: once the message is on disk. `async`: once it is in the page cache.",
 		binding: choice(func(s *Settings) *Durability { return &s.Durability }, DurabilitySync, DurabilityAsync),
 	}, {
 		Name: "sync-interval", Group: "Log", Default: "200ms", RocketMQ: []string{"flushIntervalCommitLog"},
-		Help:    "With `async`, the longest time until an acknowledged message is on the disk.",
+		Help:    "Interval between disk syncs with `async` durability.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.SyncInterval }, time.Millisecond, time.Minute),
 	}, {
 		Name: "segment-bytes", Group: "Log", Default: "1GiB", Unit: "bytes", RocketMQ: []string{"mappedFileSizeCommitLog"},
-		Help:    "Size of the log's files. Retention works on whole files. A log that is there keeps the size with which it began.",
+		Help:    "Size of a log segment file. Retention deletes whole segments. An existing log keeps its segment size.",
 		binding: size(func(s *Settings) *int64 { return &s.SegmentBytes }, mib, 4*gib),
 	}, {
 		Name: "ring-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
@@ -99,60 +99,60 @@ var Table = []Setting{
 		binding: size(func(s *Settings) *int64 { return &s.RingBytes }, mib, 16*gib),
 	}, {
 		Name: "checkpoint-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
-		Help:    "Log after which the views write a checkpoint. Bounds the time to recover.",
+		Help:    "Log growth that triggers a checkpoint. Bounds the recovery time after a crash.",
 		binding: size(func(s *Settings) *int64 { return &s.CheckpointBytes }, mib, 64*gib),
 	}, {
 		Name: "checkpoint-interval", Group: "Log", Default: "1m",
-		Help:    "Time after which the views write a checkpoint if the log has grown at all.",
+		Help:    "Longest time between checkpoints while the log grows.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.CheckpointInterval }, time.Second, 24*time.Hour),
 	}, {
 		Name: "check-bytes-per-second", Group: "Log", Default: "8MiB", Unit: "bytes, 0 = never",
-		Help:    "How fast the log is read in the background, again and again, to find bytes that the disk has changed.",
+		Help:    "Read rate of the background scrub that verifies the log's checksums.",
 		binding: size(func(s *Settings) *int64 { return &s.CheckBytesPerSecond }, 0, 1<<40),
 	},
 
 	{
 		Name: "retention-time", Group: "Retention", Default: "72h", Reloadable: true, RocketMQ: []string{"fileReservedTime"},
-		Help:    "Age at which a segment of the log is dropped, at any hour of the day.",
+		Help:    "Age at which a log segment is deleted, consumed or not.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionTime }, time.Minute, 20*365*24*time.Hour),
 	}, {
 		Name: "retention-bytes", Group: "Retention", Default: "0", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Size of a shard's log above which its oldest segments are dropped.",
+		Help:    "Log size above which the oldest segments are deleted.",
 		binding: size(func(s *Settings) *int64 { return &s.RetentionBytes }, 0, 1<<60),
 	}, {
 		Name: "compaction-lag", Group: "Retention", Default: "15m", Reloadable: true, RocketMQ: []string{"compactionScheduleInternal"},
-		Help:    "Age at which a message goes that has a newer one with its key, in topics that keep the newest of each key (`cleanup.policy=COMPACTION`).",
+		Help:    "Minimum age of a message before compaction may remove it (topics with `cleanup.policy=COMPACTION`).",
 		binding: duration(func(s *Settings) *time.Duration { return &s.CompactionLag }, time.Second, 365*24*time.Hour),
 	}, {
 		Name: "disk-max-use", Group: "Retention", Default: "85", Unit: "percent, 100 = never", Reloadable: true,
 		RocketMQ: []string{"diskSpaceCleanForciblyRatio", "cleanFileForciblyEnable"},
-		Help:     "Use of the disk above which the oldest segments are dropped before their time, so that sends can go on.",
+		Help:     "Disk usage, as `df` reports it, above which the oldest segments are deleted early.",
 		binding:  integer(func(s *Settings) *int { return &s.DiskMaxUse }, 10, 100),
 	}, {
 		Name: "disk-stop-use", Group: "Retention", Default: "90", Unit: "percent", Reloadable: true,
 		RocketMQ: []string{"diskSpaceWarningLevelRatio"},
-		Help:     "Use of the disk above which sends are refused. Reads go on, and sends resume by themselves.",
+		Help:     "Disk usage above which sends are rejected. Reads continue, and sends resume automatically.",
 		binding:  integer(func(s *Settings) *int { return &s.DiskStopUse }, 10, 100),
 	},
 
 	{
 		Name: "auto-create-topics", Group: "Topics, groups, messages", Default: "true", Reloadable: true,
 		RocketMQ: []string{"autoCreateTopicEnable"},
-		Help:     "A send to an unknown topic creates it, as `TBW102` describes.",
+		Help:     "Create an unknown topic on the first send, using the topic `TBW102` as a template.",
 		binding:  toggle(func(s *Settings) *bool { return &s.AutoCreateTopics }),
 	}, {
 		Name: "auto-create-groups", Group: "Topics, groups, messages", Default: "true", Reloadable: true,
 		RocketMQ: []string{"autoCreateSubscriptionGroup"},
-		Help:     "The first use of an unknown consumer group creates it.",
+		Help:     "Create an unknown consumer group on first use.",
 		binding:  toggle(func(s *Settings) *bool { return &s.AutoCreateGroups }),
 	}, {
 		Name: "new-group-start-bytes", Group: "Topics, groups, messages", Default: "4GiB", Unit: "bytes, 0 = never",
-		Help: "A group without offsets begins with the first message of a queue if that is not further back in the log than this, like at RocketMQ: " +
-			"whatever the group asks for. 0: it begins where it asks to (CONSUME_FROM_LAST_OFFSET and so on).",
+		Help: "As in RocketMQ, a new group starts at offset 0 of a queue whose first message is within this distance of the end of the log. " +
+			"This overrides the client's start position, such as CONSUME_FROM_LAST_OFFSET.",
 		binding: size(func(s *Settings) *int64 { return &s.NewGroupStartBytes }, 0, 1<<60),
 	}, {
 		Name: "default-topic-queues", Group: "Topics, groups, messages", Default: "8", RocketMQ: []string{"defaultTopicQueueNums"},
-		Help:    "Queues of `TBW102`, and so the most that an automatically created topic gets.",
+		Help:    "Maximum number of queues of an automatically created topic (the queue count of `TBW102`).",
 		binding: integer(func(s *Settings) *int { return &s.DefaultTopicQueues }, 1, 65536),
 	}, {
 		Name: "max-message-bytes", Group: "Topics, groups, messages", Default: "4MiB", Unit: "bytes", Reloadable: true,
@@ -163,39 +163,38 @@ var Table = []Setting{
 		Name: "message-delay-levels", Group: "Topics, groups, messages",
 		Default: "1s 5s 10s 30s 1m 2m 3m 4m 5m 6m 7m 8m 9m 10m 20m 30m 1h 2h", Unit: "numbers with s, m, h or d",
 		Reloadable: true, RocketMQ: []string{"messageDelayLevel"},
-		Help:    "Delays of the levels 1, 2, 3, …; retries use them from level 3 on. A change counts for messages that are sent from then on.",
+		Help:    "Delays of levels 1, 2, 3 and so on. Retries start at level 3. A change applies to messages sent afterwards.",
 		binding: delayLevels(func(s *Settings) *DelayLevels { return &s.DelayLevels }),
 	}, {
 		Name: "max-delay", Group: "Topics, groups, messages", Default: "960h", Reloadable: true, RocketMQ: []string{"timerMaxDelaySec"},
-		Help:    "How far ahead a message may be timed; 960h are 40 days, `10000d` are possible.",
+		Help:    "Maximum delay of a message. The default is 40 days.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.MaxDelay }, time.Second, 100*365*24*time.Hour),
 	}, {
 		Name: "broker-permission", Group: "Topics, groups, messages", Default: "6", Unit: "4 = read, 2 = write, 6 = both, 0 = none",
 		Reloadable: true, RocketMQ: []string{"brokerPermission"},
-		Help:    "What clients may do here. 4 drains a server: routes tell producers to go elsewhere.",
+		Help:    "What clients may do. 4 drains the broker: routes send producers to other brokers.",
 		binding: permission(func(s *Settings) *int { return &s.BrokerPermission }),
 	}, {
 		Name: "store-replies", Group: "Topics, groups, messages", Default: "true", Reloadable: true,
 		RocketMQ: []string{"storeReplyMessageEnable"},
-		Help:     "Replies to requests are stored in the topic `<cluster>_REPLY_TOPIC`, besides giving them to the client that asked.",
+		Help:     "Also store request/reply replies in the topic `<cluster>_REPLY_TOPIC`.",
 		binding:  toggle(func(s *Settings) *bool { return &s.StoreReplies }),
 	}, {
 		Name: "check-message-types", Group: "Topics, groups, messages", Default: "false", Reloadable: true,
-		Help: "Messages of classic clients are refused whose type is not that of their topic (attribute `message.type`; topics without it take all). " +
-			"RocketMQ's broker does not look at it, its proxies do.",
+		Help:    "Reject messages whose type differs from their topic's `message.type` attribute, as RocketMQ's proxy does.",
 		binding: toggle(func(s *Settings) *bool { return &s.CheckMessageTypes }),
 	}, {
 		Name: "mixed-message-types", Group: "Topics, groups, messages", Default: "false", Reloadable: true, RocketMQ: []string{"enableMixedMessageType"},
-		Help:    "Topics may have the attribute `message.type=MIXED`, for messages of all types.",
+		Help:    "Allow the topic attribute `message.type=MIXED`.",
 		binding: toggle(func(s *Settings) *bool { return &s.MixedMessageTypes }),
 	}, {
 		Name: "trace-on", Group: "Topics, groups, messages", Default: "true", Reloadable: true, RocketMQ: []string{"traceOn"},
-		Help:    "Clients are told, with each message, that they may trace what becomes of it.",
+		Help:    "Allow clients to publish message traces.",
 		binding: toggle(func(s *Settings) *bool { return &s.TraceOn }),
 	}, {
 		Name: "server-side-reset", Group: "Topics, groups, messages", Default: "true", Reloadable: true,
 		RocketMQ: []string{"useServerSideResetOffset"},
-		Help:     "A reset of offsets is done by the server, and the members of the group follow. Off: they are told to do it themselves, which needs them to be there.",
+		Help:     "Apply offset resets on the server. If false, the server asks the group's members to reset, so they must be connected.",
 		binding:  toggle(func(s *Settings) *bool { return &s.ServerSideReset }),
 	},
 
@@ -219,90 +218,87 @@ var Table = []Setting{
 
 	{
 		Name: "max-connections", Group: "Limits", Default: "50000", Reloadable: true,
-		Help:    "Connections of all ports together; further ones are closed at once.",
+		Help:    "Maximum connections over all ports. Further connections are closed immediately.",
 		binding: integer(func(s *Settings) *int { return &s.MaxConnections }, 1, 10_000_000),
 	}, {
 		Name: "idle-timeout", Group: "Limits", Default: "2m", RocketMQ: []string{"serverChannelMaxIdleTimeSeconds"},
-		Help:    "Silence after which a connection is closed.",
+		Help:    "Idle time after which a connection is closed.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.IdleTimeout }, time.Second, 24*time.Hour),
 	}, {
 		Name: "client-expiry", Group: "Limits", Default: "2m", Reloadable: true, RocketMQ: []string{"channelExpiredTimeout"},
-		Help:    "Time without a heartbeat after which a client counts as gone, though its connection stands.",
+		Help:    "Time without a heartbeat after which a client is removed from its groups, even if it is still connected.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.ClientExpiry }, 10*time.Second, 24*time.Hour),
 	}, {
 		Name: "lock-lease", Group: "Limits", Default: "1m", Reloadable: true,
-		Help:    "Time without renewal after which a consumer that reads in order loses its lock of a queue. Clients renew every 20 s and stop by themselves after 30.",
+		Help:    "Time without renewal after which an ordered consumer loses its queue lock. Clients renew every 20 s, and stop consuming after 30 s without a renewal.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.LockLease }, 100*time.Millisecond, 24*time.Hour),
 	}, {
 		Name: "max-waiters", Group: "Limits", Default: "262144", Reloadable: true,
-		Help:    "Pulls and pops that wait for messages at the same time; further ones are answered at once.",
+		Help:    "Maximum long-polling pulls and pops. Further ones are answered immediately.",
 		binding: integer(func(s *Settings) *int { return &s.MaxWaiters }, 1, 100_000_000),
 	}, {
 		Name: "max-replies", Group: "Limits", Default: "10000", Reloadable: true, RocketMQ: []string{"replyThreadPoolQueueCapacity"},
-		Help:    "Replies on their way to the clients that asked; further ones are refused as busy.",
+		Help:    "Maximum replies and admin requests in flight to clients. Further ones are rejected as busy.",
 		binding: integer(func(s *Settings) *int { return &s.MaxReplies }, 1, 1_000_000),
 	}, {
 		Name: "max-pull-bytes", Group: "Limits", Default: "1MiB", Unit: "bytes", Reloadable: true,
 		RocketMQ: []string{"maxTransferBytesOnMessageInMemory"},
-		Help:     "Bytes of messages in the answer to a pull; the first message is given whatever its size.",
+		Help:     "Maximum size of a pull response. The first message is returned whatever its size.",
 		binding:  intSize(func(s *Settings) *int { return &s.MaxPullBytes }, kib, 15*mib),
 	}, {
 		Name: "max-pull-messages", Group: "Limits", Default: "1024", Reloadable: true,
 		RocketMQ: []string{"maxTransferCountOnMessageInMemory"},
-		Help:     "Messages in the answer to a pull, whatever the client asks for.",
+		Help:     "Maximum messages in a pull response.",
 		binding:  integer(func(s *Settings) *int { return &s.MaxPullMessages }, 1, 1<<20),
 	}, {
 		Name: "max-answer-bytes", Group: "Limits", Default: "64MiB", Unit: "bytes",
-		Help:    "Bytes of answers that clients have not taken yet, of all connections together. Above it, pulls that wait are answered one after the other.",
+		Help:    "Memory for responses that clients have not read yet, over all connections. Above it, long polls are answered one at a time.",
 		binding: size(func(s *Settings) *int64 { return &s.MaxAnswerBytes }, mib, 1<<40),
 	}, {
 		Name: "max-popped", Group: "Limits", Default: "100000", Reloadable: true, RocketMQ: []string{"popInflightMessageThreshold"},
-		Help:    "Messages of one queue that a group may have popped and not acknowledged; it gets no more of the queue until it has fewer.",
+		Help:    "Maximum unacknowledged popped messages per group and queue.",
 		binding: integer(func(s *Settings) *int { return &s.MaxPopped }, 1, 10_000_000),
 	}, {
 		Name: "max-dedup-messages", Group: "Limits", Default: "16777216", Reloadable: true,
-		Help:    "Messages in the windows of all topics with the attribute `dedup` (their `dedup.window.count`); each takes about 24 bytes of memory. Checked when a topic is changed.",
+		Help:    "Maximum sum of `dedup.window.count` over all topics with deduplication. Checked when a topic is changed.",
 		binding: integer(func(s *Settings) *int { return &s.MaxDedupMessages }, 0, 1<<28),
 	}, {
 		Name: "max-light-queues", Group: "Limits", Default: "100000", Reloadable: true, RocketMQ: []string{"maxLmqConsumeQueueNum"},
-		Help:    "Light queues (`%LMQ%…`), which are made when somebody sends to them or pulls them; messages for further ones are refused. Each takes about 400 bytes of memory.",
+		Help:    "Maximum light queues (`%LMQ%…`). Messages for further ones are rejected.",
 		binding: integer(func(s *Settings) *int { return &s.MaxLightQueues }, 0, 100_000_000),
 	}, {
 		Name: "max-topics", Group: "Limits", Default: "30000", Reloadable: true,
-		Help: "Topics, with those that are made by use; further ones are refused, and so are new groups, which need a topic for their retries. What is there goes on. " +
-			"A topic takes about 4 KB of memory, and 1 KB more for each queue that has messages.",
+		Help:    "Maximum topics. At the limit, new topics are rejected, and so are new groups, which need a retry topic.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTopics }, 1, 100_000_000),
 	}, {
 		Name: "max-groups", Group: "Limits", Default: "20000", Reloadable: true,
-		Help:    "Consumer groups, with those that are made by use; further ones are refused. What is there goes on. Each takes about 3 KB of memory.",
+		Help:    "Maximum consumer groups. At the limit, new groups are rejected.",
 		binding: integer(func(s *Settings) *int { return &s.MaxGroups }, 1, 100_000_000),
 	}, {
 		Name: "max-timers", Group: "Limits", Default: "100000000", Reloadable: true,
-		Help: "Messages that wait for their time; further ones are refused as busy, but for retries. " +
-			"They take room on the disk (about 30 bytes besides the message), and next to none in memory.",
+		Help:    "Maximum pending delayed messages. Further ones are rejected as busy; retries are exempt.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTimers }, 0, 1<<40),
 	}, {
 		Name: "max-transactions", Group: "Limits", Default: "1000000", Reloadable: true,
-		Help:    "Half messages that nobody has decided yet; further ones are refused as busy. Each takes about 300 bytes of memory.",
+		Help:    "Maximum open transactions. Further half messages are rejected as busy.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTransactions }, 0, 100_000_000),
 	}, {
 		Name: "cold-read-bytes-per-second", Group: "Limits", Default: "128MiB", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Budget of all reads that must come from the disk, so that a consumer far behind does not slow down sends.",
+		Help:    "Rate limit on reads that miss the page cache, so that lagging consumers do not slow down sends.",
 		binding: size(func(s *Settings) *int64 { return &s.ColdReadBytesPerSecond }, 0, 1<<40),
 	},
 
 	{
 		Name: "log-level", Group: "Operation", Default: "info", Unit: "`debug`, `info`, `warn` or `error`", Reloadable: true,
-		Help:    "Least level of the lines that are logged.",
+		Help:    "Minimum level of log lines.",
 		binding: level(),
 	}, {
 		Name: "metrics-max-lags", Group: "Operation", Default: "1000", Reloadable: true,
-		Help: "Pairs of consumer group and topic whose lag is among the metrics: those that are furthest behind. " +
-			"How many are left out is a metric too.",
+		Help:    "Maximum group and topic pairs in the lag metrics. The pairs with the largest lag are reported.",
 		binding: integer(func(s *Settings) *int { return &s.MetricsMaxLags }, 0, 1_000_000),
 	}, {
 		Name: "profiling", Group: "Operation", Default: "false", Reloadable: true,
-		Help:    "Profiles at `/debug/pprof`, for clients on the same machine only. They show what is in memory.",
+		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",
 		binding: toggle(func(s *Settings) *bool { return &s.Profiling }),
 	},
 }

@@ -108,16 +108,16 @@ func messageFamilies() []family {
 			func(s *broker.Stats) *stats.Counter { return &s.Refused }),
 		{
 			heading: aboutMessages, name: "metaq_refused_requests_total", kind: counter, shard: true, labels: []string{"reason"},
-			help: "Requests of all kinds that were refused or failed, by reason; no-offset is the normal answer to a new consumer group.",
+			help: "Rejected or failed requests, by reason; no-offset is normal for a new consumer group.",
 			each: func(s *sample, emit func(float64, ...string)) {
 				for r := range broker.Reasons {
 					emit(float64(s.broker.Stats.RefusedFor[r].Load()), broker.Reason(r).String())
 				}
 			},
 		},
-		now(aboutMessages, "metaq_sends_accepted", "1 while sends are accepted, 0 while they are refused: disk full, failed or not leading.",
+		now(aboutMessages, "metaq_sends_accepted", "1 while sends are accepted, 0 when the disk is full or the shard has failed or is not the leader.",
 			func(s *sample) float64 { return oneIf(s.broker.Ready() == nil) }),
-		count(aboutMessages, "metaq_pulls_total", "Pulls asked for.", func(s *broker.Stats) *stats.Counter { return &s.Pulls }),
+		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *broker.Stats) *stats.Counter { return &s.Pulls }),
 		count(aboutMessages, "metaq_empty_pulls_total", "Pulls answered without a message.",
 			func(s *broker.Stats) *stats.Counter { return &s.EmptyPulls }),
 		count(aboutMessages, "metaq_cold_pulls_total", "Pulls that had to read the disk, within the budget cold-read-bytes-per-second.",
@@ -128,45 +128,45 @@ func messageFamilies() []family {
 			func(s *broker.Stats) *stats.Counter { return &s.PulledBytes }),
 		{
 			heading: aboutMessages, name: "metaq_pull_duration_seconds", kind: histogramOfSeconds, shard: true,
-			help:  "Time from reading a pull to its answer; pulls that wait for a message (long polling) are not in it.",
+			help:  "Time to serve a pull, excluding long polls.",
 			times: func(s *sample) stats.Snapshot { return s.broker.Stats.PullTime.Snapshot() },
 		},
-		now(aboutMessages, "metaq_waiting_pulls", "Pulls and pops that wait for a message.",
+		now(aboutMessages, "metaq_waiting_pulls", "Long-polling pulls and pops.",
 			func(s *sample) float64 { return float64(s.gauges.Waiting) }),
-		now(aboutMessages, "metaq_waiting_pulls_limit", "Pulls and pops that may wait at the same time (max-waiters).",
+		now(aboutMessages, "metaq_waiting_pulls_limit", "Maximum long-polling pulls and pops (max-waiters).",
 			func(s *sample) float64 { return float64(s.gauges.WaitingLimit) }),
-		count(aboutMessages, "metaq_replies_total", "Replies of consumers given to the clients that asked.",
+		count(aboutMessages, "metaq_replies_total", "Replies delivered to requesters.",
 			func(s *broker.Stats) *stats.Counter { return &s.Replies }),
-		now(aboutMessages, "metaq_waiting_replies", "Replies that the clients who asked have still to confirm.",
+		now(aboutMessages, "metaq_waiting_replies", "Replies that requesters have not confirmed yet.",
 			func(s *sample) float64 { return float64(s.gauges.Replies) }),
-		now(aboutMessages, "metaq_waiting_replies_limit", "Replies that may be on their way at the same time (max-replies).",
+		now(aboutMessages, "metaq_waiting_replies_limit", "Maximum replies in flight (max-replies).",
 			func(s *sample) float64 { return float64(s.gauges.ReplyLimit) }),
-		shardCount(aboutMessages, "metaq_duplicates_total", "Messages that were not stored, but answered with the first with the same key (topic attribute dedup).",
+		shardCount(aboutMessages, "metaq_duplicates_total", "Duplicate messages that were acknowledged but not stored (topic attribute dedup).",
 			func(s *shard.Stats) *stats.Counter { return &s.Duplicates }),
-		now(aboutMessages, "metaq_dedup_messages", "Messages in the windows of topics with the attribute dedup.",
+		now(aboutMessages, "metaq_dedup_messages", "Messages in deduplication windows.",
 			func(s *sample) float64 { return float64(s.gauges.Dedup) }),
-		now(aboutMessages, "metaq_dedup_messages_limit", "Messages that those windows may have together (max-dedup-messages).",
+		now(aboutMessages, "metaq_dedup_messages_limit", "Maximum messages in all deduplication windows (max-dedup-messages).",
 			func(s *sample) float64 { return float64(s.gauges.DedupLimit) }),
-		now(aboutMessages, "metaq_dedup_bytes", "Memory of those windows, bytes.",
+		now(aboutMessages, "metaq_dedup_bytes", "Memory used by deduplication windows.",
 			func(s *sample) float64 { return float64(s.gauges.DedupBytes) }),
-		now(aboutMessages, "metaq_pool_running", "Requests that may block (cold reads, administration) being served.",
+		now(aboutMessages, "metaq_pool_running", "Blocking requests (cold reads, administration) in progress.",
 			func(s *sample) float64 { return float64(s.gauges.PoolRunning) }),
-		now(aboutMessages, "metaq_pool_waiting", "Requests that may block and wait for a goroutine.",
+		now(aboutMessages, "metaq_pool_waiting", "Blocking requests queued for a worker.",
 			func(s *sample) float64 { return float64(s.gauges.PoolWaiting) }),
-		now(aboutMessages, "metaq_pool_waiting_limit", "Requests that may wait for a goroutine; further ones are refused as busy.",
+		now(aboutMessages, "metaq_pool_waiting_limit", "Maximum queued blocking requests; further ones are rejected as busy.",
 			func(s *sample) float64 { return float64(s.gauges.PoolCapacity) }),
 	}
 }
 
 func timerFamilies() []family {
 	return []family{
-		now(aboutTimers, "metaq_timers_pending", "Messages that wait for their time.",
+		now(aboutTimers, "metaq_timers_pending", "Pending delayed messages.",
 			func(s *sample) float64 { return float64(s.gauges.Timers) }),
 		count(aboutTimers, "metaq_timers_delivered_total", "Delayed messages delivered to their topics.",
 			func(s *broker.Stats) *stats.Counter { return &s.Delivered }),
 		{
 			heading: aboutTimers, name: "metaq_timer_lateness_seconds", kind: histogramOfSeconds, shard: true,
-			help:  "How much later than asked for delayed messages were delivered.",
+			help:  "Time from the due time of a delayed message to its delivery.",
 			times: func(s *sample) stats.Snapshot { return s.broker.Stats.Late.Snapshot() },
 		},
 		count(aboutTimers, "metaq_timers_recalled_total", "Delayed messages that were recalled before their time.",
@@ -175,7 +175,7 @@ func timerFamilies() []family {
 			func(s *broker.Stats) *stats.Counter { return &s.Undelivered }),
 		count(aboutTimers, "metaq_timers_unread_total", "Times that a delayed message could not be read when it was due; it is tried again.",
 			func(s *broker.Stats) *stats.Counter { return &s.TimersUnread }),
-		now(aboutTimers, "metaq_timer_overdue_seconds", "How long the first message that waits for its time is overdue, 0 when none is.",
+		now(aboutTimers, "metaq_timer_overdue_seconds", "How long the earliest pending delayed message is overdue, 0 if none is.",
 			func(s *sample) float64 { return s.gauges.TimerOverdue.Seconds() }),
 		count(aboutTimers, "metaq_sent_back_messages_total", "Messages that consumers sent back to be consumed again.",
 			func(s *broker.Stats) *stats.Counter { return &s.SendBacks }),
@@ -186,27 +186,27 @@ func timerFamilies() []family {
 
 func popFamilies() []family {
 	return []family{
-		count(aboutPops, "metaq_pops_total", "Pops asked for.", func(s *broker.Stats) *stats.Counter { return &s.Pops }),
+		count(aboutPops, "metaq_pops_total", "Pop requests.", func(s *broker.Stats) *stats.Counter { return &s.Pops }),
 		count(aboutPops, "metaq_popped_messages_total", "Messages given to consumers that pop.",
 			func(s *broker.Stats) *stats.Counter { return &s.Popped }),
 		count(aboutPops, "metaq_pop_acknowledged_messages_total", "Popped messages that were acknowledged.",
 			func(s *broker.Stats) *stats.Counter { return &s.PopAcks }),
-		now(aboutPops, "metaq_popped_messages", "Messages that are popped and not acknowledged, but for those in order; a group may have max-popped of each queue.",
+		now(aboutPops, "metaq_popped_messages", "Popped messages not yet acknowledged, excluding ordered pops.",
 			func(s *sample) float64 { return float64(s.gauges.Popped) }),
-		count(aboutPops, "metaq_pop_retries_total", "Popped messages whose time was over, so that they are popped again.",
+		count(aboutPops, "metaq_pop_retries_total", "Popped messages that were retried after their invisible time expired.",
 			func(s *broker.Stats) *stats.Counter { return &s.PopRetries }),
-		count(aboutPops, "metaq_pop_dead_letters_total", "Popped messages whose time was over for the last time: they went to a dead-letter topic.",
+		count(aboutPops, "metaq_pop_dead_letters_total", "Popped messages moved to a dead-letter topic after their last attempt.",
 			func(s *broker.Stats) *stats.Counter { return &s.PopDead }),
 	}
 }
 
 func transactionFamilies() []family {
 	return []family{
-		now(aboutTxns, "metaq_transactions_open", "Half messages that nobody has decided yet.",
+		now(aboutTxns, "metaq_transactions_open", "Open transactions.",
 			func(s *sample) float64 { return float64(s.gauges.Transactions) }),
-		now(aboutTxns, "metaq_transaction_oldest_age_seconds", "Age of the oldest half message that nobody has decided yet, 0 when there is none.",
+		now(aboutTxns, "metaq_transaction_oldest_age_seconds", "Age of the oldest open transaction, 0 if there is none.",
 			func(s *sample) float64 { return s.gauges.TransactionAge.Seconds() }),
-		count(aboutTxns, "metaq_transaction_checks_total", "Times that a producer was asked what became of its transaction.",
+		count(aboutTxns, "metaq_transaction_checks_total", "Transaction checks sent to producers.",
 			func(s *broker.Stats) *stats.Counter { return &s.Checks }),
 		{
 			heading: aboutTxns, name: "metaq_transactions_ended_total", kind: counter, shard: true, labels: []string{"outcome"},
@@ -225,31 +225,31 @@ func transactionFamilies() []family {
 func logFamilies() []family {
 	type S = shard.Stats
 	return []family{
-		duration("metaq_append_duration_seconds", "Time to lay out, write, sync, commit and fold one group of batches.",
+		duration("metaq_append_duration_seconds", "Time to encode, write, sync, commit and apply one group of batches.",
 			func(s *S) *stats.Histogram { return &s.Append }),
 		duration("metaq_sync_duration_seconds", "Time of one sync of the log.", func(s *S) *stats.Histogram { return &s.Sync }),
-		duration("metaq_fold_duration_seconds", "Time to fold one committed entry into the views.", func(s *S) *stats.Histogram { return &s.Fold }),
+		duration("metaq_fold_duration_seconds", "Time to apply one committed entry to the views.", func(s *S) *stats.Histogram { return &s.Fold }),
 		duration("metaq_checkpoint_duration_seconds", "Time to write one checkpoint of the views.", func(s *S) *stats.Histogram { return &s.Checkpoint }),
-		shardCount(aboutLog, "metaq_log_entries_total", "Entries committed and folded.", func(s *S) *stats.Counter { return &s.Entries }),
-		shardCount(aboutLog, "metaq_log_records_total", "Message records committed and folded.", func(s *S) *stats.Counter { return &s.Messages }),
-		shardCount(aboutLog, "metaq_log_record_bytes_total", "Bytes of message records committed and folded.", func(s *S) *stats.Counter { return &s.Bytes }),
-		shardCount(aboutLog, "metaq_log_void_records_total", "Message records that count for nothing, because their topic was deleted meanwhile.",
+		shardCount(aboutLog, "metaq_log_entries_total", "Entries committed and applied.", func(s *S) *stats.Counter { return &s.Entries }),
+		shardCount(aboutLog, "metaq_log_records_total", "Message records committed and applied.", func(s *S) *stats.Counter { return &s.Messages }),
+		shardCount(aboutLog, "metaq_log_record_bytes_total", "Bytes of message records committed and applied.", func(s *S) *stats.Counter { return &s.Bytes }),
+		shardCount(aboutLog, "metaq_log_void_records_total", "Message records discarded because their topic was deleted concurrently.",
 			func(s *S) *stats.Counter { return &s.Dropped }),
-		shardCount(aboutLog, "metaq_log_unreadable_total", "Commands and message records in the log that could not be read and were passed over.",
+		shardCount(aboutLog, "metaq_log_unreadable_total", "Unreadable commands and message records that were skipped.",
 			func(s *S) *stats.Counter { return &s.Unreadable }),
 		position("metaq_log_start_position_bytes", "First position that the log still has.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.Start()) }),
 		position("metaq_log_tail_position_bytes", "End of the log.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.Tail()) }),
-		position("metaq_log_written_position_bytes", "End of what was given to the operating system.",
+		position("metaq_log_written_position_bytes", "Position up to which the log is written to the operating system.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.Written()) }),
-		position("metaq_log_synced_position_bytes", "End of what is known to be on the disk.",
+		position("metaq_log_synced_position_bytes", "Position up to which the log is synced to disk.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.Synced()) }),
-		position("metaq_log_applied_position_bytes", "End of what is folded into the views, and so visible to consumers.",
+		position("metaq_log_applied_position_bytes", "Position up to which the log is applied and visible to consumers.",
 			func(sh *shard.Shard, _ *commitlog.Log) float64 { return float64(sh.Applied()) }),
-		position("metaq_log_checkpointed_position_bytes", "End of what the views have on the disk: a restart folds from here.",
+		position("metaq_log_checkpointed_position_bytes", "Position of the last checkpoint, from which a restart replays the log.",
 			func(sh *shard.Shard, _ *commitlog.Log) float64 { return float64(sh.Checkpointed()) }),
-		position("metaq_log_damaged_bytes", "Bytes of the log that the disk has damaged, as far as the background check has found them.",
+		position("metaq_log_damaged_bytes", "Corrupt bytes that the background scrub has found in the log.",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.DamagedBytes()) }),
 		position("metaq_log_ring_bytes", "Size of the memory that holds the newest part of the log (ring-bytes).",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.RingBytes()) }),
@@ -269,9 +269,9 @@ func logFamilies() []family {
 			}),
 		now(aboutLog, "metaq_disk_size_bytes", "Size of the disk under the shard, 0 when that is not known.",
 			func(s *sample) float64 { return float64(s.diskTotal) }),
-		now(aboutLog, "metaq_disk_free_bytes", "What is free of the disk under the shard.",
+		now(aboutLog, "metaq_disk_free_bytes", "Free space on the shard's disk.",
 			func(s *sample) float64 { return float64(s.diskFree) }),
-		now(aboutLog, "metaq_disk_use_ratio", "Share of the disk that is in use: above disk-max-use old segments go, above disk-stop-use sends are refused.",
+		now(aboutLog, "metaq_disk_use_ratio", "Used fraction of the disk, which disk-max-use and disk-stop-use apply to.",
 			func(s *sample) float64 {
 				if s.diskTotal == 0 {
 					return 0
@@ -303,14 +303,14 @@ func groupFamilies() []family {
 		},
 		{
 			heading: aboutGroups, name: "metaq_group_lost_messages", kind: gauge, shard: true, labels: []string{"group", "topic"},
-			help: "Messages that retention has given up before the consumer group had consumed them, for the pairs of metaq_group_lag_messages.",
+			help: "Messages that retention deleted before the group consumed them, for the pairs in metaq_group_lag_messages.",
 			each: func(s *sample, emit func(float64, ...string)) {
 				for _, l := range s.lags {
 					emit(float64(l.Lost), l.Group, l.Topic)
 				}
 			},
 		},
-		count(aboutGroups, "metaq_overtaken_messages_total", "Messages that retention has given up before a consumer group had consumed them, added up over all groups.",
+		count(aboutGroups, "metaq_overtaken_messages_total", "Messages that retention deleted before a group consumed them, summed over all groups.",
 			func(s *broker.Stats) *stats.Counter { return &s.Overtaken }),
 		now(aboutGroups, "metaq_group_lags_left_out", "Pairs of consumer group and topic that metaq_group_lag_messages leaves out.",
 			func(s *sample) float64 { return float64(s.lagsLeft) }),
@@ -366,11 +366,11 @@ func connectionFamilies() []family {
 		total("metaq_frames_sent_total", "Frames sent to classic clients.", counter, func(c *remoting.Stats) int64 { return c.FramesOut }),
 		total("metaq_network_received_bytes_total", "Bytes received from classic clients.", counter, func(c *remoting.Stats) int64 { return c.BytesIn }),
 		total("metaq_network_sent_bytes_total", "Bytes sent to classic clients.", counter, func(c *remoting.Stats) int64 { return c.BytesOut }),
-		total("metaq_passes_total", "Passes of all drivers of connections: frames divided by passes are the batches that load makes.", counter,
+		total("metaq_passes_total", "Event loop iterations; frames divided by iterations is the average batch size.", counter,
 			func(c *remoting.Stats) int64 { return c.Passes }),
-		total("metaq_unfinished_frames_bytes", "Bytes buffered of frames whose end has not come yet.", gauge,
+		total("metaq_unfinished_frames_bytes", "Buffered bytes of partly received frames.", gauge,
 			func(c *remoting.Stats) int64 { return c.Partial }),
-		total("metaq_pending_answers_bytes", "Bytes of answers that clients have not taken yet.", gauge,
+		total("metaq_pending_answers_bytes", "Bytes of responses that clients have not read yet.", gauge,
 			func(c *remoting.Stats) int64 { return c.Pending }),
 	}
 }
@@ -383,7 +383,7 @@ func processFamilies() []family {
 			each: func(s *sample, emit func(float64, ...string)) { emit(1, s.door.opts.Version, runtime.Version()) },
 		},
 		{
-			heading: aboutProcess, name: "metaq_start_timestamp_seconds", kind: gauge, help: "When the server began.",
+			heading: aboutProcess, name: "metaq_start_timestamp_seconds", kind: gauge, help: "Start time of the server.",
 			value: func(s *sample) float64 { return unix(s.door.opts.Started.UnixMilli()) },
 		},
 	}

@@ -12,7 +12,7 @@ func Reference() string {
 	for _, f := range families {
 		if f.heading != heading {
 			heading = f.heading
-			fmt.Fprintf(&b, "\n## %s\n\n| metric | kind | labels | meaning |\n| --- | --- | --- | --- |\n", heading)
+			fmt.Fprintf(&b, "\n## %s\n\n| Metric | Type | Labels | Description |\n| --- | --- | --- | --- |\n", heading)
 		}
 		var labels []string
 		if f.shard {
