@@ -22,7 +22,7 @@ type Options struct {
 	// setting allow-anonymous, because clients are not authenticated.
 	Addr string
 	// Settings are further settings by their names, with values as on the command line of `metaq server`: "retention-time": "24h". All of
-	// them are in docs/operations.md. Those of the data folder and of ports are refused: Dir and Addr say that.
+	// them are in docs/settings.md. Those of the data folder and of ports are refused: Dir and Addr say that.
 	Settings map[string]string
 	// Log gets what an operator should know. Default: nothing is logged.
 	Log *slog.Logger

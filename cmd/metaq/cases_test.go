@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// Tests named after the reports of docs/cases.md that concern the whole program.
+// Tests named after the reports of internal/archtest/testdata/cases.md that concern the whole program.
 
 // C071: a client asks for the route of its group's retry topic as soon as its first heartbeat is answered.
 func TestC071TheRouteOfTheRetryTopicIsThereAtOnce(t *testing.T) {

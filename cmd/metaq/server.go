@@ -56,7 +56,7 @@ func (f *textFlag) String() string     { return f.value }
 func (f *textFlag) Set(v string) error { f.value = v; return nil }
 func (f *textFlag) Type() string       { return strings.ToUpper(f.kind) }
 
-// flagHelp is the first sentence of a setting's help and its values; docs/operations.md has the rest.
+// flagHelp is the first sentence of a setting's help and its values; docs/settings.md has the rest.
 func flagHelp(t daemon.Setting) string {
 	help, _, _ := strings.Cut(t.Help, ". ")
 	help = strings.TrimSuffix(help, ".")

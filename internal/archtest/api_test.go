@@ -52,8 +52,7 @@ func TestPublicPackagesDeclareWhatIsWrittenDown(t *testing.T) {
 func compareAPI(before, now []string) (problems []string) {
 	for _, d := range before {
 		if !slices.Contains(now, d) {
-			problems = append(problems, d+": this is gone or was changed, which breaks programs that use it. Keep it, and add something beside it; "+
-				"or say in CHANGELOG.md what they have to do, and run go test ./internal/archtest -update")
+			problems = append(problems, d+": this is gone or was changed, which breaks programs that use it. Keep it, and add something beside it")
 		}
 	}
 	for _, d := range now {

@@ -115,7 +115,7 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 			}
 		}
 	}
-	list, err := os.ReadFile(filepath.Join(root, "docs", "cases.md"))
+	list, err := os.ReadFile(filepath.Join(root, "internal", "archtest", "testdata", "cases.md"))
 	require.NoError(t, err)
 	report(t, checkCases(string(list), cases))
 }

@@ -9,7 +9,7 @@
 //   - a file is longer than 500 lines (tests 1,000) or a function than 70 (tests 100); generated code and tables are excepted;
 //   - a test calls time.Sleep, or a comment promises work instead of doing it;
 //   - a public package declares something else than docs/api.txt says (-update writes that);
-//   - docs/cases.md names a test that is not there, or lacks one that replays a case.
+//   - testdata/cases.md names a test that is not there, or lacks one that replays a case.
 //
 // What it does not do: judge style (golangci-lint does, `make lint`) or look into other modules (tools, test/interop).
 // Imports of test files are free, except for the owners of big libraries.

@@ -131,10 +131,10 @@ func TestSurfaceRule(t *testing.T) {
 func TestCasesRule(t *testing.T) {
 	const list = "| C001 | x | `TestC001C002Both` |\n| C002 | x | `TestC001C002Both`, `TestC002Gone` |\n| C003 | x | none |\n| C003 | x | none |\n"
 	require.Equal(t, []string{
-		"docs/cases.md has C003 twice",
-		"docs/cases.md names TestC002Gone: there is no such test",
-		"TestC003New replays C003: name it in the row C003 of docs/cases.md",
-		"TestC004 replays C004: name it in the row C004 of docs/cases.md",
+		"testdata/cases.md has C003 twice",
+		"testdata/cases.md names TestC002Gone: there is no such test",
+		"TestC003New replays C003: name it in the row C003 of testdata/cases.md",
+		"TestC004 replays C004: name it in the row C004 of testdata/cases.md",
 	}, checkCases(list, []string{"TestC001C002Both", "TestC003New", "TestC004"}))
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// Tests named after the reports of docs/cases.md that no other test of this package proves.
+// Tests named after the reports of internal/archtest/testdata/cases.md that no other test of this package proves.
 
 // Each cause for which nothing can be stored has a text of its own.
 func TestC028EachCauseHasItsOwnText(t *testing.T) {

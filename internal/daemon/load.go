@@ -145,7 +145,7 @@ func (l *loader) resolve(key, value string, namesrv bool, origin string) (settin
 		if near := Nearest(key); near != "" {
 			l.problem(origin, "there is no setting %q; did you mean %q?", key, near)
 		} else {
-			l.problem(origin, "there is no setting %q; docs/operations.md lists them all", key)
+			l.problem(origin, "there is no setting %q; docs/settings.md lists them all", key)
 		}
 		return "", "", false
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Tests named after the reports of docs/cases.md that no other test of this package proves.
+// Tests named after the reports of internal/archtest/testdata/cases.md that no other test of this package proves.
 
 // Two groups that consume the same messages have each their own numbers, and none more than there is.
 func TestC166EachGroupHasItsOwnNumbers(t *testing.T) {

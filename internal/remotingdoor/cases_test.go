@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Tests named after the reports of docs/cases.md that no other test of this package proves.
+// Tests named after the reports of internal/archtest/testdata/cases.md that no other test of this package proves.
 
 // logged is a log that a test can read.
 type logged struct {
