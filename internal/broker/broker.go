@@ -120,8 +120,8 @@ type Broker struct {
 	meters     meters
 	deciding   deciding
 	notes      notes
-	asked      uint64       // producers so far, for their turns; belongs to runTransactions
-	halves     unread       // likewise
+	senders    *senders
+	halves     unread       // belongs to runTransactions
 	returns    unread       // popped messages; belongs to runPops
 	givenUp    atomic.Int64 // retention wants to drop the log up to here
 
@@ -168,6 +168,7 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 		timersDue: make(chan chan struct{}), transactionsDue: make(chan chan struct{}), popsDue: make(chan chan struct{}),
 	}
 	b.pops = pop.New(b.offsets)
+	b.senders = newSenders(b.now())
 	b.locks = newLocks(func() time.Duration { return b.conf.Load().LockLease }, o.Now)
 	b.pool, b.readers = newPool(o.PoolSize, o.PoolQueue), newPool(o.PoolSize, o.PoolQueue)
 	b.Configure(o.Config)

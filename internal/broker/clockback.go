@@ -82,7 +82,7 @@ func (b *Broker) hastenTransactions(ctx context.Context, w *clockWatch) error {
 			o := &list[i]
 			behind = o.Position
 			if due := o.Due(immunity); due > now && (o.Next != 0 || o.Stored > now+clockSet) {
-				batch.Command(&entry.CheckTransaction{Half: o.Position, Checks: o.Checks, Next: max(due-by, now)})
+				batch.Command(o.Check(max(due-by, now)))
 			}
 		}
 		if batch.Empty() {

@@ -24,8 +24,8 @@ type Config struct {
 	MaxTimers        int           // messages that wait for their time, without retries
 
 	TransactionTimeout  time.Duration // until a producer is asked about a half message that names no immunity
-	TransactionInterval time.Duration // until it is asked again; it doubles, up to 16 times this
-	TransactionChecks   int           // so often it is asked
+	TransactionInterval time.Duration // until it is asked again
+	TransactionChecks   int           // so often the sender is asked
 	MaxTransactions     int           // half messages that nobody has decided
 	RejectTransactions  bool          // half messages are refused
 

@@ -3,15 +3,17 @@ package broker
 import (
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 
 // parking says where a message waits, and for what: a time, or the decision of its producer.
 type parking struct {
-	in    *destination // nil: not at all
-	queue int32
-	due   int64 // ms
-	half  bool
+	in     *destination // nil: not at all
+	queue  int32
+	due    int64 // ms
+	half   bool
+	sender txn.Sender // of a half message
 }
 
 func (p parking) on() bool { return p.in != nil }
@@ -19,6 +21,9 @@ func (p parking) on() bool { return p.in != nil }
 // appendProperty appends the property that says what the message with a unique key waits for.
 func (p parking) appendProperty(dst []byte, props int, key []byte) []byte {
 	if p.half {
+		if p.sender != 0 {
+			dst = appendNumber(dst, props, txn.PropertySender, int64(p.sender))
+		}
 		return message.AppendPropertyAt(dst, props, message.PropertyTransactionID, key)
 	}
 	return appendNumber(dst, props, message.PropertyTimerOutMs, p.due)

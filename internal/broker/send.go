@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -31,11 +32,13 @@ type SendRequest struct {
 	Batch        bool   // Body holds several messages (SEND_BATCH)
 	Properties   []byte // "name\1value\2…"
 	Body         []byte
+	Conn         *Conn // that brings it; may be nil
 
 	dead     string           // why it goes to a dead-letter topic instead; "" when it does not
 	internal bool             // the broker itself sends it: limits for clients do not count
 	arrived  bool             // its delay is over
 	resumed  bool             // an internal one: it is a half message again
+	sender   txn.Sender       // of one that is resumed
 	prepared message.Position // of the half message that is committed; 0: none is
 	reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }

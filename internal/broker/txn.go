@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ func (p *Pass) sendHalf(r *SendRequest, d *destination, queueID int32, info *sca
 	if in == nil {
 		return Sent{}, refuse(Internal, "topic %s for half messages is missing", message.TopicHalf)
 	}
-	return p.add(r, d, queueID, info, parking{in: in, half: true})
+	return p.add(r, d, queueID, info, parking{in: in, half: true, sender: cmp.Or(r.sender, p.b.bringsHalf(r.Conn))})
 }
 
 // EndRequest is what a producer says became of its transaction.
@@ -186,7 +187,7 @@ func released(buf []byte, rec *message.Record, props []byte) *SendRequest {
 	id, _ := message.Property(rec.Properties, message.PropertyRealQueueID)
 	queueID, _ := strconv.ParseInt(string(id), 10, 32)
 	r := likeRecord(rec, topic, int32(queueID))
-	r.Properties = message.AppendWithout(buf, props, message.PropertyRealTopic, message.PropertyRealQueueID)
+	r.Properties = message.AppendWithout(buf, props, message.PropertyRealTopic, message.PropertyRealQueueID, txn.PropertySender)
 	return r
 }
 

@@ -90,17 +90,6 @@ func TestC093ABadHalfMessageStopsNobody(t *testing.T) {
 	require.InDelta(t, b.now()+time.Minute.Milliseconds(), next.Next, 10_000)
 }
 
-// The time between checks doubles, up to 16 times the interval.
-func TestChecksBackOff(t *testing.T) {
-	c := Defaults()
-	var got []time.Duration
-	for n := int32(1); n <= 7; n++ {
-		got = append(got, time.Duration(c.untilNextCheck(n))*time.Millisecond)
-	}
-	m := time.Minute
-	require.Equal(t, []time.Duration{m / 2, m, 2 * m, 4 * m, 8 * m, 8 * m, 8 * m}, got)
-}
-
 // A group is asked about a bounded number of bytes at a time, about one message at least.
 func TestProducersAreNotFlooded(t *testing.T) {
 	b := benchBroker(t)

@@ -30,7 +30,7 @@ func (b *Broker) ResumeTransaction(ctx context.Context, stale message.Position, 
 		}
 		e.command = entry.EndTransaction{Half: stale, Decision: entry.Resume, Actor: actor}
 		e.message = released(nil, &rec, message.AppendWithout(nil, rec.Properties, message.PropertyTransactionChecks))
-		e.message.resumed = true
+		e.message.resumed, e.message.sender = true, txn.SenderIn(rec.Properties)
 		return e, true, nil
 	})
 }

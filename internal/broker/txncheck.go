@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -23,8 +25,8 @@ const (
 	checkFew   = 16 // are looked at under one lock when the oldest are given up
 )
 
-// checkDoublings is how often the time between two checks of a transaction doubles.
-const checkDoublings = 4
+// unreadIntervals is after how many check intervals a half message that cannot be read is tried again.
+const unreadIntervals = 16
 
 // TransactionCheck asks a producer what became of its transaction.
 type TransactionCheck struct {
@@ -102,13 +104,13 @@ func (b *Broker) groupsToAsk(at int64) (list []groupToAsk) {
 
 // tendTransactions looks after all transactions once. What goes wrong with one of them is no reason to leave the others.
 func (b *Broker) tendTransactions(ctx context.Context) error {
-	problems := b.giveUpOld(ctx)
+	problems := errors.Join(b.nameSenders(ctx), b.giveUpOld(ctx))
 	for _, g := range b.groupsToAsk(b.now()) {
 		clients := b.Producers(g.name)
 		if len(clients) == 0 {
 			continue // it is not their fault: nothing is counted
 		}
-		problems = errors.Join(problems, b.askGroup(ctx, g.name, clients))
+		problems = errors.Join(problems, b.askGroup(ctx, g.name, newAskable(clients)))
 	}
 	return problems
 }
@@ -191,13 +193,15 @@ func (b *Broker) giveUp(ctx context.Context, o *txn.Open, rec *message.Record, w
 	return nil
 }
 
-// askGroup asks the producers of a group, in turns, about transactions that are due, and gives up those that were asked
-// about often enough.
-func (b *Broker) askGroup(ctx context.Context, group string, clients []*Client) error {
+// askGroup asks the producers of a group about transactions that are due, and gives up those whose senders were asked
+// often enough. That others do not know is no reason to.
+func (b *Broker) askGroup(ctx context.Context, group string, producers askable) error {
 	conf, now := b.conf.Load(), b.now()
+	immunity, interval := conf.TransactionTimeout.Milliseconds(), conf.TransactionInterval.Milliseconds()
 	b.shard.RLock()
-	due := b.txns.Due(nil, group, now, conf.TransactionTimeout.Milliseconds(), checkBatch)
+	due := b.txns.Due(nil, group, now, immunity, checkBatch)
 	b.shard.RUnlock()
+	slices.SortStableFunc(due, func(x, y txn.Open) int { return cmp.Compare(x.Due(immunity), y.Due(immunity)) })
 	var problems error
 	var batch shard.Batch
 	var asks []ask
@@ -212,13 +216,15 @@ func (b *Broker) askGroup(ctx context.Context, group string, clients []*Client) 
 		case err != nil: // later again; the others are not to wait for it
 			b.log.Error("a half message cannot be read; it stays open, and its producer is asked later", "topic", message.TopicHalf, "offset", int64(o.Offset),
 				"position", int64(o.Position), "group", group, "error", err)
-			batch.Command(&entry.CheckTransaction{Half: o.Position, Checks: o.Checks, Next: now + conf.untilNextCheck(checkDoublings+1)})
-		case int(o.Checks) >= conf.TransactionChecks:
-			problems = errors.Join(problems, b.giveUp(ctx, o, &rec, fmt.Sprintf("asked %d times (transaction-check-max)", o.Checks)))
+			batch.Command(o.Check(now + unreadIntervals*interval))
+		case int(o.Checks-o.Others) >= conf.TransactionChecks:
+			problems = errors.Join(problems, b.giveUp(ctx, o, &rec, fmt.Sprintf("asked %d times (transaction-check-max)", o.Checks-o.Others)))
 		default:
-			o.Checks++
-			batch.Command(&entry.CheckTransaction{Half: o.Position, Checks: o.Checks, Next: now + conf.untilNextCheck(o.Checks)})
-			asks = append(asks, ask{*o, rec})
+			next := now + min(interval, time.Second.Milliseconds()) // to see whether its sender is back
+			if peer := b.whom(o, rec.BornHost, producers, now); peer != nil {
+				next, asks = now+interval, append(asks, ask{*o, rec, peer})
+			}
+			batch.Command(o.Check(next))
 		}
 	}
 	if batch.Empty() {
@@ -229,24 +235,20 @@ func (b *Broker) askGroup(ctx context.Context, group string, clients []*Client) 
 		return errors.Join(problems, err)
 	}
 	for _, a := range asks {
-		b.ask(clients, a)
+		b.ask(a)
 	}
 	return problems
 }
 
-// untilNextCheck is how long to wait after so many checks, in ms.
-func (c *Config) untilNextCheck(checks int32) int64 {
-	return c.TransactionInterval.Milliseconds() << min(max(checks-1, 0), checkDoublings)
-}
-
-// ask is a transaction to be asked about, and its half message.
+// ask is a transaction to be asked about, its half message, and who is asked.
 type ask struct {
 	txn.Open
-	rec message.Record
+	rec  message.Record
+	peer Peer
 }
 
-// ask asks the producer whose turn it is, unless the transaction was decided meanwhile.
-func (b *Broker) ask(clients []*Client, a ask) {
+// ask sends a check, unless the transaction was decided meanwhile.
+func (b *Broker) ask(a ask) {
 	if !b.isOpen(a.Position) {
 		return
 	}
@@ -256,9 +258,8 @@ func (b *Broker) ask(clients []*Client, a ask) {
 	queueID, _ := message.Property(a.rec.Properties, message.PropertyRealQueueID)
 	number, _ := strconv.ParseInt(string(queueID), 10, 32)
 	rec := a.rec
-	rec.Topic, rec.QueueID, rec.Properties = topic, int32(number), withChecks(a.rec.Properties, a.Checks)
-	b.asked++
-	clients[b.asked%uint64(len(clients))].Peer.CheckTransaction(&TransactionCheck{
+	rec.Topic, rec.QueueID, rec.Properties = topic, int32(number), withChecks(message.AppendWithout(nil, a.rec.Properties, txn.PropertySender), a.Checks)
+	a.peer.CheckTransaction(&TransactionCheck{
 		Broker: b.conf.Load().Name, Half: a.Position, Offset: a.Offset, Key: string(key), ID: string(id), Record: message.AppendRecord(nil, &rec),
 	})
 	b.Stats.Checks.Add(1)

@@ -34,7 +34,7 @@ func samples() []Command {
 		&DropLog{}, &DropLog{Before: 1 << 50, Reason: "old"}, &TimerDone{}, &TimerDone{Parked: message.Position(1 << 50), Due: 1 << 41, Outcome: Recalled, Actor: "a"},
 		&PutSetting{}, &PutSetting{Name: "n", Value: strings.Repeat("long", 1000), Actor: "a"},
 		&EndTransaction{}, &EndTransaction{Half: 1 << 50, Decision: Commit, Answer: true, Actor: "p at 10.0.0.1:5"}, &EndTransaction{Half: 1, Decision: Resume},
-		&CheckTransaction{}, &CheckTransaction{Half: 1 << 50, Checks: 15, Next: 1 << 41},
+		&CheckTransaction{}, &CheckTransaction{Half: 1 << 50, Checks: 15, Next: 1 << 41, Others: 3, Sender: 1 << 62},
 		&Pop{}, &Pop{Group: "G", Topic: "T", Time: 1 << 41, Invisible: 60_000, Items: []Popped{
 			{Queue: 3, From: -1, Next: 40, Base: 8, Bits: 1<<32 - 1, Places: []byte{1, 2, 3}}, {From: 40, Next: 840},
 		}},

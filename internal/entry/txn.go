@@ -84,6 +84,8 @@ type CheckTransaction struct {
 	Half   message.Position // of the half message's record
 	Checks int32            // so many, this one included
 	Next   int64            // ms
+	Others int32            // of the checks, so many went to others than its sender
+	Sender int64            // hash of the sender's client id; 0: as it was
 }
 
 // Kind implements Command.
@@ -91,7 +93,8 @@ func (*CheckTransaction) Kind() Kind { return KindCheckTransaction }
 
 // AppendBody implements Command.
 func (c *CheckTransaction) AppendBody(dst []byte) []byte {
-	return appendInt(appendInt(appendInt(dst, 1, int64(c.Half)), 2, int64(c.Checks)), 3, c.Next)
+	dst = appendInt(appendInt(appendInt(dst, 1, int64(c.Half)), 2, int64(c.Checks)), 3, c.Next)
+	return appendInt(appendInt(dst, 4, int64(c.Others)), 5, c.Sender)
 }
 
 // ParseBody implements Command.
@@ -105,6 +108,10 @@ func (c *CheckTransaction) ParseBody(b []byte) error {
 			c.Checks = f.int32()
 		case 3:
 			c.Next = f.int()
+		case 4:
+			c.Others = f.int32()
+		case 5:
+			c.Sender = f.int()
 		}
 	})
 }

@@ -29,6 +29,7 @@ func heartBeat(w *worker, s *remoting.Session, c *protocol.Command) {
 			w.later(func() { w.d.b.Gone(old) })
 		}
 		conn.client = &broker.Client{ID: data.ClientID, Language: c.Language.String(), Version: c.Version, Peer: peer{s}}
+		w.pass.Identify(&conn.halves, data.ClientID)
 	}
 	h, unknown := beatOf(data, conn)
 	needs, refused := w.pass.Beat(conn.client, h)
@@ -117,6 +118,9 @@ func unregisterClient(w *worker, s *remoting.Session, c *protocol.Command) {
 	if err := h.Decode(&c.Ext); err != nil {
 		w.refuse(s, c, err)
 		return
+	}
+	if h.ProducerGroup != "" {
+		w.conn(s).halves.Left()
 	}
 	client := w.conn(s).client
 	if client != nil && client.ID == h.ClientID {

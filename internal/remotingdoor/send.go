@@ -30,7 +30,8 @@ func sendMessage(w *worker, s *remoting.Session, c *protocol.Command) {
 	}
 	sent, err := w.pass.Send(&r)
 	if errors.Is(err, broker.ErrCold) {
-		w.goCold(s, c, coldSend)
+		conn := &w.conn(s).halves
+		w.goCold(s, c, func(ctx context.Context, r *request) *protocol.Command { return coldSend(ctx, r, conn) })
 		return
 	}
 	if err != nil {
@@ -66,9 +67,10 @@ func (w *worker) sendRequest(s *remoting.Session, c *protocol.Command) (broker.S
 	if h.Properties != nil {
 		w.props = c.Ext.AppendUnescaped(w.props, h.Properties)
 	}
+	conn := w.conn(s)
 	r := broker.SendRequest{
 		Topic: h.Topic, DefaultTopic: h.DefaultTopic, DefaultQueues: h.DefaultTopicQueueNums, QueueID: h.QueueId,
-		SysFlag: h.SysFlag, Flag: h.Flag, BornTime: h.BornTimestamp, BornHost: s.Remote(), StoreHost: w.conn(s).storeHost,
+		SysFlag: h.SysFlag, Flag: h.Flag, BornTime: h.BornTimestamp, BornHost: s.Remote(), StoreHost: conn.storeHost, Conn: &conn.halves,
 		Reconsumed: h.ReconsumeTimes, MaxReconsume: -1, Batch: h.Batch, Properties: w.props, Body: c.Body,
 	}
 	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
@@ -137,12 +139,13 @@ func (r *sendReply) request() *protocol.Command {
 }
 
 // coldSend serves a send whose topic has to be made first.
-func coldSend(ctx context.Context, r *request) *protocol.Command {
+func coldSend(ctx context.Context, r *request, conn *broker.Conn) *protocol.Command {
 	w := &worker{d: r.d} // for its decoding
 	req, err := w.sendRequestOf(r)
 	if err != nil {
 		return r.d.sendFailed(r.Command, err)
 	}
+	req.Conn = conn
 	sent, batch, err := r.d.b.ColdSend(ctx, &req)
 	if err != nil {
 		return r.d.sendFailed(r.Command, err)

@@ -25,6 +25,9 @@ func endTransaction(w *worker, s *remoting.Session, c *protocol.Command) {
 		w.refuse(s, c, err)
 		return
 	}
+	if r.Answer {
+		w.conn(s).halves.Answered()
+	}
 	if r.Decision == 0 {
 		w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
 		return

@@ -65,9 +65,9 @@ func TestC092OnlyChecksThatAreSentCount(t *testing.T) {
 	immune := c.half("T", 0, "immune", "A", "CHECK_IMMUNITY_TIME_IN_SECONDS", "600")
 	decided := c.half("T", 0, "decided", "B")
 	lonely := c.half("T", 0, "lonely", "C")
-	other := c.sent(c.ok(protocol.ReqSendMessage, sendFields("T", 0, halfProps("D", "PGROUP", "OTHER"), nil), nil))
-	c.mustEnd(decided, commitIt)
 	p := r.client(t)
+	other := p.sent(p.ok(protocol.ReqSendMessage, sendFields("T", 0, halfProps("D", "PGROUP", "OTHER"), nil), nil))
+	c.mustEnd(decided, commitIt)
 	p.produce("p", "OTHER")
 	for range 3 {
 		require.Equal(t, "D", value(wait(t, p.checks), "transactionId"))
@@ -79,30 +79,6 @@ func TestC092OnlyChecksThatAreSentCount(t *testing.T) {
 		require.Equal(t, "C", value(wait(t, c.checks), "transactionId"))
 	}
 	require.Zero(t, r.transaction(immune.position).Checks)
-}
-
-// semantics §22: some member of the group is asked, in turns; who has left is not.
-func TestProducersTakeTurns(t *testing.T) {
-	r := start(t, rigOptions{config: func(c *broker.Config) {
-		quickChecks(c)
-		c.TransactionChecks = 1000
-	}})
-	a, b := r.client(t), r.client(t)
-	a.makeTopic("T", 1)
-	a.produce("a", "PG")
-	b.produce("b", "PG")
-	h := a.half("T", 0, "x", "K")
-	wait(t, a.checks)
-	wait(t, b.checks)
-	b.ok(protocol.ReqUnregisterClient, ext{"clientID": "b", "producerGroup": "PG"}, nil)
-	for len(b.checks) > 0 {
-		<-b.checks
-	}
-	for range 3 {
-		wait(t, a.checks)
-	}
-	require.Empty(t, b.checks)
-	a.mustEnd(h, rollItBack)
 }
 
 // C091: with an immunity of its own a half message is asked about when it is over, not forgotten.

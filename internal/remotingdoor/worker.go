@@ -52,6 +52,7 @@ type worker struct {
 type conn struct {
 	s         *remoting.Session
 	client    *broker.Client // of the last heartbeat
+	halves    broker.Conn
 	storeHost netip.AddrPort
 	hostHex   []byte // the address part of offset message ids
 	// name is how the log calls whoever decides something over the connection, while that has nameOf.
@@ -243,7 +244,7 @@ func (w *worker) conn(s *remoting.Session) *conn {
 	if c, ok := s.Attachment.(*conn); ok {
 		return c
 	}
-	c := &conn{s: s, storeHost: w.d.opts.StoreHost(s)}
+	c := &conn{s: s, halves: broker.Conn{Peer: peer{s}}, storeHost: w.d.opts.StoreHost(s)}
 	c.hostHex = appendHostHex(nil, c.storeHost)
 	s.Attachment = c
 	return c
@@ -345,6 +346,7 @@ func (w *worker) Closed(s *remoting.Session) {
 		w.pass.Forget(wait)
 	}
 	c.waits = nil
+	w.d.b.Disconnected(&c.halves, c.client)
 	if c.client != nil {
 		client := c.client
 		c.client = nil

@@ -14,6 +14,6 @@
 //
 // Read under the shard's state lock (shared), changed under it (exclusive).
 //
-// Files: view.go (fold and queries), due.go (whom to ask when), ended.go (what
+// Files: view.go (fold and queries), due.go (when to ask), sender.go (whom), ended.go (what
 // ended), store.go (load and checkpoint).
 package txn

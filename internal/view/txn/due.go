@@ -33,15 +33,17 @@ func (v *View) Groups(immunity int64, f func(name string, next int64)) {
 }
 
 // Due appends up to limit transactions of a group whose producers are to be asked at now (ms), where the broker's
-// immunity is immunity (ms): first those that were asked before or have an immunity of their own, then the others.
+// immunity is immunity (ms): first those that were asked before or have an immunity of their own, then the others,
+// for which half of the room is kept.
 func (v *View) Due(dst []Open, name string, now, immunity int64, limit int) []Open {
 	g := v.groups[name]
 	if g == nil {
 		return dst
 	}
 	end := len(dst) + limit
-	dst = g.timed.until(dst, now, end)
-	return g.young.until(dst, now-immunity, end)
+	young := g.young.until(nil, now-immunity, limit)
+	dst = g.timed.until(dst, now, end-min(len(young), limit/2))
+	return append(dst, young[:min(len(young), end-len(dst))]...)
 }
 
 // order is a heap of transactions by time, then position.

@@ -13,14 +13,17 @@ import (
 // Keys of the view in the store (big-endian; part of the on-disk format):
 //
 //	'x' 'o' position u64  → size u32 │ half-queue offset u64 │ stored u64 (ms) │ immunity i64 (ms, −1 none) │ checks u32 │ next u64 (ms) │ group
+//	'x' 's' position u64  → sender u64 │ checks of others u32; left out when both are 0
 //	'x' 'e' number u64    → position u64 │ half-queue offset u64 │ time u64 (ms) │ decision u8
 const (
-	prefix    = 'x'
-	openKey   = 'o'
-	endedKey  = 'e'
-	keySize   = 10
-	openSize  = 40 // without the group
-	endedSize = 25
+	prefix     = 'x'
+	openKey    = 'o'
+	endedKey   = 'e'
+	senderKey  = 's'
+	senderSize = 12
+	keySize    = 10
+	openSize   = 40 // without the group
+	endedSize  = 25
 )
 
 func key(kind byte, n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{prefix, kind}, n) }
@@ -34,6 +37,10 @@ func (o *Open) value() []byte {
 	b = be.AppendUint32(b, uint32(o.Checks))
 	b = be.AppendUint64(b, uint64(o.Next))
 	return append(b, o.Group...)
+}
+
+func (o *Open) senderValue() []byte {
+	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(o.Sender)), uint32(o.Others))
 }
 
 func parseOpen(k, b []byte) (Open, bool) {
@@ -90,6 +97,19 @@ func (v *View) Load(s *kv.Store) error {
 	if err != nil {
 		return err
 	}
+	err = scan(senderKey, func(k, b []byte) bool {
+		if len(k) != keySize || len(b) != senderSize {
+			return damaged(k, b)
+		}
+		half := message.Position(binary.BigEndian.Uint64(k[2:]))
+		if it := v.open[half]; it != nil { // else a version that does not know the key has ended it
+			it.Sender, it.Others = Sender(binary.BigEndian.Uint64(b)), int32(binary.BigEndian.Uint32(b[8:]))
+		}
+		return true
+	})
+	if err != nil {
+		return err
+	}
 	e := &v.ended
 	return scan(endedKey, func(k, b []byte) bool {
 		n, one, ok := parseEnded(k, b)
@@ -121,10 +141,14 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	return func(b *kv.Batch) {
 		for pos := range gone {
 			b.Delete(key(openKey, uint64(pos)))
+			b.Delete(key(senderKey, uint64(pos)))
 			b.Release(pos)
 		}
 		for pos, o := range changed {
 			b.Set(key(openKey, uint64(pos)), o.value())
+			if o.Sender != 0 || o.Others != 0 {
+				b.Set(key(senderKey, uint64(pos)), o.senderValue())
+			}
 		}
 		for n := from; n < to; n++ {
 			b.Delete(key(endedKey, n))

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"math"
 	"sort"
 	"strconv"
@@ -17,9 +18,11 @@ type Open struct {
 	Offset   message.QueueOffset // in the queue of half messages
 	Stored   int64               // ms
 	Immunity int64               // ms after Stored in which its producer wants to be left alone; NoImmunity: as the broker says
-	Checks   int32               // so often its producer was asked
-	Next     int64               // ms, when to ask again; 0: it was not asked yet
-	Group    string              // of producers
+	Checks   int32               // so often a producer was asked
+	Others   int32               // so often that was another one than its sender
+	Sender   Sender
+	Next     int64  // ms, when to ask again; 0: it was not asked yet
+	Group    string // of producers
 }
 
 // NoImmunity is the immunity of a message that names none.
@@ -42,6 +45,11 @@ func (o *Open) Due(immunity int64) int64 {
 		return o.due() + immunity
 	}
 	return o.due()
+}
+
+// Check is the command that stores its counts and its sender, and has it asked about at next (ms).
+func (o *Open) Check(next int64) *entry.CheckTransaction {
+	return &entry.CheckTransaction{Half: o.Position, Checks: o.Checks, Next: next, Others: o.Others, Sender: int64(o.Sender)}
 }
 
 // young says whether the broker's immunity counts.
@@ -150,7 +158,7 @@ func (v *View) foldCheck(c entry.Raw) error {
 		return nil
 	}
 	v.groups[it.Group].remove(it)
-	it.Checks, it.Next = k.Checks, k.Next
+	it.Checks, it.Others, it.Next, it.Sender = k.Checks, k.Others, k.Next, cmp.Or(Sender(k.Sender), it.Sender)
 	v.groups[it.Group].add(it)
 	v.changed[it.Position] = it.Open
 	return nil
@@ -170,6 +178,7 @@ func (v *View) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 	}
 	it := &item{Open: Open{
 		Position: at.Position, Size: at.Size, Offset: r.QueueOffset, Stored: at.Time, Immunity: immunity(r.Properties), Group: string(group),
+		Sender: SenderIn(r.Properties),
 	}}
 	v.add(it)
 	v.changed[it.Position] = it.Open

@@ -238,7 +238,7 @@ func TestTransactionsAreLoadedAsTheyWereFolded(t *testing.T) {
 			case 2:
 				v.decide(t, one, clock, entry.Decision(1+rng.IntN(3)))
 			case 3:
-				v.fold(t, clock, &entry.CheckTransaction{Half: one, Checks: rng.Int32N(15), Next: clock + rng.Int64N(10_000)})
+				v.fold(t, clock, &entry.CheckTransaction{Half: one, Checks: rng.Int32N(15), Next: clock + rng.Int64N(10_000), Others: 1 + rng.Int32N(3), Sender: rng.Int64N(3)})
 			}
 		}
 		if rng.IntN(3) > 0 {
@@ -252,6 +252,11 @@ func TestTransactionsAreLoadedAsTheyWereFolded(t *testing.T) {
 		}
 		keys := 0
 		require.NoError(t, s.Scan([]byte{prefix}, []byte{prefix + 1}, func(_, _ []byte) bool { keys++; return true }))
+		for _, it := range v.open {
+			if it.Others != 0 {
+				keys-- // that of its sender
+			}
+		}
 		require.Equal(t, v.Len()+len(v.ended.list), keys)
 	}
 }
