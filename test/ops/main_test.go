@@ -129,7 +129,13 @@ func start(t *testing.T, dir string, more ...string) *server {
 // launch starts a server.
 func launch(t *testing.T, dir string, more ...string) *server {
 	t.Helper()
-	s := &server{t: t, dir: dir, cmd: exec.Command(binary, arguments(dir, more...)...), log: newOutput(), ended: make(chan struct{})}
+	return launchBy(t, dir, exec.Command(binary, arguments(dir, more...)...))
+}
+
+// launchBy starts a server by a command that becomes it.
+func launchBy(t *testing.T, dir string, cmd *exec.Cmd) *server {
+	t.Helper()
+	s := &server{t: t, dir: dir, cmd: cmd, log: newOutput(), ended: make(chan struct{})}
 	s.cmd.Stderr = s.log
 	s.cmd.Env = environment()
 	require.NoError(t, s.cmd.Start())
