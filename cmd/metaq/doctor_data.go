@@ -78,7 +78,7 @@ func checkData(f *findings, s daemon.Settings) {
 func checkWritable(f *findings, dir string) {
 	err := unix.Access(dir, unix.W_OK|unix.X_OK)
 	if errors.Is(err, unix.EROFS) {
-		f.add(stateFail, "folder", dir+" is on a file system that is mounted read-only: nothing can be stored",
+		f.add(stateFail, "folder", dir+" is on a file system that is mounted read-only: nothing can be stored, a server serves reads only",
 			"see why (dmesg; Linux does that after errors of the disk), and mount it for writing: mount -o remount,rw MOUNTPOINT")
 		return
 	}

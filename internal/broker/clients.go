@@ -373,6 +373,9 @@ func (p *Pass) Beat(c *Client, h *Heartbeat) (needs []string, err error) {
 		}
 	}
 	p.heard(c, changed)
+	if p.b.shard.ReadOnly() { // a later heartbeat makes them
+		return nil, err
+	}
 	for _, n := range h.Consumers {
 		g := p.b.groupOf([]byte(n.Group))
 		if g == nil || g.RetryQueues > 0 && p.b.topics.Get([]byte(message.RetryTopic(n.Group))) == nil {

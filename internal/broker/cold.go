@@ -64,7 +64,7 @@ func (b *Broker) ColdPull(ctx context.Context, r *PullRequest, dst []byte) ([]by
 	if err := b.EnsureLights(ctx, r.Topic); err != nil {
 		return dst, PullResult{}, err
 	}
-	if err := b.EnsureGroups(ctx, []string{string(r.Group)}); err != nil {
+	if err := b.EnsureGroups(ctx, []string{string(r.Group)}); err != nil && !errors.Is(err, shard.ErrFull) { // reads go on
 		return dst, PullResult{}, err
 	}
 	p := b.coldPass()

@@ -10,12 +10,14 @@ import (
 func (b *Broker) runDiskWatch(ctx context.Context) error {
 	tick := time.NewTicker(b.conf.Load().RetentionPeriod)
 	defer tick.Stop()
+	unmade := b.shard.Full() // see ensureSystem
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
 			b.watchDisk()
+			unmade = unmade && b.makeSystem(ctx) != nil
 		}
 	}
 }

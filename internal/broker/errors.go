@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -86,8 +87,10 @@ func AsError(err error) *Error {
 	switch {
 	case errors.Is(err, shard.ErrBusy):
 		return &Error{Busy, "[PC_SYNCHRONIZED]broker busy: " + err.Error()}
+	case errors.Is(err, shard.ErrFull) && errors.Is(err, syscall.EROFS):
+		return &Error{Unavailable, "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
 	case errors.Is(err, shard.ErrFull):
-		return &Error{Unavailable, "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use)"}
+		return &Error{Unavailable, "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
 	case errors.Is(err, shard.ErrStopped):
 		return &Error{Unavailable, "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):

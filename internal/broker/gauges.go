@@ -73,7 +73,6 @@ func (b *Broker) Gauges() Gauges {
 var (
 	errNotLeading = errors.New("this node does not lead the shard")
 	errFailed     = errors.New("the shard has failed or is stopping")
-	errFull       = errors.New("the disk of the broker is full; sends resume by themselves when there is room")
 )
 
 // Ready is nil while sends are accepted, else why they are not.
@@ -81,14 +80,14 @@ func (b *Broker) Ready() error {
 	if err := b.shard.Failure(); err != nil {
 		return fmt.Errorf("%w: %w", errFailed, err)
 	}
+	if err := b.shard.WhyFull(); err != nil {
+		return AsError(err)
+	}
 	if !b.shard.Leads() {
 		return errNotLeading
 	}
 	if why := b.refusing.Load(); why != nil {
 		return why
-	}
-	if b.shard.Full() {
-		return errFull
 	}
 	return b.shard.Hangs()
 }

@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/view/group"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -76,10 +77,13 @@ func (p *Pass) checkPull(r *PullRequest) (pull, error) {
 		return q, refuse(NoPermission, "the broker[%s] pulling message is forbidden", p.conf.Name)
 	}
 	if q.group = p.b.groupOf(r.Group); q.group == nil {
-		if p.mayCreateGroup(string(r.Group)) {
+		if !p.mayCreateGroup(string(r.Group)) {
+			return q, refuse(GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+		}
+		if !p.b.shard.ReadOnly() {
 			return q, ErrNewGroup
 		}
-		return q, refuse(GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+		q.group = &group.Group{Group: entry.DefaultGroup(string(r.Group))} // a later pull makes it
 	}
 	if !q.group.ConsumeEnable {
 		return q, refuse(NoPermission, "subscription group no permission, %s", r.Group)

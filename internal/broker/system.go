@@ -2,8 +2,10 @@ package broker
 
 import (
 	"context"
+	"errors"
 
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -51,8 +53,16 @@ func systemTopics(c *Config) []entry.Topic {
 	}
 }
 
-// ensureSystem makes the topics and groups that are always there, as far as they are missing.
+// ensureSystem makes the topics and groups that are always there, as far as they are missing. A disk that takes no writes is no error: runDiskWatch
+// makes up for it.
 func (b *Broker) ensureSystem(ctx context.Context) error {
+	if err := b.makeSystem(ctx); !errors.Is(err, shard.ErrFull) {
+		return err
+	}
+	return nil
+}
+
+func (b *Broker) makeSystem(ctx context.Context) error {
 	var missing []entry.Command
 	b.shard.RLock()
 	for _, t := range systemTopics(b.conf.Load()) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -324,6 +325,9 @@ func (l *Log) makeSegment(start message.Position) (*segment, error) {
 		return nil, err
 	}
 	f, err := s.fs.Create(s.path, vfs.WriteCategoryUnspecified) // fresh: whatever had this name is gone
+	if errors.Is(err, syscall.ENOSPC) {
+		err = fmt.Errorf("%w (not even for an empty file: are there inodes? df -i)", err)
+	}
 	if err != nil {
 		return nil, &FailedError{Path: s.path, Op: "create", Err: err}
 	}

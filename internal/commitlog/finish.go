@@ -42,12 +42,21 @@ func (l *Log) resume() error {
 	return nil
 }
 
+// Settled says whether the disk has taken writes since the log was opened. Until then nothing can be synced. Any goroutine.
+func (l *Log) Settled() bool { return l.unfinished.Load() == nil }
+
 // surely is up to where the log is known to be on the disk: the checkpoint, or what the newest promise says.
 func (r *recovery) surely() message.Position { return min(r.Tail, max(r.From, r.synced)) }
 
 // settle brings the disk to what recovery has found, and opens the log for writing. It can be done again.
 func (r *recovery) settle() error {
 	l := r.log
+	if r.cutWaits {
+		if err := r.finishCut(); err != nil {
+			return err
+		}
+		r.cutWaits = false
+	}
 	for _, g := range r.Gaps {
 		if err := l.write(g.patches); err != nil {
 			return l.judge(err)
@@ -152,14 +161,21 @@ func (r *recovery) removeBehind(keep *segment) error {
 	}
 }
 
-// finishCut completes a Truncate that a crash interrupted.
+// finishCut completes a Truncate that a crash interrupted. It comes before all other writes, and takes the lock for them.
 func (r *recovery) finishCut() error {
 	l := r.log
 	to, found, err := l.readCut()
 	if err != nil {
 		return err
 	}
-	if segs := l.segments(); found && len(segs) > 0 && to >= segs[0].start && to <= segs[len(segs)-1].end() {
+	segs := l.segments()
+	if found = found && len(segs) > 0 && to >= segs[0].start && to <= segs[len(segs)-1].end(); found {
+		r.limit = to
+	}
+	if err := l.takeLock(); err != nil {
+		return err
+	}
+	if found {
 		keep := l.segmentOf(to)
 		end := segs[len(segs)-1].end()
 		if keep == segs[len(segs)-1] {

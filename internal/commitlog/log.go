@@ -19,9 +19,9 @@ const lockName = "LOCK"
 // Log is a log on a disk. See the package comment for who may call what.
 type Log struct {
 	opts  Options
-	limit int64 // of a frame
-	lock  io.Closer
-	names vfs.File // the directory, open for good: a name has to be synced even when no other file can be opened
+	limit int64     // of a frame
+	lock  io.Closer // nil until the disk takes writes
+	names vfs.File  // the directory, open for good: a name has to be synced even when no other file can be opened
 	ring  *ring
 
 	// table is the list of segments in order, without gaps; the last one takes the writes. It is replaced, never changed.
@@ -86,16 +86,31 @@ func Open(opts Options) (*Log, error) {
 	if err := makeDir(opts.FS, opts.Dir); err != nil {
 		return nil, fmt.Errorf("make the log's directory: %w", err)
 	}
-	lock, err := opts.FS.Lock(opts.FS.PathJoin(opts.Dir, lockName))
-	if err != nil {
-		return nil, fmt.Errorf("lock the log's directory %s (another process may use it): %w", opts.Dir, err)
-	}
 	opts.RingBytes = 1 << bits.Len(uint(opts.RingBytes-1))
-	l := &Log{opts: opts, lock: lock}
+	l := &Log{opts: opts}
+	if err := l.takeLock(); err != nil && !errors.Is(err, ErrFull) {
+		return nil, err
+	}
 	if err := l.open(); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
 	return l, nil
+}
+
+// takeLock locks the directory unless that is done. It takes a file that can be written, so it may have to wait like any write ([ErrFull]).
+func (l *Log) takeLock() error {
+	if l.lock != nil {
+		return nil
+	}
+	lock, err := l.opts.FS.Lock(l.opts.FS.PathJoin(l.opts.Dir, lockName))
+	if isFull(err) {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	if err != nil {
+		return fmt.Errorf("lock the log's directory %s (another process may use it): %w", l.opts.Dir, err)
+	}
+	l.lock = lock
+	return nil
 }
 
 func (l *Log) open() (err error) {
@@ -227,6 +242,9 @@ func (l *Log) Close() error {
 	l.table.Store(nil)
 	if l.names != nil {
 		errs = append(errs, l.names.Close())
+	}
+	if l.lock == nil {
+		return errors.Join(errs...)
 	}
 	if err := l.lock.Close(); err != nil {
 		errs = append(errs, fmt.Errorf("unlock the log's directory: %w", err))

@@ -95,7 +95,7 @@ func (r *recovery) measure() error {
 			return err
 		}
 		if last > off {
-			r.dirty = s.start + message.Position(last)
+			r.dirty = min(s.start+message.Position(last), r.limit)
 		}
 	}
 	return nil
@@ -129,7 +129,7 @@ func (r *recovery) evidence(s *segment, off int64) error {
 	r.behind.reset(s)
 	for {
 		f, found, err := r.behind.nextFrame(off)
-		if err != nil || !found {
+		if err != nil || !found || f.Position >= r.limit {
 			return err
 		}
 		off = int64(f.end() - s.start)

@@ -148,3 +148,26 @@ func TestALogOpensOnADiskThatTakesNoWrites(t *testing.T) {
 		}
 	}
 }
+
+// A failed sync leaves the note of a cut, and often a file system that is read-only.
+func TestACutWaitsForAReadOnlyFileSystem(t *testing.T) {
+	mem := vfs.NewMem()
+	all := asyncGroups(t, alone(mem), 60, 1)
+	l, _ := open(t, alone(mem))
+	require.NoError(t, l.noteCut(all[20].pos))
+	require.NoError(t, l.Close())
+	disk := states()["read-only"]
+	disk.kinds = append(disk.kinds, errorfs.OpLock)
+	disk.on.Store(true)
+	l, frames := open(t, alone(disk.wrap(mem)))
+	require.Len(t, frames, 20)
+	require.ErrorIs(t, l.EnsureRoom(100), ErrFull)
+	disk.on.Store(false)
+	add(t, l, 2, 21, 100)
+	require.NoError(t, l.Write())
+	_, err := Open(alone(mem))
+	require.ErrorContains(t, err, "another process", "it has the lock now")
+	require.NoError(t, l.Close())
+	_, frames = open(t, alone(mem))
+	require.Len(t, frames, 21)
+}

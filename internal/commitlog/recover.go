@@ -3,7 +3,9 @@ package commitlog
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/metaqio/metaq/message"
@@ -46,6 +48,9 @@ type recovery struct {
 	dirty  message.Position // end of the last byte behind bad that is not zero; 0 until somebody had to know
 	synced message.Position // up to which the entries say that the log had been synced
 	behind scanner          // looks at what lies behind a bad place
+
+	limit    message.Position // nothing counts from here on, says the note of a cut
+	cutWaits bool             // the disk took no writes for finishCut
 }
 
 // Recover makes the log ready for use. It verifies every frame from a position on, which must be 0 or where a frame may begin and up to which the
@@ -65,7 +70,7 @@ func (l *Log) Recover(from message.Position, look func(*Frame) any, fn func(*Fra
 		return Recovery{}, fmt.Errorf("recover log %s: it was recovered already", l.opts.Dir)
 	}
 	begin := time.Now()
-	r := &recovery{log: l, see: look, Recovery: Recovery{From: from, Tail: from}, scan: scanner{still: true}, behind: scanner{still: true}}
+	r := &recovery{log: l, see: look, limit: math.MaxInt64, Recovery: Recovery{From: from, Tail: from}, scan: scanner{still: true}, behind: scanner{still: true}}
 	if err := r.run(fn); err != nil {
 		return r.Recovery, fmt.Errorf("recover log %s: %w", l.opts.Dir, l.advise(err))
 	}
@@ -80,7 +85,8 @@ func (l *Log) Recover(from message.Position, look func(*Frame) any, fn func(*Fra
 }
 
 func (r *recovery) run(fn func(*Frame) error) error {
-	if err := r.finishCut(); err != nil {
+	err := r.finishCut()
+	if r.cutWaits = errors.Is(err, ErrFull); err != nil && !r.cutWaits {
 		return err
 	}
 	if err := r.begin(); err != nil {
@@ -115,6 +121,9 @@ func (r *recovery) begin() error {
 	if len(segs) == 0 {
 		if r.From != 0 {
 			return &CorruptError{File: l.opts.Dir, Position: 0, Why: fmt.Sprintf("there are no segments, but the log should reach position %d", r.From)}
+		}
+		if err := l.takeLock(); err != nil {
+			return err
 		}
 		s, err := l.makeSegment(0)
 		if err != nil {
@@ -154,7 +163,7 @@ func (r *recovery) verify(to *relay) error {
 	r.scan.reset(nil) // a cut may have changed what it read
 	for {
 		s, ok := r.log.find(r.bad)
-		if !ok {
+		if !ok || r.bad >= r.limit {
 			return nil
 		}
 		if r.scan.seg != s {

@@ -16,6 +16,11 @@ func (l *Log) EnsureRoom(n int64) error {
 		}
 		return nil // the next call says what it is
 	}
+	if l.hold.stale != 0 { // the last write was refused
+		if err := l.clean(); errors.Is(err, ErrFull) {
+			return err
+		}
+	}
 	if int64(l.hold.active.end()-l.Tail()) >= n {
 		return nil
 	}

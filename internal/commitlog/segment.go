@@ -215,10 +215,13 @@ func makeDir(fs vfs.FS, dir string) error {
 		parents = append(parents, fs.PathDir(p))
 	}
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
+		if _, missing := fs.Stat(dir); missing == nil && errors.Is(err, syscall.EROFS) {
+			return nil
+		}
 		return err
 	}
 	for _, p := range parents {
-		if err := syncDir(fs, p); err != nil {
+		if err := syncDir(fs, p); err != nil && !errors.Is(err, syscall.EROFS) { // then nothing was made
 			for made := dir; made != parents[len(parents)-1] && fs.Remove(made) == nil; { // unless something is in it, a later start makes it anew
 				made = fs.PathDir(made)
 			}

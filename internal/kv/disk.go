@@ -22,7 +22,7 @@ type disk struct {
 func (d *disk) Open(name string, o ...vfs.OpenOption) (f vfs.File, err error) {
 	var wait time.Duration
 	for {
-		if f, err = d.FS.Open(name, o...); err == nil || !passing(err) || !d.state.again(err, &wait) {
+		if f, err = d.FS.Open(name, o...); err == nil || !passing(err) || !d.state.again(err, false, &wait) {
 			break
 		}
 	}
@@ -49,7 +49,10 @@ func (d *disk) Link(from, to string) error {
 // OpenDir implements vfs.FS: what is synced through a directory must be heard of too.
 func (d *disk) OpenDir(name string) (vfs.File, error) {
 	f, err := d.FS.OpenDir(name)
-	return d.file(f, name), err
+	if err != nil {
+		return nil, err
+	}
+	return &diskFile{File: f, state: d.state, name: name, dir: true}, nil
 }
 
 // GetDiskUsage implements vfs.FS. The engine takes an error for the end, unless it says that nobody can know.
@@ -68,7 +71,7 @@ func (d *disk) file(f vfs.File, name string) vfs.File {
 	if f == nil {
 		return nil
 	}
-	return &diskFile{f, d.state, name}
+	return &diskFile{File: f, state: d.state, name: name}
 }
 
 // diskFile is a file of the store.
@@ -76,6 +79,7 @@ type diskFile struct {
 	vfs.File
 	state *state
 	name  string
+	dir   bool
 }
 
 // ReadAt implements io.ReaderAt. What cannot be read now may be there a moment later: nobody is told before that was tried.
@@ -122,6 +126,9 @@ func (f *diskFile) SyncTo(length int64) (full bool, err error) {
 }
 
 func (f *diskFile) synced(err error) error {
+	if isReadOnly(err) && f.state.existed && !f.state.open.Load() && f.dir { // nothing in it was changed
+		return nil
+	}
 	if err != nil {
 		f.state.broken.CompareAndSwap(nil, &err)
 	}

@@ -12,7 +12,7 @@
 // to [Store.Commit]; a batch may be lost by a crash until [Store.Flush] has
 // returned. Readers ([Store.Get], [Store.Scan]) may run at any time, beside writers; a [Snapshot] stands still.
 //
-// A full disk, or a process that has no file left to open, makes a checkpoint wait until that is over; [Store.Reserve] keeps room for the next one. Reads
+// A full or read-only disk, or a process that has no file left to open, makes a checkpoint wait until that is over; [Store.Reserve] keeps room for the next one. Reads
 // are tried again. A write or sync that fails otherwise is final. A table whose bytes are not what they were is [ErrDamaged], wherever it is found: the
 // store takes nothing more then, and the next [Open] says it at once, so that the views are folded again. What the log has is not concerned by any of it.
 //
@@ -20,7 +20,7 @@
 // What is too large for the engine lies in files beside it ([Store.WriteFile]).
 //
 // Files: store.go (the store), read.go (reads, snapshots), kept.go (records that outlive the log), files.go (files beside it), batch.go (writes), applied.go (the place in the log),
-// disk.go and state.go (full and failing disks, damage), reserve.go, scratch.go (files that nobody reads), format.go.
+// disk.go and state.go (full and failing disks, damage), readonly.go, reserve.go, scratch.go (files that nobody reads), format.go.
 //
 // This is the only package that imports Pebble's engine.
 package kv

@@ -26,7 +26,15 @@ func (s *Store) writeFile(name string, write func(io.Writer) error) error {
 	if err := s.state.failure(); err != nil {
 		return err
 	}
-	return writeSynced(s.fs, s.path(""), name, write)
+	done := make(chan error, 1)
+	go func() { done <- writeSynced(s.fs, s.path(""), name, write) }() // a write that is given up never returns
+	select {
+	case err := <-done:
+		return err
+	case <-s.state.stuck:
+		<-s.state.failed
+		return s.state.err
+	}
 }
 
 // writeSynced writes a file of a folder anew; it is on the disk when there is no error.

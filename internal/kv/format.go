@@ -49,3 +49,13 @@ func formatOf(fs vfs.FS, dir string) (pebble.FormatMajorVersion, error) {
 	}
 	return pebble.FormatMajorVersion(n), nil
 }
+
+// exists says whether a store was made in dir, to the end.
+func exists(fs vfs.FS, dir string) bool {
+	for _, marker := range []string{"format-version", "manifest"} {
+		if value, err := atomicfs.ReadMarker(fs, dir, marker); err != nil || value == "" {
+			return false
+		}
+	}
+	return true
+}

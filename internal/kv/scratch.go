@@ -2,6 +2,7 @@ package kv
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -13,12 +14,12 @@ type scratch struct{ mem *vfs.MemFS }
 
 func newScratch() scratch { return scratch{vfs.NewMem()} }
 
-// sweep removes those that earlier versions left on the disk: the engine would take them up again, and write a new list of its files for that.
-func (c scratch) sweep(fs vfs.FS, dir string) error {
-	names, err := fs.List(dir)
+// sweep removes those that earlier versions left on the disk.
+func (d *disk) sweep(dir string) error {
+	names, err := d.FS.List(dir)
 	for _, n := range names {
-		if c.has(fs, n) {
-			err = errors.Join(err, fs.Remove(fs.PathJoin(dir, n)))
+		if d.scratch.has(d.FS, n) {
+			err = errors.Join(err, d.Remove(d.PathJoin(dir, n)))
 		}
 	}
 	return err
@@ -28,6 +29,12 @@ func (c scratch) sweep(fs vfs.FS, dir string) error {
 func (scratch) has(fs vfs.FS, name string) bool {
 	name = fs.PathBase(name)
 	return strings.HasSuffix(name, ".log") || strings.HasSuffix(name, ".dbtmp") || strings.HasPrefix(name, "OPTIONS-")
+}
+
+// List implements vfs.FS. It hides what sweep had to leave: the engine would take it up again, and write a new list of its files for that.
+func (d *disk) List(dir string) ([]string, error) {
+	names, err := d.FS.List(dir)
+	return slices.DeleteFunc(names, func(n string) bool { return d.scratch.has(d.FS, n) }), err
 }
 
 // Create implements vfs.FS.
@@ -47,10 +54,13 @@ func (d *disk) Rename(from, to string) error {
 	return d.state.patiently(func() error { return d.FS.Rename(from, to) })
 }
 
-// Remove implements vfs.FS.
+// Remove implements vfs.FS. What a read-only file system keeps is removed by a later start.
 func (d *disk) Remove(name string) error {
 	if d.scratch.has(d.FS, name) && d.scratch.mem.Remove(d.PathBase(name)) == nil {
 		return nil
 	}
-	return d.FS.Remove(name)
+	if err := d.FS.Remove(name); !isReadOnly(err) {
+		return err
+	}
+	return nil
 }

@@ -28,6 +28,8 @@ type state struct {
 	dir     string
 	log     *slog.Logger
 	reserve reserve
+	unlock  closeFunc // may be called twice
+	existed bool      // opening the store writes nothing: what is written meanwhile is the background's, and may wait
 
 	open    atomic.Bool   // the store is open: before that, every error is the opener's
 	hurry   chan struct{} // closed when nobody has time any more to wait for room
@@ -43,6 +45,7 @@ type state struct {
 
 func newState(fs vfs.FS, dir string, log *slog.Logger) *state {
 	s := &state{fs: fs, dir: dir, log: log, hurry: make(chan struct{}), failed: make(chan struct{}), stuck: make(chan struct{})}
+	s.unlock = func() error { return nil }
 	s.reserve.open(fs, dir)
 	return s
 }
@@ -82,15 +85,15 @@ func (s *state) admit() {
 	}
 }
 
-// passing says whether an error is gone once somebody else has given something back: room on the disk, or open files.
+// passing says whether an error is gone once somebody else has given something back: room on the disk, the right to write to it, or open files.
 func passing(err error) bool {
-	return isFull(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	return isFull(err) || isReadOnly(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 func isFull(err error) bool { return vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT) }
 
 // again says whether something that ended with err is to be tried once more, after a while.
-func (s *state) again(err error, wait *time.Duration) bool {
+func (s *state) again(err error, write bool, wait *time.Duration) bool {
 	if err == nil {
 		return false
 	}
@@ -101,7 +104,7 @@ func (s *state) again(err error, wait *time.Duration) bool {
 	if isFull(err) && s.reserve.spend(s.log) {
 		return true
 	}
-	if !s.open.Load() {
+	if !s.open.Load() && !(write && s.existed) {
 		return false
 	}
 	select {
@@ -127,7 +130,7 @@ func (s *state) patiently(do func() error) error {
 	for waits := false; ; {
 		s.admit()
 		err := do()
-		if !s.again(err, &wait) {
+		if !s.again(err, true, &wait) {
 			if waits && s.waiting.Add(-1) == 0 {
 				s.log.Info("the views' checkpoint goes on", "dir", s.dir)
 			}

@@ -62,10 +62,11 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 	d := &disk{fs, state, newScratch()}
 	o := options(d, state)
 	defer o.Cache.Unref()
+	state.existed = exists(fs, dir)
 	if o.FormatMajorVersion, err = formatOf(d, dir); err != nil {
 		return nil, err
 	}
-	if err := d.scratch.sweep(fs, dir); err != nil {
+	if err := d.sweep(dir); err != nil {
 		return nil, err
 	}
 	db, err := pebble.Open(dir, o)
@@ -84,7 +85,8 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 		err = damage(err)
 	}
 	if err != nil {
-		return nil, errors.Join(err, db.Close())
+		s.Hurry()
+		return nil, errors.Join(err, s.Close())
 	}
 	state.broken.Store(nil) // it has not come in the way
 	state.open.Store(true)
@@ -191,6 +193,7 @@ func (s *Store) Close() error {
 			return fmt.Errorf("close view store: %w", err)
 		}
 	case <-s.state.stuck: // before, or by what it is still doing in the background
+		return s.state.unlock() // it writes nothing more, and the store may be opened again
 	}
 	return nil
 }

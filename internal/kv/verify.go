@@ -31,7 +31,7 @@ func Verify(fs vfs.FS, dir string) (err error) {
 	if err := noted(fs, dir); err != nil {
 		return err
 	}
-	o := options(fs, state)
+	o := options(&disk{fs, state, newScratch()}, state)
 	defer o.Cache.Unref()
 	o.ReadOnly = true
 	if o.FormatMajorVersion, err = formatOf(fs, dir); err != nil {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -45,11 +46,8 @@ func (s *Server) load() error {
 	if s.fs == nil {
 		return nil
 	}
-	if err := s.fs.MkdirAll(s.dir, 0o755); err != nil {
-		return fmt.Errorf("make folder of the name server: %w", err)
-	}
-	if err := syncDir(s.fs, s.fs.PathDir(s.dir)); err != nil {
-		return fmt.Errorf("sync folder above the name server's: %w", err)
+	if err := s.makeDir(); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
+		return err
 	}
 	path, copied := s.fs.PathJoin(s.dir, fileName), s.fs.PathJoin(s.dir, copyName)
 	saved, err := readState(s.fs, path)
@@ -82,6 +80,17 @@ func (s *Server) load() error {
 	}
 	if err := s.save(s.kv, s.changed); err != nil {
 		s.log.Warn("the name server's file could not be written; that is tried again with the next change", "error", err)
+	}
+	return nil
+}
+
+// makeDir makes the folder. On a disk that takes no writes at the start, the first change does.
+func (s *Server) makeDir() error {
+	if err := s.fs.MkdirAll(s.dir, 0o755); err != nil {
+		return fmt.Errorf("make folder of the name server: %w", err)
+	}
+	if err := syncDir(s.fs, s.fs.PathDir(s.dir)); err != nil {
+		return fmt.Errorf("sync folder above the name server's: %w", err)
 	}
 	return nil
 }
@@ -191,6 +200,11 @@ func (s *Server) save(kv kvConfig, settings map[string]string) error {
 	b, err := json.MarshalIndent(savedState{Format: fileFormat, Version: json.Number(strconv.Itoa(fileVersion)), KV: kv, Settings: settings}, "", "  ")
 	if err != nil {
 		return fmt.Errorf("encode name server file: %w", err)
+	}
+	if _, err := s.fs.Stat(s.dir); errors.Is(err, iofs.ErrNotExist) {
+		if err := s.makeDir(); err != nil {
+			return err
+		}
 	}
 	path := s.fs.PathJoin(s.dir, fileName)
 	b = append(b, '\n')

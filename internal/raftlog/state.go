@@ -8,6 +8,7 @@ import (
 	"io"
 	iofs "io/fs"
 	"log/slog"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -37,6 +38,7 @@ var ErrState = errors.New("no valid term and vote")
 type state struct {
 	damaged  bool // no slot was valid
 	file     vfs.File
+	reopen   vfs.FS // where file is to be opened for writing; nil when it is
 	path     string
 	sequence uint64
 	term     uint64
@@ -74,11 +76,16 @@ func openState(fs vfs.FS, path string) (*state, error) {
 }
 
 func loadState(fs vfs.FS, path string) (*state, error) {
+	s := &state{path: path}
 	f, err := fs.OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	if errors.Is(err, syscall.EROFS) {
+		s.reopen = fs
+		f, err = fs.Open(path)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open raft state %s: %w", path, err)
 	}
-	s := &state{file: f, path: path}
+	s.file = f
 	if err := s.read(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -124,7 +131,8 @@ func (s *state) follow(newest uint64, alone bool, log *slog.Logger) error {
 		return fmt.Errorf("read raft state %s: %w: %s. The log is whole; restore the file from a backup of the last stop, "+
 			"or give this replica an empty folder, so that it gets everything from the others", s.path, ErrState, why)
 	}
-	if err := s.save(max(newest, s.term), 0); err != nil {
+	s.term, s.vote = max(newest, s.term), 0
+	if err := s.save(s.term, 0); err != nil && !errors.Is(err, syscall.EROFS) { // the next term is saved before anything is written
 		return err
 	}
 	s.damaged = false
@@ -134,6 +142,14 @@ func (s *state) follow(newest uint64, alone bool, log *slog.Logger) error {
 
 // save makes term and vote durable.
 func (s *state) save(term, vote uint64) error {
+	if s.reopen != nil {
+		f, err := s.reopen.OpenReadWrite(s.path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return fmt.Errorf("open raft state %s: %w", s.path, err)
+		}
+		_ = s.file.Close() // it was only read
+		s.file, s.reopen = f, nil
+	}
 	var b [slotSize]byte
 	seq := s.sequence + 1
 	binary.BigEndian.PutUint32(b[:], stateMagic)

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
@@ -32,6 +33,7 @@ import (
 type oldFolder struct {
 	t     *testing.T
 	data  string
+	disk  vfs.FS       // nil: the machine's
 	clock atomic.Int64 // ms
 	n     *server.Server
 	c     *remoting.Client
@@ -81,7 +83,7 @@ func (o *oldFolder) open() {
 	require.NoError(o.t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(o.t, err)
-	o.n, err = server.Open(server.Options{Settings: s, Listener: ln, Now: func() time.Time { return time.UnixMilli(o.clock.Load()) }})
+	o.n, err = server.Open(server.Options{Settings: s, Disk: o.disk, Listener: ln, Now: func() time.Time { return time.UnixMilli(o.clock.Load()) }})
 	require.NoError(o.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)

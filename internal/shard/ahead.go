@@ -12,7 +12,7 @@ import (
 const aheadFile = "async"
 
 // Ahead says whether clients may know of messages that the shard has lost: it was open with Async and did not end in order. It is called once, before
-// anybody is told anything; Settle says that it has ended in order. With an error, a crash of this process will not be noticed.
+// anybody is told anything; Settle says that it has ended in order. With an error, a crash of this process is not noticed until Run has made up for it.
 func Ahead(o Options) (lost bool, err error) {
 	o.ensureDefaults()
 	path := o.FS.PathJoin(o.Dir, aheadFile)
@@ -33,12 +33,18 @@ func Ahead(o Options) (lost bool, err error) {
 	return false, errors.Join(f.Close(), syncFolder(o.FS, o.Dir))
 }
 
+// markAhead makes the file if the disk did not take it at the start. REQUIRES: Async.
+func (s *Shard) markAhead() {
+	_, err := Ahead(s.opts)
+	s.marked.Store(err == nil)
+}
+
 // Settle says that everything clients know is on the disk.
 func Settle(o Options) error {
 	o.ensureDefaults()
 	path := o.FS.PathJoin(o.Dir, aheadFile)
 	if err := o.FS.Remove(path); err != nil {
-		if errors.Is(err, iofs.ErrNotExist) {
+		if _, err := o.FS.Stat(path); errors.Is(err, iofs.ErrNotExist) { // a read-only file system does not say so
 			return nil
 		}
 		return fmt.Errorf("remove %s: %w", path, err)

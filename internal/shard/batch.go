@@ -14,8 +14,8 @@ var (
 	ErrStopped = errors.New("shard is stopped")
 	// ErrNotLeader: another replica leads.
 	ErrNotLeader = errors.New("shard is not led by this node")
-	// ErrFull: the disk has no room. Nothing was stored; it may be tried again.
-	ErrFull = errors.New("disk is full")
+	// ErrFull: the disk has no room, or is read-only; the error around it has the cause. Nothing was stored; it may be tried again.
+	ErrFull = errors.New("disk takes no writes")
 	// ErrBusy: too much is under way that is not committed yet.
 	ErrBusy = errors.New("too many uncommitted bytes")
 	// ErrTooLarge: the batch does not fit into one frame.

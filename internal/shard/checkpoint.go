@@ -30,7 +30,7 @@ type checkpoint struct {
 // beginCheckpoint takes down what the views say has changed and writes it in the
 // background. REQUIRES: the caller holds the tail.
 func (s *Shard) beginCheckpoint() {
-	if s.checkpoint.busy.Load() || s.tail.failed {
+	if s.checkpoint.busy.Load() || s.tail.failed || !s.log.Settled() { // what views hand over has to be written: they say it once
 		return
 	}
 	at := kv.Applied{Position: s.Applied(), Index: s.checkpoint.index, Term: s.checkpoint.term}

@@ -3,10 +3,60 @@ package shard
 import (
 	"errors"
 	"fmt"
+	"syscall"
 
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
 )
+
+// refusal is why the newest messages could not be stored.
+type refusal struct {
+	err   error // an ErrFull
+	bytes int64 // that they had
+}
+
+// Full says whether messages are refused because the disk takes no writes. Any goroutine.
+func (s *Shard) Full() bool { return s.full.Load() != nil }
+
+// WhyFull is the [ErrFull] that messages are refused with, or nil. Any goroutine.
+func (s *Shard) WhyFull() error {
+	if r := s.full.Load(); r != nil {
+		return r.err
+	}
+	return nil
+}
+
+// ReadOnly says whether the disk does not even take commands. Any goroutine.
+func (s *Shard) ReadOnly() bool {
+	err := s.WhyFull()
+	return err != nil && (!s.Leads() || errors.Is(err, syscall.EROFS))
+}
+
+// noteFull notes that the log did not take so many bytes, and returns the error for their batches.
+func (s *Shard) noteFull(cause error, bytes int64) error {
+	r := &refusal{fmt.Errorf("%w: %w", ErrFull, cause), bytes}
+	switch {
+	case s.full.Swap(r) != nil:
+	case errors.Is(cause, syscall.EROFS):
+		s.opts.Log.Warn("the file system is read-only: nothing can be stored, reads go on; it goes on by itself when that is over", "dir", s.opts.Dir,
+			"error", cause, "do", "see why (dmesg), then: mount -o remount,rw")
+	default:
+		s.opts.Log.Warn("the disk is full: nothing can be stored, reads go on; it goes on by itself when there is room", "dir", s.opts.Dir, "error", cause)
+	}
+	return r.err
+}
+
+func (s *Shard) noteRoom() {
+	s.full.Store(nil)
+	s.opts.Log.Info("the disk takes messages again", "dir", s.opts.Dir)
+}
+
+// lookForRoom finds out that the disk takes writes again: nobody may send to a server that is not ready. REQUIRES: the caller holds the tail.
+func (s *Shard) lookForRoom() {
+	if r := s.full.Load(); r != nil && s.log.EnsureRoom(r.bytes+s.reserve()) == nil {
+		s.noteRoom()
+	}
+}
 
 // What a full disk leaves of the last segment is given out in order: messages leave a reserve, commands without messages a quarter of it, and the rest
 // is for retention's word, which makes room, and for a leader's first entry.
@@ -27,9 +77,7 @@ func (s *Shard) mayUseReserve(b *Batch) bool {
 // REQUIRES: the caller holds the tail.
 func (s *Shard) lead() error {
 	if err := s.log.EnsureRoom(commitlog.HeaderSize); errors.Is(err, commitlog.ErrFull) {
-		if !s.full.Swap(true) {
-			s.opts.Log.Warn("the disk is full: nothing can be stored, reads go on; it goes on by itself when there is room", "dir", s.opts.Dir, "error", err)
-		}
+		_ = s.noteFull(err, 0)
 		return nil
 	}
 	if err := s.node.Campaign(); err != nil {

@@ -32,8 +32,7 @@ func (s *Shard) admit(batches []*Batch) []*Batch {
 			kept = append(kept, b)
 			continue
 		}
-		s.full.Store(true)
-		b.Err = fmt.Errorf("%w: %w", ErrFull, err)
+		b.Err = s.noteFull(err, size)
 		b.Done(b)
 	}
 	return kept
@@ -83,8 +82,8 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 		return 0, s.takeBack(batches, begin, err)
 	}
 	s.tail.lazy = lazy
-	if s.full.Load() && slices.ContainsFunc(batches, func(b *Batch) bool { return len(b.Msgs) > 0 }) {
-		s.full.Store(false)
+	if s.Full() && slices.ContainsFunc(batches, func(b *Batch) bool { return len(b.Msgs) > 0 }) {
+		s.noteRoom()
 	}
 	for _, g := range s.tail.groups {
 		index := s.node.NextIndex()
@@ -187,8 +186,7 @@ func (s *Shard) takeBack(batches []*Batch, begin message.Position, err error) er
 		s.failTail(err)
 		return s.Failure()
 	case errors.Is(err, commitlog.ErrFull):
-		s.full.Store(true)
-		return fmt.Errorf("%w: %w", ErrFull, err)
+		return s.noteFull(err, 0)
 	}
 	return err
 }

@@ -30,6 +30,12 @@ func (s *Shard) Run(ctx context.Context) error {
 				hung = err != nil
 				s.noteHang(err)
 			}
+			if s.opts.Durability == Async && !s.marked.Load() {
+				s.do(s.markAhead)
+			}
+			if s.Full() {
+				s.do(s.lookForRoom)
+			}
 			switch {
 			case len(s.opts.Voters) == 1 && !s.Leads():
 				s.do(s.tick) // it may have to begin

@@ -161,9 +161,10 @@ type Shard struct {
 	checkpoint checkpoint
 	// remembering is held while the second copy of what the log does not say any more is written.
 	remembering sync.Mutex
-	applied     atomic.Int64  // position after the last folded frame
-	leads       atomic.Uint64 // term in which this replica leads, 0: it does not
-	full        atomic.Bool   // the newest messages were refused because the disk is full
+	applied     atomic.Int64            // position after the last folded frame
+	leads       atomic.Uint64           // term in which this replica leads, 0: it does not
+	full        atomic.Pointer[refusal] // nil while messages can be stored
+	marked      atomic.Bool             // see markAhead
 	closing     sync.WaitGroup
 	closed      chan struct{}
 }
@@ -187,7 +188,7 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	}
 	rec, err := s.open()
 	if errors.Is(err, syscall.EROFS) {
-		err = fmt.Errorf("its file system is read-only, and nothing was changed: make it writable (mount -o remount,rw), then start again: %w", err)
+		err = fmt.Errorf("it has to be made or mended, but its file system is read-only; nothing was changed: make it writable (mount -o remount,rw), then start again: %w", err)
 	}
 	if err != nil {
 		return nil, rec, errors.Join(fmt.Errorf("open shard %s: %w", o.Dir, err), s.closeParts())
@@ -266,7 +267,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 
 // makeFolder makes a shard's folder, and sees to it that a power cut does not take it away again.
 func makeFolder(fs vfs.FS, dir string) error {
-	if err := fs.MkdirAll(dir, 0o755); err != nil {
+	if err := fs.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, syscall.EROFS) { // if it is missing, the next step says so
 		return fmt.Errorf("make folder: %w", err)
 	}
 	parent := fs.PathDir(dir)
@@ -274,7 +275,7 @@ func makeFolder(fs vfs.FS, dir string) error {
 	if err != nil {
 		return fmt.Errorf("open folder %s: %w", parent, err)
 	}
-	if err := errors.Join(d.Sync(), d.Close()); err != nil {
+	if err := errors.Join(d.Sync(), d.Close()); err != nil && !errors.Is(err, syscall.EROFS) {
 		return fmt.Errorf("sync folder %s: %w", parent, err)
 	}
 	return nil
@@ -396,13 +397,4 @@ func (s *Shard) DiskSize() (total, free int64) {
 		return 0, 0
 	}
 	return int64(u.TotalBytes), int64(u.AvailBytes)
-}
-
-// Full says whether messages are refused because the disk is full. Any goroutine.
-func (s *Shard) Full() bool {
-	if !s.full.Load() {
-		return false
-	}
-	total, free := s.DiskSize()
-	return total == 0 || free < s.opts.SegmentBytes // else the next message will find that there is room
 }

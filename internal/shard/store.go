@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
 	"syscall"
 
 	"github.com/metaqio/metaq/internal/commitlog"
@@ -13,7 +14,6 @@ import (
 // errUnfit says that the store of the views is whole, and not that of this log.
 var errUnfit = errors.New("views/ does not belong to this log")
 
-// viewsDir is the folder of the store.
 // viewsName is the folder of the store, beside that of the log.
 const viewsName = "views"
 
@@ -73,12 +73,26 @@ func (s *Shard) loadAll() error {
 func (s *Shard) reachesLog() error {
 	at, start := s.store.Applied(), s.log.Start()
 	switch {
-	case at.Index == 0 && (start > 0 || len(s.log.Segments()) > 1):
+	case at.Index == 0 && (start > 0 || len(s.log.Segments()) > 1 && s.canMakeStore()): // else the whole log is folded in memory
 		return fmt.Errorf("%w: it is missing, or empty", errUnfit)
 	case at.Position < start:
 		return fmt.Errorf("%w: it ends at position %d, and the log begins at %d. An old copy of views/ was put there", errUnfit, at.Position, start)
 	}
 	return nil
+}
+
+// canMakeStore says whether the disk takes the files of a new store and its first checkpoint.
+func (s *Shard) canMakeStore() bool {
+	const files = 8
+	disk, dir := s.opts.FS, s.viewsDir()+".probe"
+	defer func() { _ = disk.RemoveAll(dir) }() // nobody reads it
+	for i := range files {
+		if disk.MkdirAll(disk.PathJoin(dir, strconv.Itoa(i)), 0o755) != nil {
+			return false
+		}
+	}
+	total, free := s.DiskSize()
+	return total == 0 || free >= usualCheckpoint
 }
 
 // errFound ends a look for a frame.
