@@ -19,14 +19,14 @@ type Receipts struct {
 	Void bool
 }
 
-// covers says whether some of the messages are among those given.
-func (r *Receipts) covers(base message.QueueOffset, b uint64) bool {
+// among gives those of its bits whose messages are among others.
+func (r *Receipts) among(base message.QueueOffset, b uint64) (found uint64) {
 	for ; b != 0; b &= b - 1 {
-		if i := base + message.QueueOffset(bits.TrailingZeros64(b)) - r.Base; i >= 0 && i < 64 && r.Bits>>i&1 == 1 {
-			return true
+		if i := base + message.QueueOffset(bits.TrailingZeros64(b)) - r.Base; i >= 0 && i < 64 {
+			found |= r.Bits & (1 << i)
 		}
 	}
-	return false
+	return found
 }
 
 // pendingAck is what this pass acknowledges of a pop.
@@ -103,7 +103,9 @@ func (p *Pass) held(r *AckRequest, d *destination, off message.QueueOffset, now 
 	case h == pop.HeldOther:
 		return false, refuse(BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it was popped again since, or the receipt is forged",
 			off, r.Queue, r.Topic, r.Group)
-	case h == pop.HeldEnded, r.Time+r.Invisible <= now:
+	case h == pop.HeldEnded && now < r.Time+r.Invisible:
+		return false, refuse(BadReceipt, "the receipt for message %d of queue %d of %s is over: its time (invisibleTime) was made shorter, and it comes again", off, r.Queue, r.Topic)
+	case r.Time+r.Invisible <= now:
 		return false, refuse(BadReceipt, "the receipt for message %d of queue %d of %s is over: the message was popped at %d for %d ms (invisibleTime), and it is %d",
 			off, r.Queue, r.Topic, r.Time, r.Invisible, now)
 	case off >= p.b.offsets.Of(r.Group, r.Topic).At(r.Queue), r.Time > now+1000:

@@ -206,17 +206,20 @@ func (b *Broker) Landed(batch *shard.Batch, pops []*Popped, acks []Receipts) {
 	}
 	for i := range acks {
 		a := &acks[i]
-		if !a.Hidden {
-			b.Stats.PopAcks.Add(int64(bits.OnesCount64(a.Bits)))
-		}
 		if a.Order { // the queue may be free
 			if w := b.poppers.look(a.Group, popOrigin(a.Group, a.Topic)); w != nil {
 				w.waiters.NotifyAll()
 			}
 		}
+		late := uint64(0)
 		for j := range refused {
-			r := &refused[j]
-			a.Void = a.Void || r.Bits != 0 && r.Time == a.Time && r.Queue == a.Queue && a.covers(r.Offset, r.Bits) && r.Group == a.Group && r.Topic == a.Topic
+			if r := &refused[j]; r.Hide == a.Hidden && r.Time == a.Time && r.Queue == a.Queue && r.Group == a.Group && r.Topic == a.Topic {
+				late |= a.among(r.Offset, r.Bits)
+			}
+		}
+		a.Void = late != 0
+		if !a.Hidden {
+			b.Stats.PopAcks.Add(int64(bits.OnesCount64(a.Bits &^ late)))
 		}
 	}
 }

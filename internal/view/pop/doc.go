@@ -20,5 +20,5 @@
 // Read under the shard's state lock (shared), changed under it (exclusive).
 //
 // Files: view.go (fold), lease.go (what one pop gave), queue.go (a queue's leases),
-// order.go (pops in order), keep.go (records that outlive the log), query.go (questions), mode.go, store.go (load and checkpoint).
+// order.go (pops in order), keep.go (records that outlive the log), returned.go, query.go (questions), mode.go, store.go (load and checkpoint).
 package pop

@@ -13,11 +13,12 @@ type Refusal struct {
 	Queue        int32
 	Time         int64               // of the pop
 	Offset       message.QueueOffset // of a pop that would have given messages, the group's offset; else of the first message
-	Bits         uint64              // of the messages from there that are out still, or on their way back; of a pop, 0
+	Bits         uint64              // of the messages from there that are out still, or come again; of a pop, 0
+	Hide         bool                // it was a change of their time
 }
 
 func (v *View) refuse(t *table, queue int32, time int64, from message.QueueOffset, b uint64) {
-	v.refused = append(v.refused, Refusal{t.group, t.topic, queue, time, from, b})
+	v.refused = append(v.refused, Refusal{t.group, t.topic, queue, time, from, b, false})
 }
 
 // Refused is what did not count of the entry that was folded last. It is for the Done of that entry's batches.
@@ -28,20 +29,19 @@ type Held byte
 
 // What may have become of it.
 const (
-	NotHeld   Held = iota // it is not out: acknowledged, returned, or never popped
+	NotHeld   Held = iota // it is not out: acknowledged, returned long ago, or never popped
 	HeldOut               // the group has it
-	HeldEnded             // its time is over, and it is on its way back
+	HeldEnded             // its time is over, and it comes again
 	HeldOther             // another pop gave it: the receipt is not the one
 )
 
 // Held says what became of a message that the receipt of a pop at a time is for.
 func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, time int64) Held {
-	q := v.find(group, topic).queue(queue)
-	if q == nil {
-		return NotHeld
+	var l *lease
+	var o *ordered
+	if q := v.find(group, topic).queue(queue); q != nil {
+		l, o = q.find(off), q.order
 	}
-	l := q.find(off)
-	o := q.order
 	switch {
 	case l != nil && l.ended:
 		return HeldEnded
@@ -49,6 +49,8 @@ func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, t
 		return HeldOut
 	case l != nil, o.has(off):
 		return HeldOther
+	case v.returned.among(group, topic, queue, off, 1, time) != 0:
+		return HeldEnded
 	}
 	return NotHeld
 }

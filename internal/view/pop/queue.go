@@ -140,6 +140,9 @@ func (q *queue) leave(a *entry.Acked, back bool) (stay, missing uint64) {
 		}
 		taken := l.left & window(rest, a.Base, l.base)
 		rest &^= window(taken, l.base, a.Base)
+		if back {
+			q.view.returned.add(l, taken)
+		}
 		q.take(l, taken)
 	}
 	q.tidy()
@@ -151,7 +154,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 	if !l.single {
 		one := q.view.lease()
 		i := int(c.Offset - l.base)
-		one.queue, one.base, one.all, one.left, one.first, one.single = q, c.Offset, 1, 1, l.first, true
+		one.queue, one.base, one.all, one.left, one.first, one.popped, one.single = q, c.Offset, 1, 1, l.first, l.popped, true
 		one.places = entry.AppendPlace(one.places[:0], entry.Place{}, l.place(i))
 		q.take(l, 1<<i)
 		q.tidy()
@@ -164,7 +167,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 		l = one
 	}
 	l.leaveHeap()
-	l.popped, l.due = max(l.popped, c.Time), c.Time+c.Invisible
+	l.first, l.popped, l.due = min(l.first, c.Time), max(l.popped, c.Time), c.Time+c.Invisible // the clock may have been set back
 	q.view.due.add(l)
 	q.mark()
 }

@@ -28,8 +28,9 @@ type View struct {
 	taken   message.Position   // the first record that was popped since then
 	writing message.Position   // the first one that was popped before that, and is not known to be in the store
 
-	refused []Refusal // of the entry at index
-	index   uint64
+	returned returned
+	refused  []Refusal // of the entry at index
+	index    uint64
 
 	dirty   []*queue             // since the last checkpoint
 	changed map[modeKey]struct{} // modes
@@ -127,21 +128,22 @@ func (v *View) foldPop(r *entry.RawPop) {
 	}
 }
 
-// foldAcks takes messages out. Those that are not out do no harm: a client that gets no answer in time acknowledges again, while the first is on its way.
+// foldAcks takes messages out. Those that were acknowledged do no harm: a client that gets no answer in time acknowledges again, while the first is on its way.
 func (v *View) foldAcks(r *entry.RawAcks, back bool) {
 	t := v.find(r.Group, r.Topic)
 	for i := range r.Items {
 		a := &r.Items[i]
-		q := t.queue(a.Queue)
-		if q == nil {
-			continue
+		stay, missing := uint64(0), a.Bits
+		if q := t.queue(a.Queue); q != nil {
+			stay, missing = q.leave(a, back)
+			if o := q.order; o != nil && !back {
+				ordered := missing & window(o.left, o.base, a.Base)
+				stay |= v.ackInOrder(q, &entry.Acked{Queue: a.Queue, Time: a.Time, Base: a.Base, Bits: ordered})
+				missing &^= ordered
+			}
 		}
-		stay, missing := q.leave(a, back)
-		if back {
-			continue
-		}
-		if stay |= v.ackInOrder(q, &entry.Acked{Queue: a.Queue, Time: a.Time, Base: a.Base, Bits: missing}); stay != 0 {
-			v.refused = append(v.refused, Refusal{string(r.Group), string(r.Topic), a.Queue, a.Time, a.Base, stay})
+		if stay |= v.returned.among(r.Group, r.Topic, a.Queue, a.Base, missing, a.Time); stay != 0 && !back {
+			v.refused = append(v.refused, Refusal{string(r.Group), string(r.Topic), a.Queue, a.Time, a.Base, stay, false})
 		}
 	}
 }
@@ -157,7 +159,7 @@ func (v *View) foldHide(c *entry.HidePop) {
 			return
 		}
 	}
-	v.refused = append(v.refused, Refusal{c.Group, c.Topic, c.Queue, c.Was, c.Offset, 1})
+	v.refused = append(v.refused, Refusal{c.Group, c.Topic, c.Queue, c.Was, c.Offset, 1, true})
 }
 
 func (v *View) foldEnd(before int64) {

@@ -94,6 +94,7 @@ type key struct {
 
 // model is the same as the view, message by message.
 type model struct {
+	late map[key]int64 // receipts before this time are of a pop that was returned
 	*rig
 	rng  *rand.Rand
 	now  int64
@@ -117,7 +118,7 @@ func (m *model) pop() {
 	hidden := m.rng.Int64N(100)
 	m.fold(&entry.Pop{Group: "G", Topic: "T", Time: m.now, Invisible: hidden, Items: []entry.Popped{popped(q, from, base, b, next)}})
 	if wrong {
-		require.Equal(m.t, []Refusal{{"G", "T", q, m.now, from, 0}}, m.view.Refused())
+		require.Equal(m.t, []Refusal{{"G", "T", q, m.now, from, 0, false}}, m.view.Refused())
 		return
 	}
 	require.Empty(m.t, m.view.Refused())
@@ -140,8 +141,8 @@ func (m *model) ack() {
 	for rest := a.Bits; rest != 0; rest &= rest - 1 {
 		k := key{a.Queue, a.Base + message.QueueOffset(bits.TrailingZeros64(rest))}
 		switch h := m.out[k]; {
-		case h == nil: // acknowledged before
-		case !h.ended && h.first <= a.Time && a.Time <= h.popped:
+		case h == nil && a.Time >= m.late[k]: // acknowledged before
+		case h != nil && !h.ended && h.first <= a.Time && a.Time <= h.popped:
 			delete(m.out, k)
 		default:
 			stay |= rest & -rest
@@ -150,7 +151,7 @@ func (m *model) ack() {
 	if stay == 0 {
 		require.Empty(m.t, m.view.Refused())
 	} else {
-		require.Equal(m.t, []Refusal{{"G", "T", a.Queue, a.Time, a.Base, stay}}, m.view.Refused())
+		require.Equal(m.t, []Refusal{{"G", "T", a.Queue, a.Time, a.Base, stay, false}}, m.view.Refused())
 	}
 }
 
@@ -183,7 +184,9 @@ func (m *model) end() {
 func (m *model) giveBack() {
 	for _, e := range m.view.Ended(nil, 1+m.rng.IntN(20)) {
 		m.fold(&entry.ReturnPops{Group: e.Group, Topic: e.Topic, Items: []entry.Acked{{Queue: e.Queue, Base: e.Offset, Bits: 1}}})
-		delete(m.out, key{e.Queue, e.Offset})
+		k := key{e.Queue, e.Offset}
+		m.late[k] = m.out[k].popped + 1
+		delete(m.out, k)
 	}
 }
 
@@ -235,7 +238,7 @@ func (m *model) check() {
 func TestTheViewIsAListOfMessages(t *testing.T) {
 	for seed := range uint64(20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := &model{rig: newRig(t), rng: rand.New(rand.NewPCG(seed, 8)), now: 1 << 40, out: map[key]*held{}}
+			m := &model{late: map[key]int64{}, rig: newRig(t), rng: rand.New(rand.NewPCG(seed, 8)), now: 1 << 40, out: map[key]*held{}}
 			for range 400 {
 				m.now += m.rng.Int64N(10)
 				switch m.rng.IntN(12) {
@@ -255,6 +258,7 @@ func TestTheViewIsAListOfMessages(t *testing.T) {
 					}
 				case 11:
 					m.reload()
+					clear(m.late)
 				}
 				m.check()
 			}
