@@ -35,17 +35,6 @@ func appendNumber(dst []byte, props int, name string, n int64) []byte {
 	return message.AppendPropertyAt(dst, props, name, strconv.AppendInt(room[:0], n, 10))
 }
 
-// room is how many bytes of properties are kept for what is added when the message leaves.
-func (p parking) room() int {
-	if p.half {
-		return halfRoom
-	}
-	return 0
-}
-
-// halfRoom is more than TRANSACTION_CHECK_TIMES and TIMER_OUT_MS take.
-const halfRoom = 64
-
 // sendTimed parks a message that is to be delivered later, or sends it at once when its time has come.
 func (p *Pass) sendTimed(r *SendRequest, d *destination, queueID int32, info *scanned) (Sent, error) {
 	park, err := p.parkingOf(r, info)

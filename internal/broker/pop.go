@@ -334,7 +334,7 @@ func (p *Pass) pick4Pop(q *popping, d *destination, from *queue.Queue, c *cursor
 		if first < 0 {
 			first = e.Offset
 		}
-		if q.Order && e.Offset >= first+64 {
+		if q.Order && e.Offset >= first+64 || got.count > 0 && got.bytes+int(e.Size) > p.conf.MaxPullBytes {
 			return e.Offset, nil
 		}
 		got.take(e)

@@ -151,10 +151,8 @@ func (b *Broker) returnBatch(ctx context.Context, term uint64, ended []pop.Ended
 			}
 			continue
 		}
-		if r.send != nil {
-			if limit -= len(r.send.Body) + len(r.send.Properties); limit < 0 && len(list) > 0 {
-				break
-			}
+		if limit -= int(r.Place.Size) + copyRoom; limit < 0 && len(list) > 0 {
+			break
 		}
 		list = append(list, r)
 	}
@@ -247,19 +245,22 @@ func (b *Broker) comeBack(ctx context.Context, e *pop.Ended) (r returned, err er
 		return r, err
 	}
 	origin := popOrigin(e.Group, e.Topic)
-	if rec.ReconsumeTimes >= g.RetryMaxTimes {
+	to, reason := e.Topic, maxAttempts
+	if to == origin {
+		to = message.PopRetryTopicV2(e.Group, origin)
+	}
+	if len(to) > message.MaxLongTopic {
+		reason = noRoom
+	}
+	if rec.ReconsumeTimes >= g.RetryMaxTimes || reason == noRoom {
 		r.dead = true
 		rec.Topic = []byte(origin)
-		r.send = b.deadCopy(e.Group, &rec, maxAttempts, "")
+		r.send = b.deadCopy(e.Group, &rec, reason, "")
 		return r, b.ensureTopic(ctx, entry.Topic{Name: string(r.send.Topic), ReadQueues: 1, WriteQueues: 1, Perm: permReadWrite})
 	}
 	if b.pulls(e.Group, origin) {
 		r.send, err = b.forPullers(ctx, e.Group, origin, &rec)
 		return r, err
-	}
-	to := e.Topic
-	if to == origin {
-		to = message.PopRetryTopicV2(e.Group, origin)
 	}
 	r.send = b.copyOf(&rec, to)
 	r.send.arrived = true // whatever delay the message had once
@@ -267,7 +268,7 @@ func (b *Broker) comeBack(ctx context.Context, e *pop.Ended) (r returned, err er
 	for _, p := range [...]struct{ name, value string }{
 		{message.PropertyFirstPopTime, strconv.FormatInt(e.Popped, 10)}, {message.PropertyOriginGroup, e.Group},
 	} {
-		if _, ok := message.Property(rec.Properties, p.name); !ok && len(r.send.Properties)+len(p.name)+len(p.value) < message.MaxProperties-ownRoom {
+		if _, ok := message.Property(rec.Properties, p.name); !ok {
 			r.send.Properties = message.AppendProperty(r.send.Properties, p.name, p.value)
 		}
 	}

@@ -35,7 +35,7 @@ func (b *Broker) forPullers(ctx context.Context, group, topic string, rec *messa
 	send := b.copyOf(rec, name)
 	send.arrived = true // it has waited
 	send.QueueID = rand.Int32N(max(min(g.RetryQueues, retry.ReadQueues, retry.WriteQueues), 1))
-	send.Properties = retryProperties(rec, 0)
+	send.Properties = fitting(retryProperties(rec, 0), rec)
 	return send, nil
 }
 
@@ -100,7 +100,7 @@ func (b *Broker) readLeftOver(ctx context.Context, l *leftOver) (list []returned
 	}
 	limit := min(deliverBytes, b.shard.MaxBatch()/2)
 	for i, e := range entries {
-		if limit -= int(e.Size); limit < 0 && i > 0 || b.returns.waits(e.Position, b.now()) {
+		if limit -= int(e.Size) + copyRoom; limit < 0 && i > 0 || b.returns.waits(e.Position, b.now()) {
 			break
 		}
 		r := returned{Ended: l.of(e)}

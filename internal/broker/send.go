@@ -2,7 +2,6 @@ package broker
 
 import (
 	"bytes"
-	"errors"
 	"math/rand/v2"
 	"net/netip"
 	"strconv"
@@ -11,7 +10,6 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
-	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/internal/view/txn"
 	"github.com/metaqio/metaq/message"
 )
@@ -40,6 +38,7 @@ type SendRequest struct {
 	resumed  bool             // an internal one: it is a half message again
 	sender   txn.Sender       // of one that is resumed
 	prepared message.Position // of the half message that is committed; 0: none is
+	lean     bool             // there is no room for informative properties
 	reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 
@@ -206,9 +205,6 @@ func (p *Pass) chooseQueue(r *SendRequest, d *destination) (int32, error) {
 }
 
 func (p *Pass) sendOne(r *SendRequest, d *destination, queueID int32) (Sent, error) {
-	if len(r.Properties) > message.MaxProperties {
-		return Sent{}, propertiesTooLarge(len(r.Properties), message.MaxProperties)
-	}
 	info := scan(r.Properties)
 	if !info.half {
 		if err := checkFlags(r); err != nil {
@@ -244,12 +240,8 @@ func checkFlags(r *SendRequest) error {
 	return nil
 }
 
-func propertiesTooLarge(n, limit int) error {
-	return refuse(MessageIllegal, "the properties have %d bytes, the limit is %d", n, limit)
-}
-
-// add encodes one message into the batch.
-func (p *Pass) add(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
+// encode encodes one message into the batch; it may be errNoRoom.
+func (p *Pass) encode(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
 	rec := message.Record{
 		Topic: d.name, Body: r.Body, QueueID: queueID, Flag: r.Flag, SysFlag: p.sysFlag(r, d), ReconsumeTimes: r.Reconsumed,
 		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost, PreparedOffset: int64(r.prepared),
@@ -263,6 +255,9 @@ func (p *Pass) add(r *SendRequest, d *destination, queueID int32, info *scanned,
 		return Sent{}, refuse(InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", rec.QueueID, target.name, len(target.queues.Queues))
 	}
 	lights, err := p.lightsOf(&r.Properties, info, d, r.internal)
+	if err == nil && !r.isCopy(d) {
+		err = checkProperties(r.Properties, info, len(lights))
+	}
 	if err != nil {
 		return Sent{}, err
 	}
@@ -281,8 +276,8 @@ func (p *Pass) add(r *SendRequest, d *destination, queueID int32, info *scanned,
 		dst = message.AppendPropertyAt(dst, props, message.PropertyRealQueueID, strconv.Itoa(int(queueID)))
 		dst = park.appendProperty(dst, props, dst[keyAt:keyAt+keyLen])
 	}
-	if size, limit := len(dst)-props, message.MaxProperties-park.room(); size > limit {
-		return Sent{}, propertiesTooLarge(size, limit)
+	if len(dst)-props > message.MaxProperties {
+		return Sent{}, errNoRoom
 	}
 	if dst, err = message.EndRecord(dst, start, props); err != nil {
 		return Sent{}, err
@@ -344,7 +339,9 @@ func (p *Pass) appendProperties(dst []byte, r *SendRequest, info *scanned) (out 
 		dst = message.AppendWithout(dst, props, message.PropertyDelayLevel)
 		dst = message.AppendPropertyAt(dst, at, message.PropertyDelayLevel, "-1")
 		letter := deadLetter{reason: r.dead, attempts: r.Reconsumed, client: r.BornHost.String(), at: p.b.now()}
-		dst = letter.append(dst, at)
+		if !r.lean {
+			dst = letter.append(dst, at)
+		}
 		*info = scan(dst[at:])
 	case info.receipt:
 		dst = message.AppendWithout(dst, props, message.PropertyPopReceipt)
@@ -362,6 +359,9 @@ func (p *Pass) appendProperties(dst []byte, r *SendRequest, info *scanned) (out 
 		dst = message.AppendUniqueKey(dst)
 		keyLen = len(dst) - keyAt
 		dst = append(dst, 2)
+	}
+	if r.lean {
+		return dst, keyAt, keyLen
 	}
 	own := p.b.ownProperties.Load()
 	if info.own {
@@ -385,113 +385,4 @@ func (p *Pass) appendMissing(dst []byte, at int) []byte {
 		}
 	}
 	return dst
-}
-
-// sendBatch encodes the members of a batch; all of them or none.
-func (p *Pass) sendBatch(r *SendRequest, d *destination, queueID int32) (Sent, error) {
-	if len(d.name) > message.MaxTopic {
-		return Sent{}, refuse(MessageIllegal, "a batch cannot be sent to topic %s: its name has %d bytes, the limit for batches is %d", d.topic.Name, len(d.name), message.MaxTopic)
-	}
-	if int(queueID) >= len(d.queues.Queues) {
-		return Sent{}, refuse(InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", queueID, d.topic.Name, len(d.queues.Queues))
-	}
-	if err := checkFlags(r); err != nil {
-		return Sent{}, err
-	}
-	if info := scan(r.Properties); info.half {
-		return Sent{}, refuse(MessageIllegal, "a batch cannot be a half message (TRAN_MSG)")
-	}
-	b := p.batch
-	msgs, records := len(b.Msgs), len(b.Records)
-	rec := message.Record{
-		Topic: d.name, QueueID: queueID, SysFlag: p.sysFlag(r, d), ReconsumeTimes: r.Reconsumed,
-		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost,
-	}
-	keys, onces, alsos := len(b.Keys), len(b.Onces), len(b.Alsos)
-	err := p.addMembers(r, &rec, d, d.queues.Queues[queueID])
-	if size := len(b.Records) - records; err == nil && size > p.b.shard.MaxBatch() {
-		err = refuse(MessageIllegal, "the batch has %d bytes as it would be stored, the limit is %d (ring-bytes / 8)", size, p.b.shard.MaxBatch())
-	}
-	if err != nil || len(b.Msgs) == msgs {
-		b.Msgs, b.Records, b.Keys, b.Onces, b.Alsos = b.Msgs[:msgs], b.Records[:records], b.Keys[:keys], b.Onces[:onces], b.Alsos[:alsos]
-		if err == nil {
-			err = refuse(MessageIllegal, "the batch has no message in it")
-		}
-		return Sent{}, err
-	}
-	return Sent{First: msgs, Count: len(b.Msgs) - msgs, QueueID: queueID}, nil
-}
-
-func (p *Pass) addMembers(r *SendRequest, rec *message.Record, d *destination, q *queue.Queue) error {
-	b := p.batch
-	members := message.NewBatchReader(r.Body)
-	for {
-		flag, body, props, ok := members.Next()
-		if !ok {
-			break
-		}
-		if members.Len() > message.MaxBatch {
-			return refuse(MessageIllegal, "the batch has more than %d messages", message.MaxBatch)
-		}
-		rec.Flag, rec.Body = flag, body
-		info := scan(props)
-		if info.half {
-			return refuse(MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
-		}
-		if d.ruled {
-			if err := p.obey(d, &info); err != nil {
-				return err
-			}
-		}
-		lights, err := p.lightsOf(&props, &info, d, r.internal)
-		if err != nil {
-			return err
-		}
-		start := len(b.Records)
-		dst := message.BeginRecord(b.Records, rec)
-		at := len(dst)
-		dst = append(dst, props...)
-		keyAt, keyLen := at+info.keyAt, info.keyLen
-		if keyLen == 0 {
-			if len(props) > 0 && dst[len(dst)-1] != 2 {
-				dst = append(dst, 2)
-			}
-			dst = append(dst, message.PropertyUniqueKey+"\x01"...)
-			keyAt = len(dst)
-			dst = message.AppendUniqueKey(dst)
-			keyLen = len(dst) - keyAt
-			dst = append(dst, 2)
-		}
-		if len(lights) > 0 {
-			var lightsAt int
-			dst, lightsAt = appendOffsets(dst, at, lights)
-			p.also(lights, lightsAt)
-		}
-		if dst, err = message.EndRecord(dst, start, at); err != nil {
-			return refuse(MessageIllegal, "message %d of the batch: the properties have %d bytes, the limit is %d", members.Len(), len(props), message.MaxProperties)
-		}
-		b.Records = dst
-		b.Msgs = append(b.Msgs, shard.Msg{
-			Target: q, Start: int32(start), Size: int32(len(dst) - start), Tag: info.tagHash(props), TimeAt: int32(message.StoreTimeAt(dst[start:])), Watched: len(lights) > 0,
-		})
-		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
-		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
-		if d.window != nil {
-			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-			p.once(d, dst, unique, d.keys.Bare(b.Keys[keys].Hash), at, rec.QueueID, traits, false)
-		}
-	}
-	return badMember(members.Len()+1, members.Err())
-}
-
-// badMember says what is wrong with a member of a batch. The length of its
-// properties has 16 bits, so one that is too large is known by not agreeing with its size.
-func badMember(n int, err error) error {
-	if err == nil {
-		return nil
-	}
-	if f, ok := errors.AsType[*message.FormatError](err); ok && f.Field == "properties length" && f.Limit > message.MaxProperties {
-		return refuse(MessageIllegal, "message %d of the batch: the properties have %d bytes, the limit is %d", n, f.Limit, message.MaxProperties)
-	}
-	return refuse(MessageIllegal, "message %d of the batch: %v", n, err)
 }

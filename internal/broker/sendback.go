@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"strconv"
 
@@ -56,9 +57,11 @@ func (b *Broker) SendBack(ctx context.Context, r *SendBackRequest) error {
 	if r.MaxReconsume >= 0 {
 		limit = r.MaxReconsume
 	}
-	if rec.ReconsumeTimes >= limit || r.DelayLevel < 0 {
-		b.Stats.DeadLetters.Add(1)
-		return b.sendToDLQ(ctx, r, &rec)
+	switch {
+	case r.DelayLevel < 0:
+		return b.sendToDLQ(ctx, r, &rec, givenUp)
+	case rec.ReconsumeTimes >= limit:
+		return b.sendToDLQ(ctx, r, &rec, maxAttempts)
 	}
 	level := r.DelayLevel
 	if level == 0 {
@@ -75,18 +78,19 @@ func (b *Broker) SendBack(ctx context.Context, r *SendBackRequest) error {
 	send.Properties = retryProperties(&rec, level)
 	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
 	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, propertyMember), propertyMember, b.retryMember(&g, r.Client))
-	return b.sendInternal(ctx, send)
+	if err := b.sendInternal(ctx, send); !errors.Is(err, errNoRoom) {
+		return err
+	}
+	b.log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
+	return b.sendToDLQ(ctx, r, &rec, noRoom)
 }
 
-func (b *Broker) sendToDLQ(ctx context.Context, r *SendBackRequest, rec *message.Record) error {
+func (b *Broker) sendToDLQ(ctx context.Context, r *SendBackRequest, rec *message.Record, reason string) error {
 	dlq := message.DLQTopic(r.Group)
 	if err := b.ensureTopic(ctx, entry.Topic{Name: dlq, ReadQueues: 1, WriteQueues: 1, Perm: permReadWrite}); err != nil {
 		return err
 	}
-	reason := maxAttempts
-	if r.DelayLevel < 0 {
-		reason = givenUp
-	}
+	b.Stats.DeadLetters.Add(1)
 	return b.sendInternal(ctx, b.deadCopy(r.Group, rec, reason, r.clientName()))
 }
 
@@ -95,7 +99,7 @@ func (b *Broker) deadCopy(group string, rec *message.Record, reason, client stri
 	send := b.copyOf(rec, message.DLQTopic(group))
 	send.arrived = true // whatever delay the message had once
 	letter := deadLetter{reason: reason, attempts: rec.ReconsumeTimes + 1, client: client, at: b.now()}
-	send.Properties = letter.append(retryProperties(rec, 0), 0)
+	send.Properties = fitting(letter.append(retryProperties(rec, 0), 0), rec)
 	return send
 }
 
@@ -110,6 +114,7 @@ func (r *SendBackRequest) clientName() string {
 const (
 	maxAttempts = "MAX_ATTEMPTS" // it was consumed in vain as often as the group tries
 	givenUp     = "GIVEN_UP"     // its consumer asked for it
+	noRoom      = "NO_ROOM"      // its properties, or the name of its topic, are too long for a retry
 )
 
 // deadLetter is what a dead letter tells of itself beside what it always was.
@@ -120,23 +125,16 @@ type deadLetter struct {
 	at       int64 // ms
 }
 
-// append adds the properties to those that begin at dst[start]. Where there is no room for them, the message goes without.
+// append adds the properties to those that begin at dst[start].
 func (d *deadLetter) append(dst []byte, start int) []byte {
-	before := len(dst)
 	for _, p := range []struct{ name, value string }{
 		{message.PropertyDLQReason, d.reason}, {message.PropertyDLQTime, strconv.FormatInt(d.at, 10)},
 		{message.PropertyDLQClient, d.client}, {message.PropertyDLQAttempts, strconv.Itoa(int(d.attempts))},
 	} {
 		dst = message.AppendPropertyAt(dst, start, p.name, p.value)
 	}
-	if len(dst)-start > message.MaxProperties-ownRoom {
-		return dst[:before]
-	}
 	return dst
 }
-
-// ownRoom is more than the broker's own properties need.
-const ownRoom = 1 << 10
 
 // copyOf is a message like rec for another topic, tried once more often.
 func (b *Broker) copyOf(rec *message.Record, topic string) *SendRequest {

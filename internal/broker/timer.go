@@ -128,7 +128,7 @@ func (t *timers) deliver(ctx context.Context) (any bool, err error) {
 	i := 0
 	for ; len(t.b.recalls) == 0 || !any; i++ {
 		d := &t.deliveries[i%len(t.deliveries)]
-		if d.due = t.agenda.Take(d.due[:0], t.limit, min(deliverBytes, t.b.shard.MaxBatch()/2)); len(d.due) == 0 {
+		if d.due = t.agenda.Take(d.due[:0], min(t.limit, t.b.shard.MaxBatch()/2/copyRoom), min(deliverBytes, t.b.shard.MaxBatch()/2)); len(d.due) == 0 {
 			break
 		}
 		any = true
@@ -269,9 +269,6 @@ func (t *timers) delivered(d *delivery, rec *message.Record) *SendRequest {
 		d.props = append(d.props, rec.Properties...)
 		d.props = appendNumber(d.props, start, message.PropertyTimerEnqueueMs, rec.StoreTime)
 		d.props = appendNumber(d.props, start, message.PropertyTimerDequeueMs, t.b.now())
-		if len(d.props)-start > message.MaxProperties { // it can do without
-			d.props = append(d.props[:start], rec.Properties...)
-		}
 	}
 	props := d.props[start:len(d.props):len(d.props)]
 	topic, _ := message.Property(rec.Properties, message.PropertyRealTopic)

@@ -29,7 +29,7 @@ func (b *Broker) ResumeTransaction(ctx context.Context, stale message.Position, 
 			return e, false, refuse(NoTransaction, "the message at %d lies in topic %s, and only those in %s can be resumed", stale, rec.Topic, message.TopicTransactionStale)
 		}
 		e.command = entry.EndTransaction{Half: stale, Decision: entry.Resume, Actor: actor}
-		e.message = released(nil, &rec, message.AppendWithout(nil, rec.Properties, message.PropertyTransactionChecks))
+		e.message = released(nil, &rec, message.AppendWithout(nil, rec.Properties, message.PropertyTransactionChecks, message.PropertyTransactionID))
 		e.message.resumed, e.message.sender = true, txn.SenderIn(rec.Properties)
 		return e, true, nil
 	})

@@ -259,6 +259,9 @@ func (b *Broker) ask(a ask) {
 	number, _ := strconv.ParseInt(string(queueID), 10, 32)
 	rec := a.rec
 	rec.Topic, rec.QueueID, rec.Properties = topic, int32(number), withChecks(message.AppendWithout(nil, a.rec.Properties, txn.PropertySender), a.Checks)
+	if len(rec.Properties) > message.MaxProperties {
+		rec.Properties = a.rec.Properties
+	}
 	a.peer.CheckTransaction(&TransactionCheck{
 		Broker: b.conf.Load().Name, Half: a.Position, Offset: a.Offset, Key: string(key), ID: string(id), Record: message.AppendRecord(nil, &rec),
 	})

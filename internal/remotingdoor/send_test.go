@@ -172,10 +172,8 @@ func TestBodyAndPropertiesHaveLimits(t *testing.T) {
 	require.Contains(t, a.Remark, "1001")
 	require.Contains(t, a.Remark, "1000")
 
-	// What the broker adds counts too.
 	base := props("UNIQ_KEY", "K")
-	added := len(props("MSG_REGION", "DefaultRegion", "TRACE_ON", "true", "CLUSTER", "DefaultCluster"))
-	fits := message.MaxProperties - added - len(base) - len(props("a", "b")) + 1
+	fits := largestProperties - len(base) - len(props("a", "b")) + 1
 	require.Equal(t, int32(0), c.send("T", 0, "x", base+props("a", strings.Repeat("v", fits))).Code)
 	for _, n := range []int{fits + 1, 32768, 65536, 100_000} {
 		a := c.send("T", 0, "x", base+props("a", strings.Repeat("v", n)))
