@@ -28,6 +28,7 @@ type ages struct {
 	jumped int64      // by how much the clock had jumped in all
 	seen   message.Position
 	spans  []span // the oldest first; what is written is not changed any more
+	marks  timeMarks
 }
 
 // span is a part of the log in which the stamps are of one clock.
@@ -57,7 +58,8 @@ type moment struct {
 func (a *ages) look() moment {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	now, jumped := a.clock.time.at(a.clock.read())
+	wall, real := a.clock.read()
+	now, jumped := a.clock.time.at(wall, real)
 	tail, lived := a.tail(), now-jumped-a.begin
 	if jumped != a.jumped { // somewhere behind what was seen before
 		if len(a.spans) >= maxSpans {
@@ -67,6 +69,7 @@ func (a *ages) look() moment {
 		a.spans = append(a.spans, span{a.seen, a.lived, ahead}, span{tail, lived, ahead})
 	}
 	a.lived, a.jumped, a.seen = lived, jumped, tail
+	a.marks = a.marks.add(tail, real)
 	return moment{lived, a.clock.old(), a.spans}
 }
 

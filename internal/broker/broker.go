@@ -184,6 +184,7 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	}
 	b.shard = s
 	b.ages = newAges(steady, rec.Tail, s.Log().Tail)
+	b.windows.SetAge(b.ages.inWindow)
 	b.owners.Each(b.locks.restore)
 	b.lookBefore()
 	b.followEnds(context.Background())

@@ -23,7 +23,7 @@
 // names.go (limits of topics and groups), config.go, errors.go, system.go (topics that are
 // always there), pass.go, send.go, park.go (delayed messages), pull.go, match.go
 // (pulls that filter), read.go, clients.go, changes.go (members are told), locks.go, owners.go (locks in the log), format.go, offsets.go, committers.go, takenback.go, pulled.go, before.go (offsets that are given again after a power cut), topics.go, groups.go, sendback.go, reply.go, timer.go, query.go,
-// dedup.go (messages that are stored once), broadcast.go (progress and retries of members),
+// sendbatch.go, room.go (sizes that copies need), dedup.go and dedupage.go (messages that are stored once), broadcast.go (progress and retries of members),
 // txn.go, decide.go and txncheck.go (transactions), txnsender.go (who is asked), txnadmin.go,
 // pop.go, poporder.go, popper.go (what is on its way), popwait.go, ack.go, popback.go (whose time is over), popleft.go (of groups that pull again), assign.go,
 // retention.go, compaction.go (the newest message of each key), unconsumed.go (what retention takes from groups), diskwatch.go, pool.go, info.go and gauges.go (what operators and metrics ask for),

@@ -6,6 +6,10 @@ import "github.com/metaqio/metaq/internal/shard"
 func (*View) Lasting() []string { return []string{string([]byte{prefix})} }
 
 // Reset implements shard.Restorer.
-func (v *View) Reset() { *v = *New() }
+func (v *View) Reset() {
+	age := v.age
+	*v = *New()
+	v.age = age
+}
 
 var _ shard.Restorer = (*View)(nil)

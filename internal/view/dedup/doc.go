@@ -16,5 +16,5 @@
 // A window forgets its oldest messages as new ones come, two for each at the most, so that nothing takes long at once. The list is written with checkpoints, in blocks of 1,024; a block that is full is written once.
 //
 // Files: settings.go (attributes of a topic), view.go (fold), window.go (the list), arrivals.go (what is on its way there), index.go (hash → blocks
-// of the list), record.go (what a record says), store.go (checkpoint, load).
+// of the list), time.go (when messages leave), record.go (what a record says), store.go (checkpoint, load).
 package dedup

@@ -1,5 +1,7 @@
 package dedup
 
+import "slices"
+
 // index finds the blocks of a window that may have a hash. It is a table of lines as long as those of the processor's
 // cache, so a look costs one wait for the memory, and the message is then put into the same line. Nothing is taken out:
 // slots of blocks that are out of the window count as free.
@@ -71,6 +73,9 @@ func (x *index) add(hash uint64, block int64) bool {
 		if !x.live(l[next] & 0xffff) {
 			l[next] = slot
 			l[lineSlots] = l[lineSlots]&0xffff | (next+1)%lineSlots<<16
+			return true
+		}
+		if slices.Contains(l[:lineSlots], slot) { // a key that is used again and again
 			return true
 		}
 		l[lineSlots] = next<<16 | uint32(x.tag)

@@ -67,7 +67,7 @@ func (w *Window) First(record, key []byte, now int64) (shard.First, bool) {
 	}
 	o := originOf(&r)
 	has, _ := message.Property(r.Properties, w.settings.Property)
-	if string(o.topic) != w.topic || !bytes.Equal(has, key) || now-r.StoreTime >= w.settings.Time.Milliseconds() {
+	if string(o.topic) != w.topic || !bytes.Equal(has, key) || w.over(&r, now) {
 		return shard.First{}, false
 	}
 	return shard.First{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, true

@@ -14,13 +14,17 @@ import (
 //
 //	'u' 'n'                → next id u64 │ start of the log u64
 //	'u' 'w' topic          → id u64 │ first u64 │ end u64 │ time u64 (ms) │ count u64 │ property
+//	'u' 't' id u64         → by how much the window's time is behind the stamps i64 (ms); 0 when it is missing
 //	'u' 'b' id u64 no u64  → time of the newest i64 │ (hash u64 │ position u64) of up to 1,024 messages
 const (
 	prefix     = 'u'
 	kindNext   = 'n'
 	kindWindow = 'w'
+	kindTime   = 't'
 	kindBlock  = 'b'
 )
+
+func timeKey(id uint64) []byte { return binary.BigEndian.AppendUint64([]byte{prefix, kindTime}, id) }
 
 func blockKey(id uint64, no int64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{prefix, kindBlock}, id), uint64(no))
@@ -34,7 +38,7 @@ type saving struct {
 	blocks          []*block
 	lasts           []int64
 	no              int64 // number of blocks[0]
-	end             int64
+	end, behind     int64
 	cleared, before int64 // blocks to be removed: cleared <= no < before
 }
 
@@ -67,6 +71,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 			b.Delete(append([]byte{prefix, kindWindow}, topic...))
 		}
 		for _, id := range dropped {
+			b.Delete(timeKey(id))
 			b.DeleteRange(blockKey(id, 0), blockKey(id+1, 0))
 		}
 		for i := range all {
@@ -77,7 +82,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 
 // save takes down what changed since the last checkpoint.
 func (w *Window) save() saving {
-	s := saving{id: w.id, end: w.end, cleared: w.cleared, before: w.first / blockItems}
+	s := saving{id: w.id, end: w.end, behind: w.behind, cleared: w.cleared, before: w.first / blockItems}
 	be := binary.BigEndian
 	for _, n := range []uint64{w.id, uint64(w.first), uint64(w.end), uint64(w.settings.Time.Milliseconds()), uint64(w.settings.Count)} {
 		s.row = be.AppendUint64(s.row, n)
@@ -96,6 +101,7 @@ func (w *Window) save() saving {
 
 func (s *saving) write(b *kv.Batch) {
 	b.Set(append([]byte{prefix, kindWindow}, s.topic...), s.row)
+	b.Set(timeKey(s.id), binary.BigEndian.AppendUint64(nil, uint64(s.behind)))
 	if s.cleared < s.before {
 		b.DeleteRange(blockKey(s.id, s.cleared), blockKey(s.id, s.before))
 	}
@@ -127,7 +133,7 @@ func (v *View) Load(s *kv.Store) error {
 	var bad error
 	from := []byte{prefix, kindWindow}
 	err = s.Scan(from, kv.PrefixEnd(from), func(k, b []byte) bool {
-		w := &Window{topic: string(k[2:]), start: v.start}
+		w := &Window{view: v, topic: string(k[2:]), start: v.start}
 		if bad = w.parseRow(b); bad == nil {
 			v.windows[w.topic] = w
 		}
@@ -173,7 +179,13 @@ func (w *Window) load(s *kv.Store) error {
 		w.blocks = append(w.blocks, b)
 	}
 	w.reindex()
-	return nil
+	return s.Get(timeKey(w.id), func(b []byte) error {
+		if len(b) != 8 {
+			return fmt.Errorf("dedup view: the time of topic %s has %d bytes", w.topic, len(b))
+		}
+		w.behind = int64(binary.BigEndian.Uint64(b))
+		return nil
+	})
 }
 
 // parse reads a block; it returns how many messages there are in it.

@@ -14,6 +14,7 @@ type View struct {
 	nextID  uint64
 	epoch   uint64 // changes with the set of windows; not kept
 	start   message.Position
+	age     Age // may be nil
 
 	changed map[string]struct{} // topics whose row is to be written
 	dropped []uint64            // windows whose blocks are to be removed
@@ -72,7 +73,7 @@ func (v *View) FoldCommand(at shard.At, c entry.Raw) error {
 		v.start = max(v.start, d.Before)
 		for topic, w := range v.windows {
 			w.start = v.start
-			if before := w.first; w.forget(at.Time, dropStep) != before {
+			if before := w.first; w.forget(w.timeAt(at.Time), dropStep) != before {
 				v.changed[topic] = struct{}{}
 			}
 		}
@@ -101,7 +102,7 @@ func (v *View) set(topic string, s Settings) {
 		delete(v.windows, topic)
 	}
 	if s.On {
-		v.windows[topic] = &Window{topic: topic, id: v.nextID, settings: s, start: v.start, index: newIndex(s.Count)}
+		v.windows[topic] = &Window{view: v, topic: topic, id: v.nextID, settings: s, start: v.start, index: newIndex(s.Count)}
 		v.nextID++
 	}
 	v.epoch++

@@ -226,7 +226,12 @@ func TestEqualHashesMakeNoSearchLong(t *testing.T) {
 	require.Len(t, find(w, 42), maxAlike)
 	blocks := 0
 	w.index.each(42, func(int64) bool { blocks++; return true })
-	require.Equal(t, maxLines*lineSlots, blocks)
+	require.Equal(t, lineSlots, blocks)
+	wide := newIndex(1000)
+	wide.span(0, 999)
+	for block := range int64(1000) {
+		require.Equal(t, block < maxLines*lineSlots, wide.add(42, block))
+	}
 	w.forget(1<<40, 1000)
 	require.Empty(t, find(w, 42))
 }
@@ -318,7 +323,7 @@ func TestWindowsAreLoadedAsTheyWereFolded(t *testing.T) {
 			case 2:
 				fold(t, v, &entry.DropLog{Before: at.Position - message.Position(rng.IntN(5000))})
 			}
-			at.Time += rng.Int64N(40)
+			at.Time += rng.Int64N(50) - 10
 			at.Position += 10
 			if w := v.Of([]byte(topic)); w != nil {
 				w.append(rng.Uint64N(1000)<<54, at, -1)
@@ -332,7 +337,7 @@ func TestWindowsAreLoadedAsTheyWereFolded(t *testing.T) {
 		for topic, w := range v.windows {
 			o := l.windows[topic]
 			require.Equal(t, w.settings, o.settings)
-			require.Equal(t, []int64{w.first, w.end}, []int64{o.first, o.end})
+			require.Equal(t, []int64{w.first, w.end, w.behind}, []int64{o.first, o.end, o.behind})
 			for number := w.first; number < w.end; number++ {
 				require.Equal(t, w.at(number), o.at(number))
 			}

@@ -1,6 +1,7 @@
 package dedup
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/shard"
@@ -19,16 +20,18 @@ type item struct {
 // block is a run of messages. Items are never changed once they are there.
 type block struct {
 	items [blockItems]item
-	last  int64 // store time of the newest, ms
+	last  int64 // the window's time at the newest, ms
 }
 
 // Window is the newest messages of a topic, numbered in the order of the log. It implements shard.Window.
 type Window struct {
+	view     *View
 	topic    string
 	id       uint64 // of its blocks in the store
 	settings Settings
 	start    message.Position // of the log: what is before cannot be read
 
+	behind     int64    // ms by which its time was behind the stamp of its newest message
 	first, end int64    // numbers: first <= number < end
 	blocks     []*block // the first one has number first
 	index      index
@@ -38,7 +41,7 @@ type Window struct {
 	cleared int64 // blocks before it are not in the store any more
 }
 
-// maxAlike is how many messages with equal hashes are compared; see maxLines.
+// maxAlike is how many messages with equal hashes are compared: the newest, since a key may be used again and again. See maxLines.
 const maxAlike = 8
 
 // On says what makes messages of the topic equal: the name of a property.
@@ -60,10 +63,12 @@ func (w *Window) Touch(hash uint64) uint32 { return w.index.touch(hash) }
 // Find implements shard.Window.
 func (w *Window) Find(dst []shard.Alike, hash, term uint64) []shard.Alike {
 	w.arrivals.begin(term, w.end)
-	limit := len(dst) + maxAlike
+	limit, last := len(dst)+maxAlike, int64(-1)
 	w.index.each(hash, func(no int64) bool {
-		dst = w.alike(dst, hash, no, limit)
-		return len(dst) < limit
+		if no != last {
+			dst, last = w.alike(dst, hash, no, limit), no
+		}
+		return true
 	})
 	return dst
 }
@@ -71,8 +76,14 @@ func (w *Window) Find(dst []shard.Alike, hash, term uint64) []shard.Alike {
 // alike appends the messages of a block that have a hash.
 func (w *Window) alike(dst []shard.Alike, hash uint64, no int64, limit int) []shard.Alike {
 	add := func(a shard.Alike) {
-		if len(dst) < limit && !slices.Contains(dst, a) {
+		switch found := dst[limit-maxAlike:]; {
+		case slices.Contains(found, a):
+		case len(found) < maxAlike:
 			dst = append(dst, a)
+		default:
+			if oldest := slices.MinFunc(found, byNumber); oldest.Number < a.Number {
+				found[slices.Index(found, oldest)] = a
+			}
 		}
 	}
 	for number := max(no*blockItems, w.first, w.end-int64(w.settings.Count)); number < min((no+1)*blockItems, w.end); number++ {
@@ -89,6 +100,8 @@ func (w *Window) alike(dst []shard.Alike, hash uint64, no int64, limit int) []sh
 	return dst
 }
 
+func byNumber(x, y shard.Alike) int { return cmp.Compare(x.Number, y.Number) }
+
 // span tells the index which blocks count.
 func (w *Window) span() {
 	w.index.span(w.first/blockItems, (max(w.end, w.arrivals.next())-1)/blockItems)
@@ -96,18 +109,19 @@ func (w *Window) span() {
 
 // append folds a message. One that was on its way has the number that it had there, or -1.
 func (w *Window) append(hash uint64, at shard.At, number int64) {
+	now := w.timeAt(at.Time)
 	if w.end%blockItems == 0 {
 		w.blocks = append(w.blocks, &block{})
 	}
 	b := w.blocks[len(w.blocks)-1]
 	b.items[w.end%blockItems] = item{hash, at.Position}
-	b.last = max(b.last, at.Time)
+	b.last, w.behind = now, at.Time-now
 	w.end++
 	if no := (w.end - 1) / blockItems; number < 0 || number/blockItems != no {
 		w.span()
 		w.index.add(hash, no)
 	}
-	w.forget(at.Time, 2)
+	w.forget(now, 2)
 }
 
 // forget forgets some of the oldest messages, as far as they are out of the window at a time, and returns the number of
@@ -142,7 +156,7 @@ func (w *Window) reindex() {
 
 // out says whether the oldest message is out of the window.
 func (w *Window) out(now int64) bool {
-	return w.end-w.first > int64(w.settings.Count) || now-w.blocks[0].last >= w.settings.Time.Milliseconds() || w.at(w.first).pos < w.start
+	return w.end-w.first > int64(w.settings.Count) || now-w.blocks[0].last >= (timeSteps+spareSteps)*w.step() || w.at(w.first).pos < w.start
 }
 
 // bytes is the memory that the window takes.
