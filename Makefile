@@ -15,13 +15,16 @@ INTEROP  ?= yes
 PLATFORMS ?= linux/amd64 linux/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help build run test check format vet arch generated race interop bench fuzz lint dist clean
+.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint dist clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/metaq
 	$(BUILD) -o $(BIN) ./cmd/metaq
+
+install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is set)
+	$(GO) install -ldflags '$(LDFLAGS)' ./cmd/metaq
 
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data
@@ -56,7 +59,7 @@ race:
 interop: build ## official clients against bin/metaq (needs a JDK and Maven)
 	test/interop/run
 
-bench: build ## measure: the comparison tool in the folder $PEERS if that is set, else bin/metaq bench
+bench: build ## measure the figures of docs/performance.md (or run the comparison tool in the folder $PEERS)
 	@scripts/bench
 
 fuzz: ## run each fuzz target for FUZZTIME (60s)
