@@ -1,48 +1,100 @@
 package metaq_test
 
 import (
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq"
+	"github.com/metaqio/metaq/internal/doctest"
+	"github.com/metaqio/metaq/internal/filter/sql"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
-var (
-	program = regexp.MustCompile("(?s)```go\n(package main\n.*?)```")
-	output  = regexp.MustCompile(`(?m)^\t// Output: (.*)$`)
-)
+var output = regexp.MustCompile(`(?m)^\t// Output: (.*)$`)
 
-// TestProgramsInDocuments runs the Go programs of the documentation as a newcomer would, each with a server that has nothing yet.
-func TestProgramsInDocuments(t *testing.T) {
-	documents, err := filepath.Glob("docs/*.md")
+// runProgram runs a Go program as a newcomer would, against an empty server.
+func runProgram(t *testing.T, source string) {
+	t.Helper()
+	want := output.FindStringSubmatch(source)
+	require.NotNil(t, want, "a program says what it prints: // Output: …")
+	const server = `"127.0.0.1:9876"`
+	require.Contains(t, source, server)
+	file := filepath.Join(t.TempDir(), "main.go")
+	source = strings.ReplaceAll(source, server, `"`+metaqtest.Start(t).Addr()+`"`)
+	require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
+	run := exec.CommandContext(t.Context(), "go", "run", file)
+	run.Env = append(os.Environ(), "CGO_ENABLED=0") // these packages are compiled already, but for the race detector
+	out, err := run.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	require.Equal(t, want[1], strings.TrimSpace(string(out)))
+}
+
+func TestProgramOfTheReadme(t *testing.T) {
+	source, err := os.ReadFile("examples/hello/main.go")
 	require.NoError(t, err)
+	runProgram(t, string(source))
+}
+
+// TestProgramsInDocuments runs whole programs. A fragment has to be a copy of tested code in this file.
+func TestProgramsInDocuments(t *testing.T) {
+	tested, err := os.ReadFile("docs_test.go")
+	require.NoError(t, err)
+	unindent := strings.NewReplacer("\t", "").Replace
 	programs := 0
-	for _, name := range append(documents, "README.md") {
-		text, err := os.ReadFile(name)
-		require.NoError(t, err)
-		for _, found := range program.FindAllStringSubmatch(string(text), -1) {
+	for _, page := range doctest.Pages(t) {
+		for _, block := range page.Blocks("go") {
+			if !strings.HasPrefix(block, "package main\n") {
+				require.Contains(t, unindent(string(tested)), unindent(block), page.Path)
+				continue
+			}
 			programs++
-			t.Run(name, func(t *testing.T) {
-				want := output.FindStringSubmatch(found[1])
-				require.NotNil(t, want, "a program says what it prints: // Output: …")
-				const server = `"127.0.0.1:9876"`
-				require.Contains(t, found[1], server)
-				file := filepath.Join(t.TempDir(), "main.go")
-				source := strings.ReplaceAll(found[1], server, `"`+metaqtest.Start(t).Addr()+`"`)
-				require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
-				run := exec.CommandContext(t.Context(), "go", "run", file)
-				run.Env = append(os.Environ(), "CGO_ENABLED=0") // these packages are compiled already, but for the race detector
-				out, err := run.CombinedOutput()
-				require.NoError(t, err, "%s", out)
-				require.Equal(t, want[1], strings.TrimSpace(string(out)))
-			})
+			t.Run(page.Path, func(t *testing.T) { runProgram(t, block) })
 		}
 	}
 	require.Positive(t, programs)
+}
+
+func TestFiltersInDocuments(t *testing.T) {
+	var blocks []string
+	for _, page := range doctest.Pages(t) {
+		blocks = append(blocks, page.Blocks("sql")...)
+	}
+	require.NotEmpty(t, blocks)
+	for line := range strings.Lines(strings.Join(blocks, "")) {
+		_, err := sql.Compile(line)
+		require.NoError(t, err, line)
+	}
+}
+
+func TestEmbeddingAsDocumented(t *testing.T) {
+	embed := func(ctx context.Context, dir string) error {
+		b, err := metaq.Start(ctx, metaq.Options{
+			Dir:      dir,
+			Addr:     "127.0.0.1:0", // name server, broker and HTTP; b.Addr() has the chosen port
+			Settings: map[string]string{"retention-time": "24h"},
+		})
+		if err != nil {
+			return err // metaq.ErrFolderInUse, syscall.EADDRINUSE, or invalid options
+		}
+		defer b.Close()
+		require.NotEqual(t, "127.0.0.1:0", b.Addr())
+		return nil
+	}
+	require.NoError(t, embed(t.Context(), t.TempDir()))
+}
+
+func TestReminder(t *testing.T) {
+	srv := metaqtest.Start(t)
+	srv.Send(metaqtest.Message{Topic: "reminders", Body: []byte("order 7"), Properties: map[string]string{"TIMER_DELAY_SEC": "1800"}})
+	require.Empty(t, srv.Messages("reminders"))
+	srv.Advance(30 * time.Minute)
+	require.Len(t, srv.Messages("reminders"), 1)
 }

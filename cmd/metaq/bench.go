@@ -17,7 +17,7 @@ func newBench() *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "bench",
 		GroupID: groupCheck,
-		Short:   "Measure a server: ours, or any that is compatible with RocketMQ",
+		Short:   "Benchmark MetaQ or any other RocketMQ-compatible server",
 		Long: "Loads a server with sends, with pulls, or with both, and measures rates and latencies.\n\n" +
 			"Each message carries a checksum and a number, so that whatever consumes it sees what was lost, doubled or damaged.\n" +
 			"The exit code is 1 when anything of that kind happened.",

@@ -30,7 +30,7 @@ func newBenchConsume() *cobra.Command {
 	flags.StringVarP(&o.Group, "group", "g", "metaq-bench", "consumer `GROUP`")
 	flags.Int64Var(&o.Count, "count", 0, "end after so many messages; 0: by time")
 	flags.BoolVar(&o.Commit, "commit", false, "commit what was consumed")
-	flags.Uint32Var(&o.Run, "run", 0, "check only messages of that run, whose number `bench produce` tells; 0: all")
+	flags.Uint32Var(&o.Run, "run", 0, "check only messages of that run, whose `NUMBER` bench produce prints; 0: all")
 	flags.BoolVar(&o.Pop, "pop", false, "pop messages and acknowledge them, as pop consumers do, in a group of its own")
 	from := flags.String("from", "earliest", "`PLACE` to begin with: earliest, latest, an offset, a date, or how long ago")
 	toEnd := flags.Bool("to-end", false, "end when everything is consumed that is there now")

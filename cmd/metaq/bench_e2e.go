@@ -13,7 +13,7 @@ import (
 func newBenchE2E() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "e2e",
-		Short: "Send and consume at the same time; measure from when a message is due until it has arrived",
+		Short: "Measure end-to-end latency at a fixed rate",
 		Long: "Sends by a fixed schedule, consumes at the same time from the ends of the queues, and waits until everything that was\n" +
 			"acknowledged has arrived. The latency counts from when a message was due, whatever became of those before it.",
 		Example: "  metaq bench e2e --rate 1000 --duration 30s\n  metaq bench e2e --rate 50000 --connections 4 --consumers 4 --output json",

@@ -51,7 +51,7 @@ func (f *produceFlags) options(cmd *cobra.Command, of *benchFlags) (bench.Produc
 func newBenchProduce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce",
-		Short: "Send as fast as the server takes, or at a rate",
+		Short: "Send at full speed or at a fixed rate",
 		Long: "Sends messages and measures the time until they are acknowledged.\n\n" +
 			"Without --rate, each connection keeps its window of requests full (closed loop). With --rate, each message has a time at which\n" +
 			"it is due, and its latency counts from then, so that a server that stalls is charged for all that had to wait. The topic is\n" +

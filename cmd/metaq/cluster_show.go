@@ -19,7 +19,7 @@ type shownBroker struct {
 func newClusterShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show the brokers that a server knows, and what they do",
+		Short: "List brokers and their message rates",
 		Long: "Shows the brokers that a server knows. The exit code is 1 when one of them does not answer.\n" +
 			"With --output json all that a broker tells of itself is printed, by RocketMQ's names.",
 		Example: "  metaq cluster show\n  metaq cluster show --output json | jq '.[].runtime.commitLogMaxOffset'",

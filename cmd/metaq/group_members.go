@@ -13,7 +13,7 @@ import (
 func newGroupMembers() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "members GROUP",
-		Short:   "Show who consumes for a group, and what",
+		Short:   "List the members of a group and their subscriptions",
 		Example: "  metaq group members billing",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

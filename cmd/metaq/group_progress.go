@@ -12,7 +12,7 @@ import (
 func newGroupProgress() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "progress GROUP",
-		Short:   "Show how far a consumer group is, and how far behind, for each queue",
+		Short:   "Show the offset and lag of a group in each queue",
 		Example: "  metaq group progress billing\n  metaq group progress billing --output json | jq 'map(.lag) | add'",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -12,7 +12,7 @@ import (
 func newGroupUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "update GROUP",
-		Short:   "Change the configuration of a consumer group; what no flag names stays as it is",
+		Short:   "Change the given options of a consumer group",
 		Example: "  metaq group update billing --retry-max 3\n  metaq group update billing --consume=false",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -25,7 +25,7 @@ type getFlags struct {
 func newMessageGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get [ID]",
-		Short: "Get messages by id, by key, or by their place",
+		Short: "Get messages by ID, key, offset or time",
 		Long: "Without an id, gets messages of a topic: the newest ones, or those from a place on.\n" +
 			"An id is an offset id, or a unique key, for which --topic is needed. Nothing is committed.",
 		Example: "  metaq message get --topic orders\n" +

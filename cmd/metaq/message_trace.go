@@ -12,7 +12,7 @@ import (
 func newMessageTrace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "trace ID",
-		Short: "Show what clients have told of a message",
+		Short: "Show the trace that clients recorded for a message",
 		Long: "Shows the trace of a message: what producers and consumers that trace have told of it, in the order of their clocks.\n" +
 			"The id is the message's unique key. Traces of the Java, Go and C++ clients are understood.",
 		Example: "  metaq message trace C0A8006400002A9F0000018C2F3B0001\n  metaq message trace C0A8006400002A9F0000018C2F3B0001 --trace-topic my-traces",

@@ -10,7 +10,7 @@ func newOffset() *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "offset",
 		GroupID: groupAdmin,
-		Short:   "Show and change how far a consumer group is in a topic",
+		Short:   "Show and change the offsets of a consumer group",
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset reset --group billing --topic orders --to earliest --dry-run",
 	})
 	cmd.AddCommand(newOffsetShow(), newOffsetReset(), newOffsetSkip(), newOffsetClone())

@@ -14,7 +14,7 @@ import (
 func newOffsetReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset",
-		Short: "Set how far a group is in a topic, back or forth",
+		Short: "Move the offsets of a group backward or forward",
 		Long: "Sets the offsets of a consumer group in a topic to a place: earliest, latest, an offset, a time, or how long ago.\n" +
 			"Members that are connected go on from there. --dry-run only shows what would be set.",
 		Example: "  metaq offset reset --group billing --topic orders --to earliest --dry-run\n" +

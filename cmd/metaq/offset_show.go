@@ -11,7 +11,7 @@ import (
 func newOffsetShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show",
-		Short:   "Show where a group stands in the queues of a topic",
+		Short:   "Show the committed offsets of a group in a topic",
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset show --group caches --topic prices --members",
 		Args:    arguments(cobra.NoArgs),
 	}

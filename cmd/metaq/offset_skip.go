@@ -12,7 +12,7 @@ import (
 func newOffsetSkip() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "skip",
-		Short: "Let a group go on at the end of a topic, past all that it has not consumed",
+		Short: "Skip the backlog of a group in a topic",
 		Long: "Sets the offsets of a consumer group in a topic to the end of its queues. Members that are connected go on from there;\n" +
 			"what they have fetched already they still consume.",
 		Example: "  metaq offset skip --group billing --topic orders --dry-run\n  metaq offset skip --group billing --topic orders --yes",

@@ -16,13 +16,13 @@ func newOutbox() *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "outbox",
 		GroupID: groupCheck,
-		Short:   "Look into the file in which an application keeps messages that it could not send yet",
+		Short:   "Inspect the outbox file of a stopped application",
 		Long: "Looks into the file in which an application keeps messages that it could not send yet (Go package client/outbox/outboxfile).\n" +
 			"The application must not run: it has the file for itself.",
 		Example: "  metaq outbox list /var/lib/shop/outbox\n  metaq outbox drop /var/lib/shop/outbox 17 --yes",
 	})
-	cmd.AddCommand(newOutboxList(), newOutboxChange("drop", "Give messages up", "dropped", outbox.Store.Drop),
-		newOutboxChange("retry", "Have messages sent again that were refused", "are tried again", outbox.Store.Retry))
+	cmd.AddCommand(newOutboxList(), newOutboxChange("drop", "Discard messages", "dropped", outbox.Store.Drop),
+		newOutboxChange("retry", "Retry rejected messages", "are tried again", outbox.Store.Retry))
 	return cmd
 }
 

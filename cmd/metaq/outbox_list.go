@@ -28,7 +28,7 @@ type keptMessage struct {
 func newOutboxList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list FILE",
-		Short:   "List the messages that wait, the oldest first",
+		Short:   "List unsent messages, oldest first",
 		Example: "  metaq outbox list ./outbox\n  metaq outbox list ./outbox --refused --output json",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -23,7 +23,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root := parent(&cobra.Command{
 		Use:   "metaq",
 		Short: "A message broker that speaks Apache RocketMQ's protocol",
-		Long: "metaq is a message broker for existing RocketMQ clients: name server and broker in one program, on one replicated log.\n\n" +
+		Long: "metaq is a message broker for existing RocketMQ clients: name server and broker in one program, on one log.\n\n" +
 			"Start one with `metaq server`, and point a client at 127.0.0.1:9876.",
 		Example:       "  metaq server --data ./data\n  metaq doctor ./data",
 		SilenceErrors: true, // main prints them

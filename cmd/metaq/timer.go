@@ -6,7 +6,7 @@ func newTimer() *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "timer",
 		GroupID: groupAdmin,
-		Short:   "List, show and recall messages that wait for their time",
+		Short:   "List, show and recall delayed messages",
 		Example: "  metaq timer list\n  metaq timer show 1048576\n  metaq timer recall 1048576 --yes",
 	})
 	cmd.AddCommand(newTimerList(), newTimerShow(), newTimerRecall())

@@ -13,7 +13,7 @@ import (
 func newTimerList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List messages that wait for their time, the next ones first",
+		Short: "List pending delayed messages, earliest first",
 		Long: "Lists messages that wait for their time, the next ones first: those with a delay level, those with a time, and retries.\n" +
 			"With --topic it looks through all of them, which takes its time when there are millions.",
 		Example: "  metaq timer list\n  metaq timer list --topic orders --output json",

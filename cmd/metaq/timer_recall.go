@@ -11,7 +11,7 @@ import (
 func newTimerRecall() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "recall POSITION",
-		Short:   "Recall a message that waits for its time: nobody gets it",
+		Short:   "Cancel a pending delayed message",
 		Example: "  metaq timer recall 1048576 --yes",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -12,7 +12,7 @@ import (
 func newTimerShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show POSITION",
-		Short:   "Show a message that waits for its time",
+		Short:   "Show a pending delayed message",
 		Example: "  metaq timer show 1048576",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -12,7 +12,7 @@ import (
 func newTopicUpdate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "update TOPIC",
-		Short:   "Change the configuration of a topic; what no flag names stays as it is",
+		Short:   "Change the given options of a topic",
 		Example: "  metaq topic update orders --queues 32\n  metaq topic update orders --perm r --broker broker-a",
 		Args:    arguments(cobra.ExactArgs(1)),
 	}

@@ -13,7 +13,7 @@ import (
 func newTxnList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List transactions that nobody has decided yet, the oldest first",
+		Short:   "List open transactions, oldest first",
 		Example: "  metaq txn list\n  metaq txn list --group payments --output json",
 		Args:    arguments(cobra.NoArgs),
 	}

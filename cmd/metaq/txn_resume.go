@@ -11,7 +11,7 @@ import (
 func newTxnResume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume ID",
-		Short: "Have the producer asked again about a message that was given up",
+		Short: "Resume checks of an abandoned transaction",
 		Long: "Makes an open transaction again of a message in the topic TRANS_CHECK_MAX_TIME_TOPIC, where those go that nobody decided.\n" +
 			"ID is its offset id, as `metaq message get --topic TRANS_CHECK_MAX_TIME_TOPIC` shows it.",
 		Example: "  metaq txn resume 7F00000100002A9F0000000000003F29",

@@ -2,6 +2,7 @@ package httpdoor
 
 import (
 	"flag"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -35,5 +36,26 @@ func TestEachMetricIsDefinedOnceAndReadOneWay(t *testing.T) {
 		require.Equal(t, 1, ways, f.name)
 		require.Equal(t, f.each != nil, len(f.labels) > 0, f.name)
 		require.Equal(t, f.times != nil, f.kind == histogramOfSeconds, f.name)
+	}
+}
+
+func TestManualNamesMetricsAndPaths(t *testing.T) {
+	known := map[string]bool{}
+	for _, f := range families {
+		known[f.name], known[f.name+"_bucket"] = true, f.kind == histogramOfSeconds
+	}
+	metric := regexp.MustCompile(`\bmetaq_\w+`)
+	var spans []string
+	for _, page := range doctest.Pages(t) {
+		if page.Path == "docs/client.md" { // its names are those of SQL tables and client metrics
+			continue
+		}
+		spans = append(spans, page.Spans()...)
+		for _, name := range metric.FindAllString(page.Text, -1) {
+			require.True(t, known[name], "%s: %s is no metric", page.Path, name)
+		}
+	}
+	for _, p := range pages {
+		require.Contains(t, spans, p.Path, "list it in docs/running.md")
 	}
 }

@@ -1,0 +1,114 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/doctest"
+)
+
+//go:generate go test -run=^TestReferenceIsCurrent$ -count=1 . -update-reference
+
+var updateReference = flag.Bool("update-reference", false, "write the commands into docs/commands.md")
+
+func TestReferenceIsCurrent(t *testing.T) {
+	var sections []string
+	for _, top := range newRoot(nil, nil).Commands() {
+		var rows strings.Builder
+		walk(top, func(c *cobra.Command) {
+			if !c.HasSubCommands() {
+				fmt.Fprintf(&rows, "| `%s %s` | %s | %s |\n", c.Parent().CommandPath(), c.Use, c.Short, strings.Join(ownFlags(c), " "))
+			}
+		})
+		example := strings.TrimSpace(strings.ReplaceAll(top.Example, "\n  ", "\n"))
+		sections = append(sections, fmt.Sprintf("## %s\n\n| Command | Purpose | Flags |\n| --- | --- | --- |\n%s\n```sh\n%s\n```\n", top.Name(), &rows, example))
+	}
+	doctest.Generated(t, "docs/commands.md", "commands", strings.Join(sections, "\n"), *updateReference)
+}
+
+// ownFlags lists a command's flags, without those that the page explains once for all commands.
+func ownFlags(c *cobra.Command) (names []string) {
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if !slices.Contains([]string{"server", "timeout", "output"}, f.Name) {
+			names = append(names, "`--"+f.Name+"`")
+		}
+	})
+	return names
+}
+
+var (
+	commandLine = regexp.MustCompile(`(?m)(?:^ *|^\S*bin/|\| )metaq (.*)$`)
+	shellWord   = regexp.MustCompile(`'[^']*'|\S+`)
+)
+
+// commandLines returns the arguments of each call of metaq in a shell script.
+func commandLines(script string) (lines [][]string) {
+	for _, m := range commandLine.FindAllStringSubmatch(script, -1) {
+		var args []string
+		for _, word := range shellWord.FindAllString(m[1], -1) {
+			if word == "|" || word == ">" || word == "#" {
+				break
+			}
+			args = append(args, strings.Trim(word, "'"))
+		}
+		lines = append(lines, args)
+	}
+	return lines
+}
+
+// requireParses checks that a command line names a command, flags and settings that exist.
+func requireParses(t *testing.T, where string, args []string) *cobra.Command {
+	t.Helper()
+	cmd, rest, err := newRoot(nil, nil).Find(args)
+	require.NoError(t, err, "%s: %q", where, args)
+	require.NoError(t, cmd.ParseFlags(rest), "%s: %q", where, args)
+	require.False(t, cmd.HasSubCommands() && cmd.Flags().NArg() > 0, "%s: %q is no command", where, args)
+	if set, err := cmd.Flags().GetStringArray("set"); err == nil {
+		_, _, err := daemon.Load(daemon.Sources{Assignments: set})
+		require.NoError(t, err, "%s: %q", where, args)
+	}
+	return cmd
+}
+
+func TestDocumentedCommandsParse(t *testing.T) {
+	scripts := map[string]string{}
+	walk(newRoot(nil, nil), func(c *cobra.Command) { scripts[c.CommandPath()] = c.Example })
+	for _, page := range doctest.Pages(t) {
+		scripts[page.Path] = strings.Join(slices.Concat(page.Blocks("sh"), page.Blocks("ini")), "\n")
+		for _, args := range commandLines(strings.Join(page.Spans(), "\n")) {
+			requireParses(t, page.Path, args) // prose may leave the arguments out
+		}
+	}
+	for where, script := range scripts {
+		for _, args := range commandLines(script) {
+			cmd := requireParses(t, where, args)
+			require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), "%s: %q", where, args)
+		}
+	}
+}
+
+// TestDocumentedCommandsRun runs the blocks marked "sh run" in order, with a new server for each page.
+func TestDocumentedCommandsRun(t *testing.T) {
+	for _, page := range doctest.Pages(t) {
+		lines := commandLines(strings.Join(page.Blocks("sh run"), "\n"))
+		if len(lines) == 0 {
+			continue
+		}
+		t.Run(page.Path, func(t *testing.T) {
+			l := startLive(t)
+			for _, args := range lines {
+				code, _, stderr := metaq(append(args, "--server", l.server, "--timeout", "1m")...)
+				require.Equal(t, exitDone, code, "%q: %s", args, stderr)
+			}
+		})
+	}
+}

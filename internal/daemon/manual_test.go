@@ -1,0 +1,57 @@
+package daemon
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/doctest"
+)
+
+func TestManualNamesSettingsAndDefaults(t *testing.T) {
+	hyphenated := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
+	withDefault := regexp.MustCompile("`([a-z-]+)`\\s\\(default\\s`([^`]*)`\\)")
+	otherWords := []string{"unique-key", "not-yet", "old-ns", "broker-a", "metaq-nameserver"}
+	for _, page := range doctest.Pages(t) {
+		for _, word := range page.Spans() {
+			if hyphenated.MatchString(word) && !strings.HasPrefix(word, "rocketmq-") && !slices.Contains(otherWords, word) {
+				require.NotNil(t, byName[word], "%s: %s is no setting; correct it, or add it to otherWords", page.Path, word)
+			}
+		}
+		for _, m := range withDefault.FindAllStringSubmatch(page.Text, -1) {
+			row, _ := Lookup(m[1])
+			require.Equal(t, row.Default, m[2], "%s: default of %s", page.Path, m[1])
+		}
+	}
+}
+
+func TestManualConfigurationsLoad(t *testing.T) {
+	variable := regexp.MustCompile(`METAQ_\w+=\S+`)
+	var files, environ []string
+	for _, page := range doctest.Pages(t) {
+		for language, name := range map[string]string{"yaml": "metaq.yaml", "properties": "broker.conf"} {
+			for _, block := range page.Blocks(language + " " + name) {
+				file := filepath.Join(t.TempDir(), name)
+				require.NoError(t, os.WriteFile(file, []byte(block), 0o600))
+				files = append(files, file)
+			}
+		}
+		if page.Path == "docs/running.md" {
+			environ = variable.FindAllString(page.Text, -1)
+		}
+	}
+	require.NotEmpty(t, files)
+	for _, file := range files {
+		_, _, err := Load(Sources{Files: []string{file}})
+		require.NoError(t, err)
+	}
+	require.NotEmpty(t, environ)
+	_, report, err := Load(Sources{Environ: environ})
+	require.NoError(t, err)
+	require.Empty(t, report.Notes, "every variable is a setting")
+}
