@@ -114,7 +114,7 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]pi
 		at := &pieces[i]
 		i++
 		pc := p.parcel(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
-		pc.done = func(s Sent, err error) {
+		pc.notify = func(s Sent, err error) {
 			*at = piece{s.Queue.Broker, int32(s.Queue.ID), s.Offset}
 			errs <- err
 			<-free

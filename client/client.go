@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,7 +41,8 @@ type Client struct {
 	tracer    *tracer       // nil without WithTrace
 	admin     *admin.Client // nil until somebody wants it
 	past      Stats         // of those that are closed
-	closed    bool
+	closing   bool          // no group is joined any more
+	closed    bool          // the handlers have ended: nothing is made any more
 }
 
 // DefaultPort is that of name servers, for addresses without one.
@@ -105,37 +108,56 @@ func (c *Client) ID() string { return c.id }
 // Admin administrates the cluster: topics, groups, offsets, messages, and what else mqadmin does. It has connections of its own, and ends
 // with c. Errors: none of the servers answers.
 func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
+	if known, err := c.keepAdmin(nil); known != nil || err != nil {
+		return known, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	at := c.name.Load() // the one that answered last first
+	made, err := admin.Connect(ctx, strings.Join(slices.Concat(c.names[at:], c.names[:at]), ";"), admin.Options{
+		Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, AccessKey: c.o.access.AccessKey, SecretKey: c.o.access.SecretKey,
+	})
+	if err != nil {
+		return nil, c.closedOr(fmt.Errorf("%w: %w", ErrNoServer, err))
+	}
+	kept, err := c.keepAdmin(made)
+	if kept != made {
+		_ = made.Close() // it has no error to give
+	}
+	return kept, err
+}
+
+// keepAdmin gives the client's administrator, which is made if it had none.
+func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
 		return nil, fmt.Errorf("client: %w", ErrClosed)
 	}
-	if c.admin == nil {
-		made, err := admin.Connect(ctx, strings.Join(c.names, ";"), admin.Options{
-			Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, AccessKey: c.o.access.AccessKey, SecretKey: c.o.access.SecretKey,
-		})
-		if err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrNoServer, err)
-		}
-		c.admin = made
-	}
+	c.admin = cmp.Or(c.admin, made)
 	return c.admin, nil
 }
 
-// Close closes everything that was made from c, and c. Consumers finish what they have in hand: see [Consumer.Close].
+// Close closes everything that was made from c, and c. Consumers go first, and finish what they have in hand (see [Consumer.Close]): their handlers may
+// send until they end.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	c.closed = true
-	producers, members, admin := c.producers, c.members, c.admin
-	c.producers, c.members = map[string]*Producer{}, map[string]*member{}
+	c.closing = true
+	members := slices.Collect(maps.Values(c.members))
 	c.mu.Unlock()
 	var closing sync.WaitGroup
-	errs := make(chan error, len(members))
-	for _, m := range members {
-		closing.Go(func() { errs <- m.owner.Close() })
+	errs := make([]error, len(members))
+	for i, m := range members {
+		closing.Go(func() { errs[i] = m.owner.Close() })
 	}
+	closing.Wait()
+	c.mu.Lock()
+	c.closed = true
+	producers, admin := maps.Clone(c.producers), c.admin
+	c.mu.Unlock()
 	for _, p := range producers {
-		closing.Go(func() { p.Close() })
+		closing.Go(p.Close)
 	}
 	closing.Wait()
 	c.tracer.close()
@@ -147,12 +169,7 @@ func (c *Client) Close() error {
 	c.routes.mu.Unlock()
 	c.links.close()
 	c.running.Wait()
-	close(errs)
-	var failed []error
-	for err := range errs {
-		failed = append(failed, err)
-	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
 // askNames asks the name servers, the one that answered last first.

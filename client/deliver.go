@@ -26,23 +26,57 @@ var busy = []int32{protocol.RespSystemBusy, protocol.RespFlowControl}
 
 // deliver sends a parcel until it has arrived, may not be sent again, or the time is over. tried is how often it was sent before.
 func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, error) {
-	for try := tried; ; try++ {
+	var absence error // why the last attempt reached nobody
+	for try := tried; ; {
 		sent, err := p.attempt(ctx, pc)
 		if err == nil {
 			p.stats.sent.Add(pc.count)
 			pc.sent, pc.err = sent, nil
 			return sent, nil
 		}
-		if try < p.o.retries && ctx.Err() == nil && p.again(err) {
-			p.stats.retried.Add(1)
-			if pause(ctx, p.patience(err, try)) == nil {
+		switch {
+		case ctx.Err() != nil || !p.again(err):
+		case p.awaits(ctx, pc, err):
+			wait := redial / 2
+			if absence == nil {
+				wait = p.patience(err, try) // another broker may be there
+			}
+			if absence = err; pause(ctx, wait) == nil {
+				p.stats.retried.Add(1)
 				continue
 			}
+		case try < p.o.retries:
+			if absence = nil; pause(ctx, p.patience(err, try)) == nil {
+				p.stats.retried.Add(1)
+				try++
+				continue
+			}
+		}
+		if absence != nil && ctx.Err() != nil {
+			err = fmt.Errorf("%w: %w", ctx.Err(), absence)
 		}
 		p.stats.failed.Add(pc.count)
 		pc.err = fmt.Errorf("send to %s: %w", pc.m.Topic, p.c.closedOr(err))
 		return Sent{}, pc.err
 	}
+}
+
+// deliverAndStay is deliver for a call that goes on afterwards, until depart, and waits for what may need the parcel's room.
+func (p *Producer) deliverAndStay(ctx context.Context, pc *parcel) (Sent, error) {
+	defer p.gate.stay(pc.size(), pc.count)
+	return p.deliver(ctx, pc, 0)
+}
+
+// awaits tells whether an attempt has failed before the message left, for want of a server that is worth waiting for.
+func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
+	_, refused := errors.AsType[*ServerError](err)
+	switch {
+	case pc.link != nil, refused, errors.Is(err, ErrNoQueue), p.o.retries == 0, remoting.FailsFast(ctx):
+		return false
+	case p.gate.isClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
+		return false
+	}
+	return len(p.c.routes.all()) > 0 // else the address may be wrong, which is better said at once
 }
 
 // again tells whether a message may be sent again after an error.
@@ -75,10 +109,11 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// attempt sends a parcel once and waits for the answer.
+// attempt sends a parcel once and waits for the answer. Afterwards pc.link is nil if it has not left.
 func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
+	pc.link = nil
 	if err := p.choose(ctx, pc, time.Now()); err != nil {
 		return Sent{}, err
 	}
@@ -87,13 +122,15 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 		p.trouble(pc)
 		return Sent{}, err
 	}
-	if pc.greet {
-		if err := p.c.greet(ctx, k); err != nil {
+	if pc.greet || pc.probe {
+		err := p.c.greet(ctx, k)
+		if _, refused := errors.AsType[*ServerError](err); err != nil && (pc.greet || !refused) {
 			return Sent{}, err
 		}
 	}
 	pc.began, pc.link = time.Now(), k
 	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {
+		pc.probe = true
 		p.trouble(pc)
 		return Sent{}, err
 	}
@@ -141,6 +178,11 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 // start sends a parcel for the first time and returns: the answer comes later. What does not go at once is left to a goroutine.
 func (p *Producer) start(ctx context.Context, pc *parcel) {
 	if err := p.choose(ctx, pc, pc.began); err != nil {
+		if ctx.Err() == nil && p.again(err) && p.awaits(ctx, pc, err) {
+			go p.rest(ctx, pc, 0)
+			return
+		}
+		p.stats.failed.Add(pc.count)
 		p.finish(pc, Sent{}, fmt.Errorf("send to %s: %w", pc.m.Topic, err))
 		return
 	}
@@ -157,6 +199,7 @@ func (pc *parcel) answered(answer *protocol.Command, err error) {
 	p := pc.p
 	var sent Sent
 	if err != nil {
+		pc.probe = true
 		p.trouble(pc)
 	} else {
 		sent, err = p.judge(pc, answer)
@@ -183,13 +226,18 @@ func (p *Producer) rest(ctx context.Context, pc *parcel, tried int) {
 
 // finish tells what became of a parcel.
 func (p *Producer) finish(pc *parcel, sent Sent, err error) {
-	pc.sent, pc.err = sent, err
-	if pc.done != nil {
-		pc.done(sent, err)
-	}
+	pc.conclude(sent, err)
 	if pc.parts != nil {
 		p.finishParts(pc)
 		return
 	}
-	p.release(pc)
+	p.gate.callBack(pc)
+}
+
+// conclude notes what became of a parcel.
+func (pc *parcel) conclude(sent Sent, err error) {
+	pc.sent, pc.err = sent, err
+	if pc.notify != nil {
+		pc.notify(sent, err)
+	}
 }

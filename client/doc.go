@@ -37,7 +37,8 @@
 //
 // # Goroutines
 //
-// A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run.
+// A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run. A producer has
+// one while callbacks are due, and more while these wait.
 //
 // # Files
 //
@@ -45,7 +46,7 @@
 //	links.go, brokers.go, routes.go       connections, brokers, and where topics are
 //	heartbeat.go, inspect.go              what servers are told, and what they ask
 //	message.go, delivery.go, codec.go     messages, sent and received; sign.go signs requests
-//	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; transaction.go, request.go
+//	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, transaction.go, request.go
 //	member.go, share.go, balance.go, lock.go, offsets.go, progress.go  being in a group
 //	lane.go, pull.go                      one queue
 //	consumer.go, crowd.go, orderly.go, retry.go    handlers; puller.go

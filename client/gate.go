@@ -13,6 +13,8 @@ type gate struct {
 	mu              sync.Mutex
 	bytes, messages int64
 	line            []*waiter
+	visitors        int // need no room, but are waited for: the application's code, and requests that await their replies
+	callbacks       callbacks
 	closed          bool
 	empty           chan struct{} // closed when the gate is, and everybody has left
 }
@@ -25,7 +27,8 @@ type waiter struct {
 
 // fits tells whether there is room. Something larger than all there may be is let in alone.
 func (g *gate) fits(bytes, messages int64) bool {
-	return g.messages == 0 || g.bytes+bytes <= g.maxBytes && g.messages+messages <= g.maxMessages
+	taken := g.messages + max(g.callbacks.waiting-freeCallbacks, 0)
+	return taken == 0 || g.bytes+bytes <= g.maxBytes && taken+messages <= g.maxMessages
 }
 
 // enter takes room, and waits for it unless fail is set.
@@ -67,13 +70,52 @@ func (g *gate) enter(ctx context.Context, bytes, messages int64, fail bool) (wai
 // leave gives room back.
 func (g *gate) leave(bytes, messages int64) {
 	g.mu.Lock()
+	g.free(bytes, messages)
+	g.mu.Unlock()
+}
+
+// stay gives room back, and makes the caller a visitor until depart: what it waits for may need that room.
+func (g *gate) stay(bytes, messages int64) {
+	g.mu.Lock()
+	g.visitors++
+	g.free(bytes, messages)
+	g.mu.Unlock()
+}
+
+// visit makes the caller a visitor until depart, unless the gate is closed.
+func (g *gate) visit() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.closed {
+		g.visitors++
+	}
+	return !g.closed
+}
+
+func (g *gate) depart() {
+	g.mu.Lock()
+	g.visitors--
+	g.free(0, 0)
+	g.mu.Unlock()
+}
+
+// free takes room back, and tells those who wait for it, or for the end. mu is held.
+func (g *gate) free(bytes, messages int64) {
 	g.bytes -= bytes
 	g.messages -= messages
 	g.advance()
-	if g.closed && g.messages == 0 {
+	if g.closed && g.messages == 0 && g.visitors == 0 && g.callbacks.runners == 0 {
+		if g.callbacks.watching {
+			g.callbacks.watchdog.Stop()
+		}
 		close(g.empty)
 	}
-	g.mu.Unlock()
+}
+
+func (g *gate) isClosed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.closed
 }
 
 // advance lets in who fits, in order. mu is held.
@@ -105,9 +147,7 @@ func (g *gate) close() {
 			}
 		}
 		g.line = nil
-		if g.messages == 0 {
-			close(g.empty)
-		}
+		g.free(0, 0)
 	}
 	g.mu.Unlock()
 	<-g.empty

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -45,6 +46,29 @@ func (c *Client) greet(ctx context.Context, k *link) error {
 	}
 	k.greeted.Store(state)
 	return nil
+}
+
+// unregister tells the connected brokers that we have left a group. It waits for them: they may serve what comes after it first, and that may be
+// that we join again.
+func (c *Client) unregister(h *protocol.UnregisterClientRequest) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.o.timeout)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, b := range c.routes.all() {
+		if k := b.conn.Load(); k != nil && k.Err() == nil {
+			telling.Go(func() {
+				select { // a heartbeat that still names the group must not come later
+				case k.greeting <- struct{}{}:
+					defer func() { <-k.greeting }()
+				case <-ctx.Done():
+				}
+				if _, err := c.ask(ctx, k, protocol.ReqUnregisterClient, h, nil); err != nil {
+					c.o.log.Debug("a broker was not told that we leave a group; it will notice", "broker", b.name, "error", err)
+				}
+			})
+		}
+	}
+	telling.Wait()
 }
 
 // groups is what a heartbeat says.

@@ -67,7 +67,7 @@ func (m *member) letGo(l *lane) {
 	if last {
 		close(m.over)
 		if next == nil {
-			m.unregister(c.ctx)
+			m.unregister()
 		}
 	}
 }

@@ -10,9 +10,10 @@ import (
 
 // lingerer collects messages that travel together.
 type lingerer struct {
-	p    *Producer
-	mu   sync.Mutex
-	bags map[bagKey]*bag
+	p      *Producer
+	mu     sync.Mutex
+	bags   map[bagKey]*bag
+	closed bool // nothing waits any more
 }
 
 // bagKey tells what may travel together: the topic, and the queue if it has to be a certain one.
@@ -34,7 +35,7 @@ func (l *lingerer) add(ctx context.Context, pc *parcel) {
 	if l.p.o.pick != nil || pc.m.OrderKey != "" {
 		r, err := l.p.c.routes.get(ctx, pc.topic)
 		if err != nil || len(r.write) == 0 {
-			l.p.start(ctx, pc) // which fails with a good reason
+			l.p.start(ctx, pc) // which tries again, or fails with a good reason
 			return
 		}
 		pc.at = l.p.fixed(pc.m, r)
@@ -49,7 +50,7 @@ func (l *lingerer) add(ctx context.Context, pc *parcel) {
 	}
 	b.parts = append(b.parts, pc)
 	b.bytes += int(pc.size())
-	full := b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
+	full := l.closed || b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
 	if full {
 		delete(l.bags, key)
 		b.timer.Stop()
@@ -73,11 +74,11 @@ func (l *lingerer) due(key bagKey, b *bag) {
 	}
 }
 
-// flush sends all bags.
-func (l *lingerer) flush() {
+// close sends all bags, and what is added later at once.
+func (l *lingerer) close() {
 	l.mu.Lock()
 	bags := l.bags
-	l.bags = map[bagKey]*bag{}
+	l.bags, l.closed = map[bagKey]*bag{}, true
 	l.mu.Unlock()
 	for _, b := range bags {
 		b.timer.Stop()
@@ -96,13 +97,11 @@ func (l *lingerer) leave(b *bag) {
 
 // finishParts tells the senders of a batch what became of it.
 func (p *Producer) finishParts(batch *parcel) {
-	if batch.err != nil {
-		for _, pc := range batch.parts {
-			p.finish(pc, Sent{}, batch.err)
-		}
-		return
-	}
 	for i, sent := range batch.spread() {
-		p.finish(batch.parts[i], sent, nil)
+		if batch.err != nil {
+			sent = Sent{}
+		}
+		batch.parts[i].conclude(sent, batch.err)
 	}
+	p.gate.callBack(batch.parts...)
 }

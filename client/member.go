@@ -105,7 +105,7 @@ func (m *member) join() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case c.closed:
+	case c.closing:
 		return fmt.Errorf("client: %w", ErrClosed)
 	case c.members[m.group] != nil:
 		return invalid("this client consumes as group %s already; another client can join it", c.o.unwrap(m.group))
@@ -271,27 +271,13 @@ func (m *member) leave(ctx context.Context) error {
 	m.c.mu.Unlock()
 	if !late {
 		close(m.over)
-		m.unregister(ctx)
+		m.unregister()
 	}
 	m.c.changed()
 	return errors.Join(errs...)
 }
 
-// unregister tells the servers that we have left the group, so that others get our queues at once. It waits for them: they may serve what comes
-// after it first, and that may be that we join again.
-func (m *member) unregister(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), m.c.o.timeout)
-	defer cancel()
-	var telling sync.WaitGroup
-	for _, b := range m.c.routes.all() {
-		if k := b.conn.Load(); k != nil && k.Err() == nil {
-			telling.Go(func() {
-				_, err := m.c.ask(ctx, k, protocol.ReqUnregisterClient, &protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group}, nil)
-				if err != nil {
-					m.c.o.log.Debug("a broker was not told that we leave a group; it will notice", "broker", b.name, "error", err)
-				}
-			})
-		}
-	}
-	telling.Wait()
+// unregister tells the servers that we have left the group, so that others get our queues at once.
+func (m *member) unregister() {
+	m.c.unregister(&protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group})
 }

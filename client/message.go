@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Message is a message to be sent.
+// Message is a message to be sent. It is the caller's again, with its body, keys and properties, when the call that sends it has returned.
 type Message struct {
 	Topic string
 	Body  []byte
@@ -44,6 +44,9 @@ var own = map[string]string{
 
 // Check tells what is wrong with m, as a send would. What servers allow, such as the size of a body, only they know.
 func (m *Message) Check() error {
+	if m == nil {
+		return invalid("the message is nil")
+	}
 	if err := message.ValidTopic(m.Topic); err != nil {
 		return invalid("Message.Topic: %w", err)
 	}

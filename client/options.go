@@ -100,6 +100,9 @@ func newOptions(opts []Option) options {
 	for _, set := range opts {
 		set(&o)
 	}
+	if o.name == "" {
+		o.errs = append(o.errs, invalid("WithName: the name is empty, so that clients of one machine would pass for the same member"))
+	}
 	if o.log == nil {
 		o.log = slog.New(slog.DiscardHandler)
 	}

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,13 +25,18 @@ type parcel struct {
 	born    int64
 	count   int64 // messages
 	batch   bool
-	at      int   // index+1 of the queue that it has to go to, or 0
-	to      place // that was tried last; of the first attempt, nowhere
-	makes   bool  // the topic does not exist yet
-	greet   bool  // the server has to know our group first, for it will ask something
-	code    int32 // of the request, if it is none of the usual ones
-	done    func(Sent, error)
-	parts   []*parcel // of a batch
+	at      int               // index+1 of the queue that it has to go to, or 0
+	to      place             // that was tried last; of the first attempt, nowhere
+	makes   bool              // the topic does not exist yet
+	greet   bool              // the server has to know our group first, for it will ask something
+	code    int32             // of the request, if it is none of the usual ones
+	probe   bool              // a connection has failed: the next one has to answer before it gets the message
+	done    func(Sent, error) // the application's callback
+	notify  func(Sent, error) // ours, which waits for nothing
+	next    *parcel           // among the callbacks
+	own     Message           // m, after detach
+	buffer  []byte            // for the body, after detach
+	parts   []*parcel         // of a batch
 
 	watching []func(Sent, error) // observers
 	sent     Sent                // what became of it
@@ -52,8 +59,39 @@ func (pc *parcel) set(name, value string) {
 
 func (pc *parcel) size() int64 { return int64(len(pc.body) + len(pc.props) + len(pc.topic)) }
 
-// maxKept is how much room for properties an unused parcel may have.
-const maxKept = 1 << 10
+// How much room for properties, and for a body, an unused parcel may have.
+const (
+	maxKept     = 1 << 10
+	maxKeptBody = 16 << 10
+)
+
+// detach makes a parcel that outlives its call independent of the caller's message and memory.
+func (pc *parcel) detach() {
+	m, p := pc.m, pc.p
+	pc.own, pc.m = *m, &pc.own
+	pc.own.Body, pc.own.Keys, pc.own.Properties = nil, nil, nil
+	if len(m.Body) > 0 && &pc.body[0] == &m.Body[0] { // neither compressed nor kept apart
+		pc.buffer = append(pc.buffer, m.Body...)
+		pc.body, pc.own.Body = pc.buffer, pc.buffer
+	}
+	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // nobody else looks at the rest
+		pc.own.Keys, pc.own.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
+		if pc.own.Body == nil {
+			pc.own.Body = slices.Clone(m.Body)
+		}
+	}
+}
+
+// dropBody lets go of a body that is not sent again.
+func (pc *parcel) dropBody() {
+	pc.body = nil
+	if cap(pc.buffer) > maxKeptBody {
+		pc.buffer = nil
+	}
+	if len(pc.watching) == 0 {
+		pc.own.Body = nil
+	}
+}
 
 // empty gives a parcel with nothing in it.
 func (p *Producer) empty() *parcel {
@@ -83,18 +121,21 @@ func (p *Producer) reuse(pc *parcel) {
 	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept {
 		return
 	}
-	*pc = parcel{p: p, group: p.group, props: pc.props[:0], answer: pc.answer, judge: pc.judge}
+	*pc = parcel{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
 	p.unused.Put(pc)
 }
 
 // largeBody is from what size on a topic is warned of: the log is shared, and large bodies make everybody slower.
 const largeBody = 16 << 10
 
+// manner says how a message is prepared.
+type manner struct {
+	batched  bool // members of batches are not compressed
+	detached bool // the call may return before the message has arrived
+}
+
 // prepare checks m and makes what is sent of it.
-func (p *Producer) prepare(ctx context.Context, m *Message, compress bool) (*parcel, error) {
-	if m == nil {
-		return nil, invalid("the message is nil")
-	}
+func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
@@ -104,7 +145,7 @@ func (p *Producer) prepare(ctx context.Context, m *Message, compress bool) (*par
 			p.c.o.log.Warn("large messages slow down everybody who shares the server; this is said once for the topic", "topic", m.Topic, "bytes", len(m.Body))
 		}
 	}
-	if compress && len(m.Body) >= p.o.compressAt {
+	if !how.batched && len(m.Body) >= p.o.compressAt {
 		var err error
 		if pc.body, pc.sysFlag, err = pack(m.Body, p.o.compression); err != nil {
 			return nil, err
@@ -112,6 +153,9 @@ func (p *Producer) prepare(ctx context.Context, m *Message, compress bool) (*par
 	}
 	if err := p.fitBody(ctx, pc); err != nil {
 		return nil, err
+	}
+	if how.detached {
+		pc.detach()
 	}
 	pc.watch(ctx, p)
 	if len(pc.props) > message.MaxProperties {
@@ -123,8 +167,8 @@ func (p *Producer) prepare(ctx context.Context, m *Message, compress bool) (*par
 }
 
 // admit prepares m and takes room for it among what is under way.
-func (p *Producer) admit(ctx context.Context, m *Message) (*parcel, error) {
-	pc, err := p.prepare(ctx, m, p.linger == nil || m.delayed())
+func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, error) {
+	pc, err := p.prepare(ctx, m, how)
 	if err != nil {
 		return nil, err
 	}
@@ -146,6 +190,13 @@ func (p *Producer) enter(ctx context.Context, pc *parcel) error {
 // release ends the way of a parcel, which the caller no longer has.
 func (p *Producer) release(pc *parcel) {
 	p.gate.leave(pc.size(), pc.count)
+	pc.tell()
+	p.reuse(pc)
+}
+
+// depart is release for a parcel that has given its room back, and stayed.
+func (p *Producer) depart(pc *parcel) {
+	p.gate.depart()
 	pc.tell()
 	p.reuse(pc)
 }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,6 +24,10 @@ type Producer struct {
 	large  sync.Map  // topics with large messages that were warned of
 	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
 	stats  producerStats
+
+	running transactions
+	oneWay  atomic.Bool // messages may still wait to be written
+	closing sync.Once
 }
 
 // Producer makes a producer. A client has one for each group name.
@@ -62,19 +67,26 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	return p, nil
 }
 
-// Close waits for what is under way and closes the producer. Later sends fail with [ErrClosed].
-func (p *Producer) Close() {
+// Close waits for what is under way, with callbacks and local transactions, and closes the producer: so these must not call it. Sends that begin later
+// fail with [ErrClosed].
+func (p *Producer) Close() { p.closing.Do(p.close) }
+
+func (p *Producer) close() {
 	if p.linger != nil {
-		p.linger.flush()
+		p.linger.close()
 	}
 	p.gate.close()
 	p.c.mu.Lock()
 	if p.c.producers[p.group] == p {
 		delete(p.c.producers, p.group)
 		p.c.past.addProducer(p)
-		p.c.changed()
 	}
 	p.c.mu.Unlock()
+	// Brokers have to ask others about our transactions now. And who has answered has read the one-way messages before.
+	if p.o.check != nil || p.oneWay.Load() {
+		p.c.unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
+	}
+	p.c.changed()
 }
 
 // limited is ctx with a deadline.
@@ -89,10 +101,10 @@ func (p *Producer) limited(ctx context.Context) (context.Context, context.Cancel
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	if p.linger != nil && !m.delayed() {
+	if p.lingers(m) {
 		return p.sendTogether(ctx, m)
 	}
-	pc, err := p.admit(ctx, m)
+	pc, err := p.admit(ctx, m, manner{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -100,14 +112,22 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	return p.deliver(ctx, pc, 0)
 }
 
+// lingers tells whether m waits for others to travel with.
+func (p *Producer) lingers(m *Message) bool { return p.linger != nil && m != nil && !m.delayed() }
+
 // sendTogether sends a message with others and waits for what becomes of it.
 func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 	type outcome struct {
 		sent Sent
 		err  error
 	}
+	pc, err := p.admit(ctx, m, manner{batched: true, detached: true})
+	if err != nil {
+		return Sent{}, err
+	}
 	done := make(chan outcome, 1)
-	p.SendAsync(ctx, m, func(s Sent, err error) { done <- outcome{s, err} })
+	pc.notify = func(s Sent, err error) { done <- outcome{s, err} }
+	p.linger.add(ctx, pc)
 	select {
 	case o := <-done:
 		return o.sent, o.err
@@ -117,26 +137,38 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 }
 
 // SendAsync sends a message and has done called, exactly once, with what became of it. It waits, as far as ctx allows, when too much is
-// under way, or when the topic is new to the client. done must be quick: others wait for it.
+// under way, or when the topic is new to the client. m and its body may be used again as soon as it returns.
+//
+// done may send, and wait. Callbacks are called in turn while they are quick, and beside one that is not: what they share needs a lock. If done is nil,
+// a failure is logged.
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
-	pc, err := p.admit(ctx, m)
+	if done == nil {
+		done = p.logFailure
+	}
+	pc, err := p.admit(ctx, m, manner{batched: p.lingers(m), detached: true})
 	if err != nil {
 		done(Sent{}, err)
 		return
 	}
 	pc.done = done
-	if p.linger != nil && !m.delayed() {
+	if p.lingers(m) {
 		p.linger.add(ctx, pc)
 		return
 	}
 	p.start(ctx, pc)
 }
 
+func (p *Producer) logFailure(_ Sent, err error) {
+	if err != nil {
+		p.c.o.log.Warn("a message without a callback was given up", "error", err)
+	}
+}
+
 // SendOneWay sends a message and does not ask what became of it. An error says that it cannot have arrived.
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	pc, err := p.admit(ctx, m)
+	pc, err := p.admit(ctx, m, manner{})
 	if err != nil {
 		return err
 	}
@@ -152,6 +184,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		pc.to.failed(time.Now())
 		return err
 	}
+	p.oneWay.Store(true)
 	return k.Oneway(p.request(pc))
 }
 
@@ -165,13 +198,16 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 	if len(ms) > message.MaxBatch {
 		return nil, invalid("%d messages are more than the %d that a batch may have", len(ms), message.MaxBatch)
 	}
+	for i, m := range ms {
+		if m == nil || m.delayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {
+			return nil, invalid("message %d of the batch: it is nil, delayed, or has another topic or OrderKey than the first", i)
+		}
+	}
 	parcels := make([]*parcel, 0, len(ms))
 	for i, m := range ms {
-		if m.delayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {
-			return nil, invalid("message %d of the batch: it is delayed, or has another topic or OrderKey than the first", i)
-		}
-		pc, err := p.prepare(ctx, m, false)
+		pc, err := p.prepare(ctx, m, manner{batched: true})
 		if err != nil {
+			abandon(parcels, err)
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		parcels = append(parcels, pc)
@@ -187,10 +223,7 @@ func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
 		_, err = p.deliver(ctx, batch, 0)
 	}
 	if err != nil {
-		for _, pc := range batch.parts {
-			pc.err = err
-			pc.tell()
-		}
+		abandon(batch.parts, err)
 		return nil, err
 	}
 	all := batch.spread()
@@ -199,4 +232,12 @@ func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
 		pc.tell()
 	}
 	return all, nil
+}
+
+// abandon tells the observers that the messages of a batch have failed.
+func abandon(parts []*parcel, err error) {
+	for _, pc := range parts {
+		pc.err = err
+		pc.tell()
+	}
 }

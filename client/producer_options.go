@@ -32,6 +32,9 @@ type producerOptions struct {
 func ProducerGroup(name string) ProducerOption { return func(o *producerOptions) { o.group = name } }
 
 // Retries is how often a message is sent again, elsewhere if possible: default 2. It never takes longer than the context allows.
+//
+// Attempts that reach no server do not count: a send waits for servers that have gone away, as long as its context or [SendLimit] allows. It does not
+// with Retries(0), nor when the client has never reached any.
 func Retries(n int) ProducerOption {
 	return func(o *producerOptions) {
 		if n < 0 {
@@ -63,7 +66,15 @@ func PickFastest() ProducerOption { return func(o *producerOptions) { o.fastest 
 
 // Compress sets how bodies are compressed, from how many bytes on: default [ZLIB] from 4 KiB. Clients before RocketMQ 5 know ZLIB only.
 func Compress(with Compression, from int) ProducerOption {
-	return func(o *producerOptions) { o.compression, o.compressAt = with, from }
+	return func(o *producerOptions) {
+		if with < NoCompression || with > ZSTD {
+			o.errs = append(o.errs, invalid("Compress: compression %d does not exist", with))
+		}
+		if from < 0 {
+			o.errs = append(o.errs, invalid("Compress: %d bytes are less than 0", from))
+		}
+		o.compression, o.compressAt = with, from
+	}
 }
 
 // LargeBodies has messages sent whose bodies are larger than the servers take, or than from bytes, if that is more than 0: the body is kept apart,
@@ -103,7 +114,8 @@ func Linger(d time.Duration, bytes int) ProducerOption {
 	}
 }
 
-// CheckTransactions answers servers that ask what became of a transaction: its producer has died, or did not decide. half is the message.
+// CheckTransactions answers servers that ask what became of a transaction: its producer has died, or did not decide. half is the message. It is not
+// called for transactions whose local part this producer still runs.
 func CheckTransactions(check func(ctx context.Context, half *Delivery) Decision) ProducerOption {
 	return func(o *producerOptions) { o.check = check }
 }
@@ -114,6 +126,9 @@ func newProducerOptions(opts []ProducerOption) producerOptions {
 	}
 	for _, set := range opts {
 		set(&o)
+	}
+	if o.pick != nil && o.fastest {
+		o.errs = append(o.errs, invalid("Pick and PickFastest: only one can choose the queue"))
 	}
 	return o
 }

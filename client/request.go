@@ -40,22 +40,26 @@ func (r *replies) take(id string) chan *Delivery {
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	pc, err := p.prepare(ctx, m, true)
+	pc, err := p.prepare(ctx, m, manner{})
 	if err != nil {
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
 	pc.greet = true
-	pc.props = message.AppendProperty(pc.props, message.PropertyCorrelationID, pc.id)
+	correlation := pc.id
+	if m.ID != "" { // another request may have the same
+		correlation = message.NewUniqueKey()
+	}
+	pc.props = message.AppendProperty(pc.props, message.PropertyCorrelationID, correlation)
 	pc.props = message.AppendProperty(pc.props, message.PropertyReplyToClient, p.c.id)
 	pc.props = message.AppendProperty(pc.props, message.PropertyTTL, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
 	if err := p.enter(ctx, pc); err != nil {
 		return nil, err
 	}
-	defer p.release(pc)
-	reply := p.c.replies.expect(pc.id)
-	defer p.c.replies.take(pc.id)
-	if _, err := p.deliver(ctx, pc, 0); err != nil {
+	reply := p.c.replies.expect(correlation)
+	defer p.c.replies.take(correlation)
+	defer p.depart(pc)
+	if _, err := p.deliverAndStay(ctx, pc); err != nil {
 		return nil, err
 	}
 	select {
@@ -70,13 +74,16 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (err error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
+	if request == nil || m == nil {
+		return invalid("Reply: the request or the message is nil")
+	}
 	cluster, to := request.Property(message.PropertyCluster), request.Property(message.PropertyReplyToClient)
 	if cluster == "" || to == "" {
 		return invalid("Reply: message %s is no request", request.ID())
 	}
 	reply := *m
 	reply.Topic = message.ReplyTopic(cluster)
-	pc, err := p.prepare(ctx, &reply, true)
+	pc, err := p.prepare(ctx, &reply, manner{})
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -109,7 +110,7 @@ func (t *tracer) flush() {
 		return
 	}
 	t.p.c.running.Go(func() { // who tells of a message does not wait for the topic of traces to be found
-		t.p.SendAsync(t.p.c.ctx, m, func(_ Sent, err error) {
+		t.p.SendAsync(remoting.FailFast(t.p.c.ctx), m, func(_ Sent, err error) {
 			if err != nil {
 				t.p.c.o.log.Debug("traces are lost", "topic", t.topic, "error", err)
 			}
@@ -129,7 +130,7 @@ func (t *tracer) close() {
 	if m != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), t.p.c.o.timeout)
 		defer cancel()
-		if _, err := t.p.Send(ctx, m); err != nil {
+		if _, err := t.p.Send(remoting.FailFast(ctx), m); err != nil {
 			t.p.c.o.log.Debug("traces are lost", "topic", t.topic, "error", err)
 		}
 	}

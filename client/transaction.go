@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -26,18 +27,49 @@ var decisions = map[Decision]int32{Undecided: 0, Commit: message.FlagTransaction
 // ErrUndecided, or an error that wraps it, says that a transaction is neither to be committed nor rolled back yet: the server will ask.
 var ErrUndecided = errors.New("undecided")
 
+// ErrCommitRefused says that the local part of a transaction has succeeded, and that the server has refused to make its message visible: mostly
+// because it was rolled back or given up meanwhile. The error wraps a [ServerError] as well, which tells. The local part must not be repeated.
+var ErrCommitRefused = errors.New("the local transaction has succeeded, but the server refuses to commit its message")
+
+// transactions counts, by the ids of their messages, the transactions whose outcome cannot be looked up yet.
+type transactions struct {
+	mu sync.Mutex
+	by map[string]int
+}
+
+func (t *transactions) add(id string, n int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.by == nil {
+		t.by = map[string]int{}
+	}
+	if t.by[id] += n; t.by[id] == 0 {
+		delete(t.by, id)
+	}
+}
+
+func (t *transactions) has(id string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.by[id] > 0
+}
+
 // SendInTransaction sends a message that nobody sees yet, and runs local, say a transaction of a database: id is the message's. If local
-// returns nil the message becomes visible, after an error (or a panic) nobody ever sees it, and after [ErrUndecided] the server asks later. It
-// also asks, any producer of the group, if this process dies meanwhile: see [CheckTransactions] and [ProducerGroup].
+// returns nil the message becomes visible, and after an error nobody ever sees it. After [ErrUndecided] the server asks later, and so it does after a
+// panic, which goes on to the caller: the database may have committed before it. It also asks, any producer of the group, if this process dies
+// meanwhile or the decision does not reach it: see [CheckTransactions] and [ProducerGroup]. While local runs, the answer is [Undecided].
 //
-// The error is local's, or says that the message could not be sent, and that local did not run.
+// The error is local's, or [ErrCommitRefused], or says that the message could not be sent, and that local did not run.
 func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func(ctx context.Context, id string) error) (Sent, error) {
 	if p.o.check == nil {
 		return Sent{}, invalid("a producer of transactions needs the option CheckTransactions, to answer when the server asks")
 	}
+	if local == nil {
+		return Sent{}, invalid("SendInTransaction: the local transaction is nil")
+	}
 	send, cancel := p.limited(ctx)
 	defer cancel()
-	half, err := p.prepare(ctx, m, true)
+	half, err := p.prepare(ctx, m, manner{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -48,26 +80,36 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	if err := p.enter(send, half); err != nil {
 		return Sent{}, err
 	}
-	defer p.release(half)
-	sent, err := p.deliver(send, half, 0)
+	defer p.depart(half)
+	p.running.add(half.id, 1) // now: the server may ask before its answer is here
+	defer p.running.add(half.id, -1)
+	sent, err := p.deliverAndStay(send, half)
 	if err != nil {
 		return Sent{}, err
 	}
-	decision := Rollback // also when local panics
-	defer func() {
-		if decision != Undecided {
-			if told := p.end(ctx, half, sent, decision); told != nil {
-				p.c.o.log.Warn("the server was not told what became of a transaction; it will ask", "message", half.id, "error", told)
-			}
-		}
-	}()
-	switch err = local(ctx, half.id); {
-	case err == nil:
-		decision = Commit
-	case errors.Is(err, ErrUndecided):
-		decision = Undecided
+	return sent, p.decide(ctx, half, sent, local(ctx, half.id))
+}
+
+// decide ends a transaction as the result of its local part says, and gives the error of the whole.
+func (p *Producer) decide(ctx context.Context, half *parcel, sent Sent, result error) error {
+	decision := Commit
+	switch {
+	case errors.Is(result, ErrUndecided):
+		return result
+	case result != nil:
+		decision = Rollback
 	}
-	return sent, err
+	err := p.end(ctx, half, sent, decision)
+	switch _, refused := errors.AsType[*ServerError](err); {
+	case refused && decision == Commit:
+		half.err = fmt.Errorf("message %s: %w: %w", half.id, ErrCommitRefused, err)
+		return half.err
+	case refused:
+		return fmt.Errorf("%w; and the server refuses to roll message %s back: %w", result, half.id, err)
+	case err != nil:
+		p.c.o.log.Warn("the server was not told what became of a transaction; it will ask", "message", half.id, "error", err)
+	}
+	return result
 }
 
 // end tells the broker that has the half message what was decided.
@@ -118,11 +160,12 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	go p.answerCheck(conn, half, h)
 }
 
-func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
-	if _, err := p.gate.enter(p.c.ctx, 0, 1, false); err != nil {
-		return // closed
+// check finds out what became of a transaction.
+func (p *Producer) check(half *Delivery) Decision {
+	if p.running.has(half.ID()) || !p.gate.visit() {
+		return Undecided
 	}
-	defer p.gate.leave(0, 1)
+	defer p.gate.depart()
 	decision := Undecided
 	err := half.open(p.c.ctx, p.c)
 	if err == nil {
@@ -131,6 +174,11 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 	if err != nil {
 		p.c.o.log.Error("the check of a transaction failed; the server will ask again", "message", half.ID(), "error", err)
 	}
+	return decision
+}
+
+func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
+	decision := p.check(half)
 	cmd := p.c.request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(h.Topic), ProducerGroup: p.group, TranStateTableOffset: h.TranStateTableOffset, CommitLogOffset: h.CommitLogOffset,
 		CommitOrRollback: decisions[decision], FromTransactionCheck: true, MsgId: []byte(half.ID()), TransactionId: []byte(h.TransactionId), Bname: []byte(h.Bname),

@@ -73,22 +73,36 @@ func (c *Client) Close() error {
 	return nil
 }
 
-// conn gives the connection to a server.
+// conn gives the connection to a server. Nobody else waits while it is made.
 func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if conn := c.conns[addr]; conn != nil && conn.Err() == nil {
-		return conn, nil
+	if known, err := c.keep(addr, nil); known != nil || err != nil {
+		return known, err
 	}
-	if c.conns == nil {
-		return nil, remoting.ErrClosed
-	}
-	conn, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxFrame, TLS: c.o.TLS, Dial: c.o.Dial})
+	made, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxFrame, TLS: c.o.TLS, Dial: c.o.Dial})
 	if err != nil {
 		return nil, err
 	}
-	c.conns[addr] = conn
-	return conn, nil
+	kept, err := c.keep(addr, made)
+	if kept != made {
+		_ = made.Close() // it has no error to give
+		<-made.Done()
+	}
+	return kept, err
+}
+
+// keep gives the living connection to a server. If there is none, made takes its place, unless it is nil.
+func (c *Client) keep(addr string, made *remoting.Client) (*remoting.Client, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch known := c.conns[addr]; {
+	case c.conns == nil:
+		return nil, remoting.ErrClosed
+	case known != nil && known.Err() == nil:
+		return known, nil
+	case made != nil:
+		c.conns[addr] = made
+	}
+	return made, nil
 }
 
 // maxFrame bounds answers: pulls may ask for much.
