@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/metaqio/metaq/message"
 )
 
 // Balance shares the queues of a topic among the members of a group. Every member computes the same from the same sorted lists; it gives the
@@ -68,9 +70,14 @@ func ringHash(s string) uint64 {
 	return uint64(binary.BigEndian.Uint32(sum[:]))
 }
 
-// Fixed gives this member certain queues, whoever else there is. It is CONFIG.
+// Fixed gives this member certain queues, whoever else there is. It is CONFIG. Unless some of them are the group's retry queues, these are
+// shared by [Average]: else nobody would get the messages that have failed.
 func Fixed(mine ...Queue) Balance {
-	return func(_ string, _ []string, queues []Queue) []Queue {
+	return func(self string, members []string, queues []Queue) []Queue {
+		retries := func(q Queue) bool { return message.IsRetryTopic(q.Topic) }
+		if slices.ContainsFunc(queues, retries) && !slices.ContainsFunc(mine, retries) {
+			return Average(self, members, queues)
+		}
 		return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool { return !slices.Contains(mine, q) })
 	}
 }

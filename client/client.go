@@ -227,8 +227,5 @@ func (c *Client) tend() {
 // changed has the servers told of our groups soon.
 func (c *Client) changed() {
 	c.state.Add(1)
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
+	signal(c.wake)
 }

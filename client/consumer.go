@@ -17,20 +17,18 @@ type Consumer struct {
 	handle Handler
 }
 
-// Consumer joins a group and begins to consume, in the background: it does not wait for the servers, see [Consumer.Ready].
+// Consumer joins a group and begins to consume, in the background: see [Consumer.Ready]. It needs no server, and waits for one only to
+// learn where the queues end ([FromLast], [Broadcast]).
 func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) (*Consumer, error) {
 	if handle == nil {
 		return nil, invalid("the handler is nil")
 	}
-	m, err := c.newMember(group, newConsumerOptions(opts))
+	m, err := c.newMember(group, protocol.ConsumePassively, opts)
 	if err != nil {
 		return nil, err
 	}
-	if len(m.subs) == 0 {
-		return nil, invalid("a consumer needs the option Subscribe")
-	}
 	k := &Consumer{m: m, handle: handle}
-	m.owner, m.kind = k, protocol.ConsumePassively
+	m.owner = k
 	if !m.o.broadcast {
 		m.subscribeRetries()
 	}
@@ -55,13 +53,15 @@ func (k *Consumer) Close() error { return k.m.close() }
 // Queues lists the queues that are the consumer's own now.
 func (k *Consumer) Queues() []Queue { return k.m.queues() }
 
-// Pause stops fetching, of all queues. What was fetched is still handled.
+// Pause stops fetching, also of queues that become ours later: whatever arrives from now on waits for Resume. What was fetched before is still
+// handled.
 func (k *Consumer) Pause() { k.m.pause(true) }
 
 // Resume goes on after Pause.
 func (k *Consumer) Resume() { k.m.pause(false) }
 
-// Seek goes on from another offset of a queue. Errors: [ErrLost] when it is not ours.
+// Seek goes on from another offset of a queue, and has that committed. Errors: [ErrLost] when the queue is not ours, [ErrInvalid] for an offset
+// below 0 or beyond its end.
 func (k *Consumer) Seek(q Queue, offset int64) error { return k.m.seek(q, offset) }
 
 // Lag tells for each own queue how many messages are still to be consumed.

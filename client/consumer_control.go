@@ -28,10 +28,8 @@ func (m *member) queues() []Queue {
 }
 
 func (m *member) pause(paused bool) {
+	m.paused.Store(paused)
 	for _, l := range m.all() {
-		l.mu.Lock()
-		l.paused = paused
-		l.mu.Unlock()
 		l.pull()
 	}
 }
@@ -53,6 +51,14 @@ func (m *member) seek(q Queue, offset int64) error {
 	l, err := m.lane(q)
 	if err != nil {
 		return err
+	}
+	l.mu.Lock()
+	unseen := offset > l.next
+	l.mu.Unlock()
+	if unseen { // a broker that does not answer now corrects the next pull
+		if end, err := l.bound(m.ctx); err == nil && offset > end {
+			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
+		}
 	}
 	l.move(offset)
 	l.pull()

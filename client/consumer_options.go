@@ -2,12 +2,14 @@ package client
 
 import (
 	"context"
+	"math"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// ConsumerOption is a setting of a [Consumer], a [Puller] or a [Receiver].
+// ConsumerOption is a setting of a [Consumer], a [Puller] or a [Receiver]. One that means nothing to it, or contradicts another one, is
+// [ErrInvalid].
 type ConsumerOption func(*consumerOptions)
 
 type consumerOptions struct {
@@ -31,6 +33,7 @@ type consumerOptions struct {
 	grace          time.Duration
 	invisible      time.Duration
 	renew          time.Duration
+	given          []string // the names of options that do not go with everything
 	errs           []error
 }
 
@@ -49,20 +52,31 @@ func SubscribeSQL(topic, condition string) ConsumerOption {
 
 // Ordered has each queue consumed by one handler at a time, in order, in the whole group. A [Receiver] gets more of a queue when it has acknowledged
 // what it got before.
-func Ordered() ConsumerOption { return func(o *consumerOptions) { o.ordered = true } }
+func Ordered() ConsumerOption {
+	return named("Ordered", func(o *consumerOptions) { o.ordered = true })
+}
 
-// Broadcast has every member of the group get every message. A message that fails is not tried again. Without [ProgressFile] or
-// [ProgressOnServer] a member begins with what comes after its start.
-func Broadcast() ConsumerOption { return func(o *consumerOptions) { o.broadcast = true } }
+// Broadcast has every member of the group get every message. A message that fails is not tried again. Without progress in a [ProgressFile] or
+// [ProgressOnServer] a member begins as with [FromLast], unless it is told otherwise.
+func Broadcast() ConsumerOption {
+	return named("Broadcast", func(o *consumerOptions) { o.broadcast = true })
+}
 
 // ProgressFile keeps the progress of a broadcast member in a file of its own, which is replaced as a whole.
 func ProgressFile(path string) ConsumerOption {
-	return func(o *consumerOptions) { o.progressFile = path }
+	return named("ProgressFile", func(o *consumerOptions) {
+		if path == "" {
+			o.errs = append(o.errs, invalid("ProgressFile: the path is empty"))
+		}
+		o.progressFile = path
+	})
 }
 
 // ProgressOnServer keeps the progress of a broadcast member on the server, under the client's id, which [WithName] makes lasting. The group
 // needs the attribute broadcast.progress=server, which only our servers know.
-func ProgressOnServer() ConsumerOption { return func(o *consumerOptions) { o.progressServer = true } }
+func ProgressOnServer() ConsumerOption {
+	return named("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
+}
 
 // start is where a group begins that has not consumed yet.
 type start struct {
@@ -79,31 +93,41 @@ const (
 )
 
 // FromFirst has a new group begin with the oldest message that there is.
-func FromFirst() ConsumerOption { return func(o *consumerOptions) { o.start.at = startFirst } }
+func FromFirst() ConsumerOption {
+	return named("FromFirst", func(o *consumerOptions) { o.start.at = startFirst })
+}
 
-// FromLast has a new group begin with what is sent from now on.
-func FromLast() ConsumerOption { return func(o *consumerOptions) { o.start.at = startLast } }
+// FromLast has a new group begin with what is sent after the consumer was made, also to topics and queues that appear later. The call that makes it asks
+// where the queues end, for as long as [WithTimeout] says at most. Where that fails, the time of the call is compared with the broker's clock.
+func FromLast() ConsumerOption {
+	return named("FromLast", func(o *consumerOptions) { o.start.at = startLast })
+}
 
 // FromTime has a new group begin with what was stored at a time or later.
 func FromTime(t time.Time) ConsumerOption {
-	return func(o *consumerOptions) { o.start.at, o.start.time = startTime, t }
+	return named("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = startTime, t })
 }
 
 // FromOwn has each queue begin where a function says, whenever it becomes ours: for those who keep the group's progress themselves, say in their
 // database with what they made of the messages. If it does not know the queue, the queue begins as without it.
 func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bool, err error)) ConsumerOption {
-	return func(o *consumerOptions) { o.start.own = progress }
+	return named("FromOwn", func(o *consumerOptions) {
+		if progress == nil {
+			o.errs = append(o.errs, invalid("FromOwn: the function is nil"))
+		}
+		o.start.own = progress
+	})
 }
 
 // Workers is how many handlers run at the same time at most: default 20.
 func Workers(n int) ConsumerOption {
-	return func(o *consumerOptions) { o.positive("Workers", n, &o.workers) }
+	return named("Workers", func(o *consumerOptions) { o.positive("Workers", n, &o.workers) })
 }
 
 // MaxAttempts is how often a message is handled before it is a dead letter, the first time included. Default: what the server says for the
 // group (17 times), and without end if Ordered.
 func MaxAttempts(n int) ConsumerOption {
-	return func(o *consumerOptions) { o.positive("MaxAttempts", n, &o.attempts) }
+	return named("MaxAttempts", func(o *consumerOptions) { o.positive("MaxAttempts", min(n, math.MaxInt32), &o.attempts) })
 }
 
 // Buffer bounds what is fetched ahead for each queue: default 4,096 messages, 16 MiB, and 8,192 offsets from the oldest message that is not done
@@ -118,51 +142,76 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 }
 
 // BalanceBy sets how the queues are shared among the members of the group: all must have the same. Default: [Average].
-func BalanceBy(b Balance) ConsumerOption { return func(o *consumerOptions) { o.balance = b } }
+func BalanceBy(b Balance) ConsumerOption {
+	return named("BalanceBy", func(o *consumerOptions) {
+		if b == nil {
+			o.errs = append(o.errs, invalid("BalanceBy: the rule is nil"))
+		}
+		o.balance = b
+	})
+}
 
 // BalanceByServer has the servers say who gets which queues.
-func BalanceByServer() ConsumerOption { return func(o *consumerOptions) { o.byServer = true } }
+func BalanceByServer() ConsumerOption {
+	return named("BalanceByServer", func(o *consumerOptions) { o.byServer = true })
+}
 
 // CommitEvery is how often the server hears what was consumed: default 5 s. It is also told on Close.
 func CommitEvery(d time.Duration) ConsumerOption {
-	return func(o *consumerOptions) {
+	return named("CommitEvery", func(o *consumerOptions) {
 		if d <= 0 {
 			o.errs = append(o.errs, invalid("CommitEvery: %v is not more than 0", d))
 		}
 		o.commit = d
-	}
+	})
 }
 
 // ManualCommit has a [Puller] commit only when [Puller.Commit] is called.
-func ManualCommit() ConsumerOption { return func(o *consumerOptions) { o.manual = true } }
+func ManualCommit() ConsumerOption {
+	return named("ManualCommit", func(o *consumerOptions) { o.manual = true })
+}
 
 // StuckAfter is how long a handler may run before that is logged, once, with the message's id: default 15 min. It is not interrupted.
-func StuckAfter(d time.Duration) ConsumerOption { return func(o *consumerOptions) { o.stuck = d } }
+func StuckAfter(d time.Duration) ConsumerOption {
+	return named("StuckAfter", func(o *consumerOptions) {
+		if d <= 0 {
+			o.errs = append(o.errs, invalid("StuckAfter: %v is not more than 0", d))
+		}
+		o.stuck = d
+	})
+}
 
 // Grace is how long Close, and the loss of a queue, wait for handlers that run: default 30 s. After that their contexts end, and what they had in
 // hand comes again.
-func Grace(d time.Duration) ConsumerOption { return func(o *consumerOptions) { o.grace = d } }
+func Grace(d time.Duration) ConsumerOption {
+	return named("Grace", func(o *consumerOptions) {
+		if d < 0 {
+			o.errs = append(o.errs, invalid("Grace: %v is less than 0", d))
+		}
+		o.grace = d
+	})
+}
 
 // Invisible is how long nobody else of the group gets a message that a [Receiver] has: default 30 s. It has to be enough for all messages that are
 // received together.
 func Invisible(d time.Duration) ConsumerOption {
-	return func(o *consumerOptions) {
+	return named("Invisible", func(o *consumerOptions) {
 		if d < time.Millisecond {
 			o.errs = append(o.errs, invalid("Invisible: %v is less than a millisecond", d))
 		}
 		o.invisible = d
-	}
+	})
 }
 
 // Renew has a [Receiver] prolong that time in the background while the application works on a message, until limit after it was received: then it
 // comes again, for whoever works on it may hang.
 func Renew(limit time.Duration) ConsumerOption {
-	return func(o *consumerOptions) {
+	return named("Renew", func(o *consumerOptions) {
 		if limit <= 0 {
 			o.errs = append(o.errs, invalid("Renew: %v is not more than 0", limit))
 		}
 		o.renew = limit
-	}
+	})
 }
 
 // positive sets a number that must be more than nothing.

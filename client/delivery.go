@@ -40,27 +40,27 @@ func (d *Delivery) fill(r *message.Record) {
 	d.Queue.ID = int(r.QueueID)
 	d.Body, d.props, d.Offset, d.position = r.Body, r.Properties, int64(r.QueueOffset), int64(r.Position)
 	d.Attempt, d.Flag, d.sysFlag = int(r.ReconsumeTimes)+1, r.Flag, r.SysFlag
-	d.born, d.stored = r.BornTime, r.StoreTime
-	d.packed = r.SysFlag&message.FlagCompressed != 0
+	d.born, d.stored, d.retried = r.BornTime, r.StoreTime, r.ReconsumeTimes
 }
 
 // open makes Body what the producer sent.
-func (d *Delivery) open(ctx context.Context, c *Client) error {
-	if _, ok := message.Property(d.props, propertyApart); ok && d.apart == nil {
-		body, flag, err := c.fetch(ctx, d.Body)
-		if err != nil {
-			return err
-		}
-		d.apart, d.Body, d.sysFlag, d.packed = d.Body, body, flag, flag != 0
-	}
-	if !d.packed {
+func (d *Delivery) open(ctx context.Context, c *Client) (err error) {
+	body, flag := d.Body, d.sysFlag
+	_, apart := message.Property(d.props, propertyApart)
+	if d.raw != nil || !apart && flag&message.FlagCompressed == 0 {
 		return nil
 	}
-	body, err := unpack(d.Body, d.sysFlag)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNoBody, err)
+	if apart {
+		if body, flag, err = c.fetch(ctx, body); err != nil {
+			return err
+		}
 	}
-	d.Body, d.packed = body, false
+	if flag&message.FlagCompressed != 0 {
+		if body, err = unpack(body, flag); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoBody, err)
+		}
+	}
+	d.raw, d.Body = d.Body, body
 	return nil
 }
 

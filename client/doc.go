@@ -47,7 +47,8 @@
 //	heartbeat.go, inspect.go              what servers are told, and what they ask
 //	message.go, delivery.go, codec.go     messages, sent and received; sign.go signs requests
 //	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, transaction.go, request.go
-//	member.go, share.go, balance.go, lock.go, offsets.go, progress.go  being in a group
+//	member.go, share.go, balance.go, lock.go    being in a group; consumer_options.go, consumer_check.go
+//	origin.go, offsets.go, commit.go, progress.go    where a queue begins, and how far it is
 //	lane.go, pull.go                      one queue
 //	consumer.go, crowd.go, orderly.go, retry.go    handlers; puller.go
 //	receiver.go, round.go, poll.go, lease.go, acks.go    messages that are ours for a while: asking for them, their receipts, and what is said of them

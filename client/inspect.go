@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -84,6 +85,9 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	reply := cmd.Reply(protocol.RespSuccess, "")
 	k, ok := m.owner.(*Consumer)
 	d, err := parseDelivery(append([]byte(nil), cmd.Body...))
+	if m.paused.Load() {
+		err = errors.New("the consumer is paused")
+	}
 	if !ok || err != nil {
 		reply.Code, reply.Remark = protocol.RespSystemError, fmt.Sprintf("it cannot be consumed here: %v", err)
 		_ = conn.Answer(opaque, reply) // who asked sees a closed connection

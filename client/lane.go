@@ -28,16 +28,20 @@ type lane struct {
 	locked atomic.Int64  // of an ordered group: the queue is ours so long (unix ns)
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
 
+	committing chan struct{} // taken by who commits; guards the next
+	sealed     bool          // nothing is committed any more
+	ceded      atomic.Bool   // the queue has gone to another member
+
 	mu        sync.Mutex
 	next      int64    // where the next pull begins
 	batches   []*batch // not done, the oldest first
 	count     int      // messages in them
 	bytes     int64
-	pulling   bool // a pull of this epoch is under way
-	paused    bool
+	pulling   bool  // a pull of this epoch is under way
 	busy      bool  // ordered: somebody handles it, or will
 	epoch     int   // grows when the place is changed from outside: what was pulled before is void
-	committed int64 // or −1
+	committed int64 // what the store of the progress had when we last heard, or −1
+	saved     int   // the epoch of the last commit; −1 if it is not known whether that has arrived
 	trouble   int   // pulls that failed in a row
 	oldest    int64 // the first message that was not done when we last looked, and since when
 	since     time.Time
@@ -60,7 +64,7 @@ func (b *batch) take() int { return int(b.taken.Add(1) - 1) }
 
 func newLane(m *member, key protocol.MessageQueue, b *broker) *lane {
 	l := &lane{
-		m: m, key: key, b: b, sub: m.subs[key.Topic], idle: make(chan struct{}, 1), committed: -1,
+		m: m, key: key, b: b, sub: m.subs[key.Topic], idle: make(chan struct{}, 1), committing: make(chan struct{}, 1), committed: -1,
 		queue: Queue{Topic: m.c.o.unwrap(key.Topic), Broker: key.BrokerName, ID: int(key.QueueId)},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(m.ctx))
@@ -85,11 +89,15 @@ func (l *lane) begin(ctx context.Context) error {
 // ours tells whether an ordered queue is locked for us.
 func (l *lane) ours(now time.Time) bool { return !l.m.o.ordered || now.UnixNano() < l.locked.Load() }
 
-// add takes what a pull has brought, which is over then. It is false when that is void.
+// add takes what a pull has brought, which is over then. It is false when that is void, or has to be fetched again after a pause.
 func (l *lane) add(b *batch) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.gone.Load() || b.epoch != l.epoch {
+		return false
+	}
+	if l.m.paused.Load() {
+		l.pulling = false
 		return false
 	}
 	l.next, l.pulling, l.trouble = b.next, false, 0
@@ -128,6 +136,11 @@ func (l *lane) did(b *batch, i int) {
 func (l *lane) consumed() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.position()
+}
+
+// position is consumed. mu is held.
+func (l *lane) position() int64 {
 	if len(l.batches) == 0 {
 		return l.next
 	}
@@ -181,7 +194,8 @@ func (l *lane) moveSince(epoch int, to int64) bool {
 // jump is move. mu is held.
 func (l *lane) jump(to int64) {
 	l.epoch++
-	l.next, l.batches, l.count, l.bytes, l.committed, l.pulling, l.trouble = to, nil, 0, 0, -1, false, 0
+	l.next, l.batches, l.count, l.bytes, l.pulling, l.trouble = to, nil, 0, 0, false, 0
+	signal(l.m.jumped)
 }
 
 // void tells whether a batch was fetched before the place was changed.
@@ -203,10 +217,7 @@ func (l *lane) enter() bool {
 
 func (l *lane) exit() {
 	if l.hands.Add(-1) == 0 && l.gone.Load() {
-		select {
-		case l.idle <- struct{}{}:
-		default:
-		}
+		signal(l.idle)
 		if l.late.Load() {
 			l.finish()
 		}
@@ -230,12 +241,7 @@ func (l *lane) leave(ctx context.Context) error {
 		l.m.c.o.log.Warn("handlers did not finish in time; what they have in hand comes again", "queue", l.queue, "handlers", l.hands.Load())
 		break
 	}
-	var err error
-	if !l.m.o.manual {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.m.c.o.timeout)
-		defer cancel()
-		err = l.commit(ctx, l.consumed())
-	}
+	err := l.commitLast()
 	if l.m.o.ordered {
 		l.m.letGo(l)
 	}

@@ -1,10 +1,6 @@
 package client
 
-import (
-	"context"
-
-	"github.com/metaqio/metaq/internal/protocol"
-)
+import "github.com/metaqio/metaq/internal/protocol"
 
 // An ordered queue has one handler at a time in the whole group, also when it is given away, or its lock lost, while a handler is at work that does not
 // look at its context. Then the queue is held until the handler has ended: its lock is renewed, and we do not begin with it anew.
@@ -74,12 +70,8 @@ func (m *member) letGo(l *lane) {
 
 // finish commits what the last handler of a lane has done that was not waited for, and lets the queue go.
 func (l *lane) finish() {
-	if !l.m.o.manual {
-		ctx, cancel := context.WithTimeout(l.m.c.ctx, l.m.c.o.timeout)
-		defer cancel()
-		if err := l.commit(ctx, l.consumed()); err != nil {
-			l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)
-		}
+	if err := l.commitLast(); err != nil {
+		l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)
 	}
 	l.m.letGo(l)
 }

@@ -94,6 +94,7 @@ func (m *member) keepLocks() {
 				if !l.ours(time.Now()) {
 					m.lose(l)
 				}
+				l.pull() // it does not while the lock is in doubt
 			}
 		}
 	}

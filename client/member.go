@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
@@ -28,6 +29,9 @@ type member struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	wake    chan struct{} // the queues have to be shared anew
+	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
+	paused  atomic.Bool
+	origin  origin
 	file    *progressFile // of a broadcast member, or nil
 	stats   consumerStats
 	joined  time.Time
@@ -40,9 +44,10 @@ type member struct {
 	farewell bool          // guarded by the client's mu: the group is to be left when no queue is held any more
 
 	mu       sync.Mutex
-	lanes    map[protocol.MessageQueue]*lane
-	assigned chan struct{} // closed when the queues were shared for the first time
-	problem  error         // why they could not be, the last time
+	lanes    map[protocol.MessageQueue]*lane // nil when the member has left
+	parting  map[protocol.MessageQueue]*lane // given away, and not committed for the last time yet
+	assigned chan struct{}                   // closed when the queues were shared for the first time
+	problem  error                           // why they could not be, the last time
 }
 
 // sink is who gets what was pulled.
@@ -51,19 +56,18 @@ type sink interface {
 	add(l *lane, b *batch)
 }
 
-func (c *Client) newMember(group string, o consumerOptions) (*member, error) {
-	if err := errors.Join(o.errs...); err != nil {
+func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []ConsumerOption) (*member, error) {
+	o := newConsumerOptions(opts)
+	if err := o.check(kind); err != nil {
 		return nil, err
 	}
 	if err := message.ValidGroup(group); err != nil {
 		return nil, invalid("group: %w", err)
 	}
-	if o.broadcast && o.ordered {
-		return nil, invalid("Ordered and Broadcast: every member gets every queue, so nobody can own one")
-	}
 	m := &member{
-		c: c, o: o, group: c.o.wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
+		c: c, o: o, kind: kind, group: c.o.wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
+		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1),
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
@@ -75,8 +79,11 @@ func (c *Client) newMember(group string, o consumerOptions) (*member, error) {
 			return nil, invalid("Subscribe: %s is subscribed twice", s.topic)
 		}
 		sub, err := protocol.ParseSubscription(topic, s.expression, s.kind, now)
+		if err == nil {
+			err = checkTags(sub)
+		}
 		if err != nil {
-			return nil, invalid("Subscribe %s: %w", s.topic, err)
+			return nil, invalid("Subscribe %s with %q: %w", s.topic, s.expression, err)
 		}
 		m.subs[topic] = sub
 	}
@@ -99,8 +106,22 @@ func (m *member) subscribeRetries() {
 	}
 }
 
-// join makes m known and begins to share the queues.
+// join makes m known and begins to share the queues. Whatever is sent after it has returned is behind m's origin.
 func (m *member) join() error {
+	marked := make(chan struct{})
+	err := m.register(func() {
+		m.mark()
+		close(marked)
+		m.run()
+	})
+	if err == nil {
+		<-marked
+	}
+	return err
+}
+
+// register makes m one of the client's members, and starts its goroutine.
+func (m *member) register(life func()) error {
 	c := m.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -112,7 +133,7 @@ func (m *member) join() error {
 	}
 	c.members[m.group] = m
 	c.changed()
-	m.running.Go(m.run)
+	m.running.Go(life)
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
 		c.running.Go(m.keepLocks)
 	}
@@ -151,6 +172,9 @@ func (m *member) run() {
 		case <-m.ctx.Done():
 			return
 		case <-commit.C:
+			m.look()
+			continue
+		case <-m.jumped:
 			m.look()
 			continue
 		case <-m.wake:
@@ -205,9 +229,12 @@ func isClosed(ch chan struct{}) bool {
 }
 
 // soon has the queues shared anew.
-func (m *member) soon() {
+func (m *member) soon() { signal(m.wake) }
+
+// signal wakes who waits for a channel with room for one, now or later.
+func signal(ch chan<- struct{}) {
 	select {
-	case m.wake <- struct{}{}:
+	case ch <- struct{}{}:
 	default:
 	}
 }
@@ -240,6 +267,17 @@ func (c *Client) membersChanged(cmd *protocol.Command) {
 	}
 }
 
+// queuesChanged has the queues of a topic shared anew.
+func (c *Client) queuesChanged(topic string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.members {
+		if m.subs[topic] != nil {
+			m.soon()
+		}
+	}
+}
+
 // leave gives all queues away, after what is in hand is done, and leaves the group.
 func (m *member) leave(ctx context.Context) error {
 	m.cancel()
@@ -249,7 +287,7 @@ func (m *member) leave(ctx context.Context) error {
 	for _, l := range m.lanes {
 		lanes = append(lanes, l)
 	}
-	m.lanes = map[protocol.MessageQueue]*lane{}
+	m.lanes = nil
 	m.mu.Unlock()
 	var leaving sync.WaitGroup
 	errs := make([]error, len(lanes))
@@ -258,9 +296,7 @@ func (m *member) leave(ctx context.Context) error {
 		leaving.Go(func() { errs[i] = l.leave(ctx) })
 	}
 	leaving.Wait()
-	if m.file != nil {
-		errs = append(errs, m.file.write())
-	}
+	errs = append(errs, m.file.write())
 	m.c.mu.Lock()
 	if m.c.members[m.group] == m {
 		delete(m.c.members, m.group)

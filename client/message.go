@@ -165,18 +165,18 @@ type Delivery struct {
 	Queue
 	Body   []byte
 	Offset int64 // in its queue
-	// Attempt is 1 for the first delivery, and one more for each retry.
+	// Attempt is 1 for the first delivery, and one more for each retry. Who reads dead letters counts from 1 again.
 	Attempt int
 	// Flag is the producer's number.
 	Flag int32
 
 	props    []byte
 	sysFlag  int32
+	retried  int32 // as the stored record says
 	position int64 // in the broker's log
 	born     int64 // ms
 	stored   int64
-	packed   bool   // Body is still compressed
-	apart    []byte // what is stored in place of Body, if that is kept apart
+	raw      []byte // what is stored in place of Body, if that was compressed or kept apart, once it is open
 	state    uint32 // atomic: handled, or being so
 	lease    *lease // of a Receiver
 }

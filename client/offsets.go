@@ -10,40 +10,31 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// start finds out where to begin: at the committed offset, or where a new group is to begin.
-func (l *lane) start(ctx context.Context) (int64, error) {
-	m := l.m
-	if m.o.start.own != nil {
-		if at, known, err := m.o.start.own(ctx, l.queue); known || err != nil {
-			return at, err
-		}
-	}
-	if m.file != nil {
-		if at, ok := m.file.get(l.key); ok {
-			return at, nil
-		}
-	} else if !m.o.broadcast || m.o.progressServer {
-		at, err := l.stored(ctx)
-		if err == nil || !answered(err, protocol.RespQueryNotFound) {
-			return at, err
-		}
-	}
+// stored gives the committed offset, or −1. With young, a group that has none is told 0 if the queue's first message is young.
+func (l *lane) stored(ctx context.Context, young bool) (int64, error) {
 	switch {
-	case l.retries() || m.o.start.at == startFirst:
-		return l.offset(ctx, protocol.ReqGetMinOffset, &protocol.GetMinOffsetRequest{
-			Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Bname: []byte(l.b.name), Lo: true,
-		})
-	case m.o.start.at == startTime:
-		return l.at(ctx, m.o.start.time)
+	case l.m.file != nil:
+		return l.m.file.get(l.key), nil
+	case !l.m.onServer():
+		return -1, nil
 	}
-	return l.bound(ctx)
+	at, err := l.offset(ctx, protocol.ReqQueryConsumerOffset, &protocol.QueryConsumerOffsetRequest{
+		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId,
+		SetZeroIfNotFound: young, Bname: []byte(l.b.name), Lo: true,
+	})
+	if answered(err, protocol.RespQueryNotFound) {
+		return -1, nil
+	}
+	return at, err
 }
 
-// stored asks for the group's committed offset.
-func (l *lane) stored(ctx context.Context) (int64, error) {
-	return l.offset(ctx, protocol.ReqQueryConsumerOffset, &protocol.QueryConsumerOffsetRequest{
-		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId,
-		SetZeroIfNotFound: l.m.o.start.at == startDefault, Bname: []byte(l.b.name), Lo: true,
+// onServer tells whether the servers keep the progress of m.
+func (m *member) onServer() bool { return m.file == nil && (!m.o.broadcast || m.o.progressServer) }
+
+// earliest asks for the oldest message that the queue has.
+func (l *lane) earliest(ctx context.Context) (int64, error) {
+	return l.offset(ctx, protocol.ReqGetMinOffset, &protocol.GetMinOffsetRequest{
+		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Bname: []byte(l.b.name), Lo: true,
 	})
 }
 
@@ -80,39 +71,6 @@ func (l *lane) offset(ctx context.Context, code int32, h header) (int64, error) 
 	return r.Offset, nil
 }
 
-// commit tells the server how far we are, unless it knows.
-func (l *lane) commit(ctx context.Context, at int64) error {
-	m := l.m
-	l.mu.Lock()
-	known := at == l.committed
-	l.mu.Unlock()
-	switch {
-	case known:
-		return nil
-	case m.file != nil:
-		m.file.set(l.key, at)
-	case m.o.broadcast && !m.o.progressServer:
-	case !l.ours(time.Now()):
-		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
-	default:
-		k, err := m.known(ctx, l.b)
-		if err != nil {
-			return err
-		}
-		_, err = m.c.ask(ctx, k, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
-			ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
-			CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.name), Lo: true,
-		}, nil)
-		if err != nil {
-			return fmt.Errorf("commit %v: %w", l.queue, err)
-		}
-	}
-	l.mu.Lock()
-	l.committed = at
-	l.mu.Unlock()
-	return nil
-}
-
 // all gives the lanes that are ours.
 func (m *member) all() []*lane {
 	m.mu.Lock()
@@ -122,23 +80,6 @@ func (m *member) all() []*lane {
 		lanes = append(lanes, l)
 	}
 	return lanes
-}
-
-// commit tells the servers how far we are with all queues.
-func (m *member) commit(ctx context.Context) {
-	for _, l := range m.all() {
-		ctx, cancel := context.WithTimeout(ctx, m.c.o.timeout)
-		err := l.commit(ctx, l.consumed())
-		cancel()
-		if err != nil && !l.gone.Load() && !errors.Is(err, context.Canceled) {
-			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
-		}
-	}
-	if m.file != nil {
-		if err := m.file.write(); err != nil {
-			m.c.o.log.Warn("cannot write the progress of a broadcast member; it is tried again", "error", err)
-		}
-	}
 }
 
 // offsetsReset follows an administrator who has reset the offsets of a group.

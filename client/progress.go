@@ -24,12 +24,26 @@ func openProgress(path string) (*progressFile, error) {
 	text, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
+		f.dirty = true
+		if err := f.write(); err != nil { // better now than when there is progress to lose
+			return nil, invalid("ProgressFile: %w", err)
+		}
 		return f, nil
 	case err != nil:
 		return nil, fmt.Errorf("ProgressFile: %w", err)
 	}
 	if err := json.Unmarshal(text, &f.offsets); err != nil {
 		return nil, invalid("ProgressFile: %s is not one of ours: %w", path, err)
+	}
+	if f.offsets == nil {
+		return nil, invalid("ProgressFile: %s is not one of ours: it has no table of topics", path)
+	}
+	for topic, queues := range f.offsets {
+		for queue, at := range queues {
+			if at < 0 {
+				return nil, invalid("ProgressFile: %s has offset %d for %s/%s, which is less than 0", path, at, topic, queue)
+			}
+		}
 	}
 	return f, nil
 }
@@ -38,11 +52,14 @@ func placeName(key protocol.MessageQueue) string {
 	return fmt.Sprintf("%s/%d", key.BrokerName, key.QueueId)
 }
 
-func (f *progressFile) get(key protocol.MessageQueue) (int64, bool) {
+// get gives the offset of a queue, or −1.
+func (f *progressFile) get(key protocol.MessageQueue) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at, ok := f.offsets[key.Topic][placeName(key)]
-	return at, ok
+	if at, ok := f.offsets[key.Topic][placeName(key)]; ok {
+		return at
+	}
+	return -1
 }
 
 func (f *progressFile) set(key protocol.MessageQueue, at int64) {
@@ -55,8 +72,11 @@ func (f *progressFile) set(key protocol.MessageQueue, at int64) {
 	f.dirty = true
 }
 
-// write replaces the file as a whole, so that it is never half written.
+// write replaces the file as a whole, so that it is never half written. f may be nil.
 func (f *progressFile) write() error {
+	if f == nil {
+		return nil
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.dirty {

@@ -30,7 +30,7 @@ const maxPullBytes = 1 << 20
 // pull fetches what comes next, unless that is under way or enough is there.
 func (l *lane) pull() {
 	l.mu.Lock()
-	if l.pulling || l.paused || l.gone.Load() || l.full() || !l.ours(time.Now()) {
+	if l.pulling || l.m.paused.Load() || l.gone.Load() || l.full() || !l.ours(time.Now()) {
 		l.mu.Unlock()
 		return
 	}
@@ -101,7 +101,7 @@ func (l *lane) answered(k *link, answer *protocol.Command, err error, epoch int,
 	}
 	b.next = h.NextBeginOffset
 	if !l.add(b) {
-		return // the place was changed meanwhile: there is another pull
+		return // the place was changed meanwhile: there is another pull, or will be after the pause
 	}
 	if len(b.msgs) > 0 {
 		l.m.stats.received.Add(int64(len(b.msgs)))
@@ -146,16 +146,18 @@ func (b *batch) parse(body []byte) error {
 	}
 	l := b.lane
 	kept := msgs[:0]
+	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
 	for i := range msgs {
 		d := &msgs[i]
 		if l.sub != nil && !wanted(l.sub, d) {
 			continue
 		}
 		d.Queue = l.queue
-		if l.retries() {
-			if origin, ok := message.Property(d.props, message.PropertyRetryTopic); ok {
-				d.Topic = l.m.c.o.unwrap(string(origin))
-			}
+		switch {
+		case retries:
+			d.Topic = l.m.c.o.unwrap(cmp.Or(d.Property(propertyReadFrom), d.Property(message.PropertyRetryTopic), l.key.Topic))
+		case dead:
+			d.Attempt = 1 // the others were those of the group that gave it up
 		}
 		kept = append(kept, *d)
 	}

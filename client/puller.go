@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,23 +19,27 @@ type Puller struct {
 	mu      sync.Mutex
 	ready   []*batch // with messages that were not handed out
 	arrived chan struct{}
-	out     map[*lane]int64 // offsets behind what was handed out and not committed yet
+	out     []span // what was handed out and is not done yet
+}
 
+// span is some messages of a batch. It names them, and not their offsets: after a seek or a reset these are fetched, and have to be done, anew.
+type span struct {
+	*batch
+	from, to int
 }
 
 // Puller joins a group, if it subscribes something.
 func (c *Client) Puller(group string, opts ...ConsumerOption) (*Puller, error) {
-	o := newConsumerOptions(opts)
-	if o.ordered || o.byServer {
-		return nil, invalid("a Puller knows neither Ordered nor BalanceByServer")
-	}
-	m, err := c.newMember(group, o)
+	m, err := c.newMember(group, protocol.ConsumeActively, opts)
 	if err != nil {
 		return nil, err
 	}
-	p := &Puller{m: m, arrived: make(chan struct{}, 1), out: map[*lane]int64{}}
-	m.owner, m.kind, m.sink = p, protocol.ConsumeActively, p
-	return p, m.join()
+	p := &Puller{m: m, arrived: make(chan struct{}, 1)}
+	m.owner, m.sink = p, p
+	if err := m.join(); err != nil {
+		return nil, err
+	}
+	return p, nil
 }
 
 // Queues lists all queues of a topic.
@@ -47,14 +52,19 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 }
 
 // Assign reads certain queues, whoever else does, in place of those that were assigned before. It begins at the group's committed offsets; see [Puller.Seek].
+// Errors: [ErrNoQueue] or [ErrNoTopic] if one of them is not there; then nothing has changed.
 func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	m := p.m
 	if len(m.subs) > 0 {
 		return invalid("Assign: the Puller subscribes topics, whose queues are shared in the group")
 	}
-	byTopic := map[string][]Queue{}
+	byTopic, routes := map[string][]Queue{}, map[string]*route{}
 	for _, q := range queues {
-		q.Topic = m.c.o.wrap(q.Topic)
+		r, err := p.routeOf(ctx, q)
+		if err != nil {
+			return fmt.Errorf("assign %v: %w", q, err)
+		}
+		q.Topic, routes[r.topic] = r.topic, r
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
 	for _, l := range m.all() {
@@ -63,30 +73,32 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 		}
 	}
 	for topic, mine := range byTopic {
-		r, err := m.c.routes.get(ctx, topic)
-		if err != nil {
-			return err
-		}
 		m.giveAway(ctx, topic, mine)
-		if err := m.take(ctx, r, mine); err != nil {
+		if err := m.take(ctx, routes[topic], mine); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// routeOf gives a route that has a queue.
+func (p *Puller) routeOf(ctx context.Context, q Queue) (*route, error) {
+	c := p.m.c
+	r, err := c.routes.get(ctx, c.o.wrap(q.Topic))
+	if err == nil && !r.reads(q) {
+		r, err = c.routes.fresh(ctx, r.topic) // it may be new
+	}
+	if err == nil && !r.reads(q) {
+		err = fmt.Errorf("%w: %s has no queue %d to read at broker %s", ErrNoQueue, q.Topic, q.ID, q.Broker)
+	}
+	return r, err
+}
+
 func (p *Puller) add(_ *lane, b *batch) {
 	p.mu.Lock()
 	p.ready = append(p.ready, b)
 	p.mu.Unlock()
-	p.notify()
-}
-
-func (p *Puller) notify() {
-	select {
-	case p.arrived <- struct{}{}:
-	default:
-	}
+	signal(p.arrived)
 }
 
 // Poll gives the next messages, at most n, and waits for at least one. What it gave before counts as done, unless [ManualCommit] is set.
@@ -98,8 +110,8 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 		p.settle()
 	}
 	for {
-		if got := p.take(n); len(got) > 0 {
-			if got, err := p.open(ctx, got); len(got) > 0 || err != nil {
+		if spans, count := p.take(make([]span, 0, 4), n); count > 0 {
+			if got, err := p.hand(ctx, spans, count); len(got) > 0 || err != nil {
 				return got, err
 			}
 			continue
@@ -114,112 +126,100 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// open makes the bodies what the producers sent. Messages whose body is lost are left out; when one cannot be read now, all come again.
-func (p *Puller) open(ctx context.Context, got []*Delivery) ([]*Delivery, error) {
-	whole := make([]*Delivery, 0, len(got))
-	for _, d := range got {
-		err := d.open(ctx, p.m.c)
-		switch {
-		case err == nil:
-			whole = append(whole, d)
-		case errors.Is(err, ErrNoBody):
-			p.m.stats.failed.Add(1)
-			p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
-		default:
-			p.giveBack(got)
-			return nil, fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
+// take appends what is there, n messages at most, and counts them.
+func (p *Puller) take(spans []span, n int) (_ []span, count int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for len(p.ready) > 0 && count < n {
+		b := p.ready[0]
+		if !b.lane.gone.Load() && !b.lane.void(b) {
+			from := int(b.taken.Load())
+			to := from + min(len(b.msgs)-from, n-count)
+			b.taken.Store(int64(to))
+			spans, count = append(spans, span{b, from, to}), count+to-from
+			if to < len(b.msgs) {
+				break
+			}
+		}
+		p.ready[0] = nil
+		p.ready = p.ready[1:]
+	}
+	return spans, count
+}
+
+// hand gives messages with the bodies that the producers sent. Those whose body is lost are left out; when one cannot be read now, all come again.
+func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
+	whole := make([]*Delivery, 0, count)
+	for _, s := range spans {
+		for i := s.from; i < s.to; i++ {
+			d := &s.msgs[i]
+			switch err := d.open(ctx, p.m.c); {
+			case err == nil:
+				whole = append(whole, d)
+			case errors.Is(err, ErrNoBody):
+				p.m.stats.failed.Add(1)
+				p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
+			default:
+				giveBack(spans)
+				return nil, fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
+			}
 		}
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.out = append(p.out, spans...)
 	return whole, nil
 }
 
 // giveBack has messages come again that were taken and not handed out.
-func (p *Puller) giveBack(got []*Delivery) {
-	done := map[Queue]bool{}
-	for _, d := range got { // those of a queue are in order
-		if l, err := p.m.lane(d.Queue); err == nil && !done[d.Queue] {
-			done[d.Queue] = true
-			p.mu.Lock()
-			p.out[l] = d.Offset
-			p.mu.Unlock()
-			l.move(d.Offset)
-			l.pull()
+func giveBack(spans []span) {
+	for _, s := range spans { // the first of a queue makes its others void
+		if s.lane.moveSince(s.epoch, s.msgs[s.from].Offset) {
+			s.lane.pull()
 		}
 	}
 }
 
-// take hands out what is there.
-func (p *Puller) take(n int) (got []*Delivery) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.ready) > 0 && len(got) < n {
-		b := p.ready[0]
-		if b.lane.gone.Load() || b.lane.void(b) {
-			p.ready = p.ready[1:]
-			continue
-		}
-		at := int(b.taken.Load())
-		end := min(len(b.msgs), at+n-len(got))
-		for i := at; i < end; i++ {
-			got = append(got, &b.msgs[i])
-		}
-		b.taken.Store(int64(end))
-		p.out[b.lane] = b.msgs[end-1].Offset + 1
-		if end == len(b.msgs) {
-			p.out[b.lane] = b.next
-			p.ready[0] = nil
-			p.ready = p.ready[1:]
-		}
-	}
-	return got
-}
-
-// settle marks what was handed out as done.
-func (p *Puller) settle() {
+// settle marks what was handed out as done, and gives the lanes that it was of.
+func (p *Puller) settle() (lanes []*lane) {
 	p.mu.Lock()
 	out := p.out
-	p.out = map[*lane]int64{}
+	p.out = nil
 	p.mu.Unlock()
-	for l, to := range out {
-		l.settle(to)
-	}
-}
-
-// settle marks everything below an offset as done.
-func (l *lane) settle(to int64) {
-	l.mu.Lock()
-	batches := l.batches
-	l.mu.Unlock()
-	for _, b := range batches {
-		for i := range b.msgs {
-			if d := &b.msgs[i]; d.Offset < to && d.state == 0 {
-				l.did(b, i)
-			}
+	for _, s := range out {
+		for i := s.from; i < s.to; i++ {
+			s.lane.did(s.batch, i)
+		}
+		if !slices.Contains(lanes, s.lane) {
+			lanes = append(lanes, s.lane)
 		}
 	}
+	return lanes
 }
 
-// Commit tells the servers that everything is done that Poll has given. Errors: [ErrLost] for queues that are not ours any more.
+// Commit tells the servers that everything is done that Poll has given, and where Seek has gone. Errors: [ErrLost] for queues that are not ours any
+// more, whose messages come again; the others count all the same.
 func (p *Puller) Commit(ctx context.Context) error {
-	p.settle()
+	var errs []error
+	polled := p.settle()
+	for _, l := range polled {
+		errs = append(errs, l.commit(ctx))
+	}
 	for _, l := range p.m.all() {
-		if err := l.commit(ctx, l.consumed()); err != nil {
-			return err
+		if !slices.Contains(polled, l) {
+			errs = append(errs, l.commit(ctx))
 		}
 	}
-	return nil
+	return errors.Join(append(errs, p.m.file.write())...)
 }
 
-// Seek goes on from another offset of an own queue.
+// Seek goes on from another offset of an own queue. Errors: as of [Consumer.Seek].
 func (p *Puller) Seek(q Queue, offset int64) error {
-	l, err := p.m.lane(q)
-	if err != nil {
-		return err
-	}
+	err := p.m.seek(q, offset)
 	p.mu.Lock()
-	delete(p.out, l)
-	p.mu.Unlock()
-	return p.m.seek(q, offset)
+	defer p.mu.Unlock()
+	p.out = slices.DeleteFunc(p.out, func(s span) bool { return s.lane.void(s.batch) }) // who never commits would keep them for ever
+	return err
 }
 
 // SeekTime goes on from what was stored at a time or later, in an own queue.

@@ -37,19 +37,12 @@ type Receiver struct {
 // Receiver joins a group. It needs [Subscribe] or [SubscribeSQL]. A group that has not received yet begins with the oldest message of a young
 // topic, else with the newest, or where [FromFirst] says.
 func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, error) {
-	o := newConsumerOptions(opts)
-	if o.broadcast || o.byServer || o.attempts > 0 || o.start.own != nil || o.start.at != startDefault && o.start.at != startFirst {
-		return nil, invalid("a Receiver knows neither Broadcast, BalanceByServer and MaxAttempts, nor where to begin except for FromFirst")
-	}
-	m, err := c.newMember(group, o)
+	m, err := c.newMember(group, protocol.ConsumePop, opts)
 	if err != nil {
 		return nil, err
 	}
-	if len(m.subs) == 0 {
-		return nil, invalid("a Receiver needs the option Subscribe")
-	}
 	r := &Receiver{m: m, out: map[*lease]struct{}{}, news: make(chan struct{})}
-	m.owner, m.kind, m.find = r, protocol.ConsumePop, r.find
+	m.owner, m.find = r, r.find
 	if err := m.join(); err != nil {
 		return nil, err
 	}

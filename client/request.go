@@ -126,7 +126,7 @@ func (c *Client) replied(cmd *protocol.Command) *protocol.Command {
 	}
 	d := &Delivery{
 		Queue: Queue{Topic: h.Topic, ID: int(h.QueueId)}, Body: append([]byte(nil), cmd.Body...), Attempt: 1, Flag: h.Flag,
-		props: []byte(h.Properties), sysFlag: h.SysFlag, born: h.BornTimestamp, stored: h.StoreTimestamp, packed: h.SysFlag&message.FlagCompressed != 0,
+		props: []byte(h.Properties), sysFlag: h.SysFlag, born: h.BornTimestamp, stored: h.StoreTimestamp,
 	}
 	if ch := c.replies.take(d.Property(message.PropertyCorrelationID)); ch != nil {
 		ch <- d

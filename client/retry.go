@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,12 @@ type hopeless struct{ error }
 func (h hopeless) Unwrap() error { return h.error }
 
 // DeadLetter wraps the error of a handler that will not ever accept the message: it becomes a dead letter at once.
-func DeadLetter(err error) error { return hopeless{err} }
+func DeadLetter(err error) error {
+	if err == nil {
+		err = errors.New("given up")
+	}
+	return hopeless{err}
+}
 
 // levels are the delays of the server's list, by default.
 var levels = [...]time.Duration{
@@ -55,16 +61,23 @@ func levelOf(err error) int32 {
 	return int32(len(levels))
 }
 
-// copies is after how many refusals of a server a message is sent anew, instead of being sent back by its place in the log.
-const copies = 3
+// A message is sent back by its place in the log, or as a copy. switchAfter is after how many failures of one way the other is tried.
+const switchAfter = 3
+
+// propertyReadFrom names the topic of dead letters that a retry is from: RETRY_TOPIC goes on naming that of the first attempt.
+const propertyReadFrom = "METAQ_READ_FROM"
 
 // sendBack has a message consumed again later. It tries until that is certain or the queue is lost, in which case it comes again anyhow.
 func (l *lane) sendBack(d *Delivery, level int32) error {
 	rest := firstRest
+	anew := d.Attempt != int(d.retried)+1 // the server would go by the record, which has the attempts of another group, or none of an ordered queue
 	for try := 1; ; try++ {
-		err := l.sendBackOnce(d, level, try > copies)
+		err := l.sendBackOnce(d, level, anew)
 		if err == nil || l.ctx.Err() != nil {
 			return err
+		}
+		if try%switchAfter == 0 {
+			anew = !anew
 		}
 		if try == 1 {
 			l.m.c.o.log.Warn("cannot send a message back; it is tried again until it works", "message", d.ID(), "queue", l.queue, "error", err)
@@ -94,32 +107,49 @@ func (l *lane) sendBackOnce(d *Delivery, level int32, anew bool) error {
 	return err
 }
 
-// copyBack sends a copy of a message to the group's retry topic: the server no longer has the original where it was.
+// spent are properties that have had their effect, and would have it again in a copy.
+var spent = []string{
+	message.PropertyHalf, message.PropertyDelayLevel, message.PropertyTimerDelayMs, message.PropertyTimerDelaySec, message.PropertyTimerDeliverMs,
+	message.PropertyTimerOutMs, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyLastAttempt,
+}
+
+// copyBack sends a copy of a message, with our count of its attempts, to the group's retry topic. The server makes it a dead letter if they are too many.
 func (l *lane) copyBack(ctx context.Context, k *link, d *Delivery, level int32) error {
 	m := l.m
 	props := d.props
+	for _, name := range spent {
+		props = message.AppendWithout(nil, props, name)
+	}
 	set := func(name, value string) {
 		props = message.AppendProperty(message.AppendWithout(nil, props, name), name, value)
 	}
-	if _, ok := message.Property(props, message.PropertyRetryTopic); !ok {
-		set(message.PropertyRetryTopic, l.key.Topic)
+	set(message.PropertyRetryTopic, cmp.Or(d.Property(message.PropertyRetryTopic), l.key.Topic))
+	set(message.PropertyOriginMessageID, cmp.Or(d.Property(message.PropertyOriginMessageID), d.ID()))
+	if message.IsDLQTopic(l.key.Topic) {
+		set(propertyReadFrom, l.key.Topic)
 	}
 	most := int32(16)
 	if m.o.attempts > 0 {
 		most = int32(m.o.attempts - 1)
 	}
 	switch {
-	case level < 0:
+	case level < 0 && !m.o.ordered: // servers know that a group with locks sends only what it gives up
 		most = 0
 	case level == 0:
 		level = int32(2 + d.Attempt)
 	}
 	set(message.PropertyReconsumeTime, strconv.Itoa(d.Attempt))
 	set(message.PropertyMaxReconsumeTimes, strconv.Itoa(int(most)))
-	if level > 0 {
+	if level > 0 && d.Attempt <= int(most) {
 		set(message.PropertyDelayLevel, strconv.Itoa(int(level)))
+		if d.Attempt+1 == m.o.attempts {
+			set(message.PropertyLastAttempt, "true")
+		}
 	}
-	body, flag := d.wrapped()
+	body, flag := d.Body, d.sysFlag&(message.FlagCompressed|message.FlagCompressionMask)
+	if d.raw != nil {
+		body = d.raw
+	}
 	cmd := m.c.request(protocol.ReqSendMessage, &protocol.SendMessageRequest{
 		ProducerGroup: []byte("CLIENT_INNER_PRODUCER"), Topic: []byte(message.RetryTopic(m.group)), DefaultTopic: []byte(message.TopicAutoCreate),
 		DefaultTopicQueueNums: defaultQueues, BornTimestamp: d.born, Flag: d.Flag, Properties: &protocol.Field{Value: props},
@@ -133,15 +163,4 @@ func (l *lane) copyBack(ctx context.Context, k *link, d *Delivery, level int32) 
 		return serverError(protocol.ReqSendMessage, k.addr, answer)
 	}
 	return nil
-}
-
-// wrapped is what a copy of d has as its body, and how that is compressed.
-func (d *Delivery) wrapped() ([]byte, int32) {
-	switch {
-	case d.apart != nil:
-		return d.apart, 0
-	case d.packed:
-		return d.Body, d.sysFlag & (message.FlagCompressed | message.FlagCompressionMask)
-	}
-	return d.Body, 0
 }

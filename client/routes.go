@@ -34,6 +34,11 @@ type route struct {
 	doubtful atomic.Bool // it does not fit what a server has said: who wants to use it asks anew
 }
 
+// reads tells whether a queue of the topic is there and may be read.
+func (r *route) reads(q Queue) bool {
+	return slices.ContainsFunc(r.read, func(p place) bool { return p.name == q.Broker && int(p.id) == q.ID })
+}
+
 // routes are the places of topics, as far as somebody has asked.
 type routes struct {
 	c *Client
@@ -128,7 +133,7 @@ func (r *routes) question(topic string, age time.Duration) *question {
 func (r *routes) ask(topic string, q *question) {
 	data, template, err := r.fetch(topic)
 	r.mu.Lock()
-	defer r.mu.Unlock()
+	before := r.by[topic]
 	switch {
 	case err == nil:
 		q.route = r.build(topic, data, template)
@@ -139,6 +144,10 @@ func (r *routes) ask(topic string, q *question) {
 	q.err = err
 	delete(r.asking, topic)
 	close(q.done)
+	r.mu.Unlock()
+	if before != nil && q.route != nil && !slices.Equal(before.read, q.route.read) {
+		r.c.queuesChanged(topic)
+	}
 }
 
 // fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.

@@ -146,10 +146,9 @@ func beginnings(t *testing.T, addr string) {
 	send(t, p, topic, "new")
 	_, first := consume(t, c, fresh("first"), client.Subscribe(topic, ""), client.FromFirst())
 	_, since := consume(t, c, fresh("since"), client.Subscribe(topic, ""), client.FromTime(middle))
-	k, last := consume(t, c, fresh("last"), client.Subscribe(topic, ""), client.FromLast())
-	require.NoError(t, k.Ready(within(t)))
 	require.Equal(t, []string{"new", "old"}, first.take(t, 2))
 	require.Equal(t, []string{"new"}, since.take(t, 1))
+	_, last := consume(t, c, fresh("last"), client.Subscribe(topic, ""), client.FromLast())
 	send(t, p, topic, "newest")
 	require.Equal(t, []string{"newest"}, last.take(t, 1))
 }

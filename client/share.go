@@ -144,6 +144,8 @@ func (m *member) giveAway(ctx context.Context, topic string, mine []Queue) {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
 			lost = append(lost, l)
 			l.gone.Store(true) // who cannot seek any more must not get what is behind, either
+			l.ceded.Store(true)
+			m.parting[key] = l
 			delete(m.lanes, key)
 		}
 	}
@@ -154,6 +156,11 @@ func (m *member) giveAway(ctx context.Context, topic string, mine []Queue) {
 		m.running.Go(func() {
 			if err := l.leave(context.WithoutCancel(ctx)); err != nil {
 				m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", l.queue, "error", err)
+			}
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if m.parting[l.key] == l {
+				delete(m.parting, l.key)
 			}
 		})
 	}
@@ -186,21 +193,41 @@ func (m *member) take(ctx context.Context, r *route, mine []Queue) error {
 		if err := m.handOver(ctx); err != nil {
 			return err
 		}
-		key := queueKey(q)
-		if m.isHeld(key) {
-			problems = append(problems, fmt.Errorf("begin with %v: its last handler is still at work", q))
-			continue
+		if err := m.takeQueue(ctx, r, q); err != nil {
+			problems = append(problems, fmt.Errorf("begin with %v: %w", q, err))
 		}
-		l := newLane(m, key, m.c.routes.broker(q.Broker))
-		if err := l.begin(ctx); err != nil {
-			l.end()
-			problems = append(problems, fmt.Errorf("begin with %v: %w", l.queue, err))
-			continue
-		}
-		m.mu.Lock()
-		m.lanes[key] = l
-		m.mu.Unlock()
-		l.pull()
 	}
 	return errors.Join(problems...)
+}
+
+func (m *member) takeQueue(ctx context.Context, r *route, q Queue) error {
+	key := queueKey(q)
+	switch {
+	case q.Topic != r.topic || !r.reads(q): // a rule of the application may say anything
+		return ErrNoQueue
+	case m.isHeld(key):
+		return errors.New("its last handler is still at work")
+	}
+	m.mu.Lock()
+	before := m.parting[key]
+	m.mu.Unlock()
+	if before != nil && !m.o.ordered { // it is back already: the old lane must not commit after the new one
+		if err := before.commitLast(); err != nil {
+			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
+		}
+	}
+	l := newLane(m, key, m.c.routes.broker(q.Broker))
+	err := l.begin(ctx)
+	m.mu.Lock()
+	if m.lanes == nil {
+		err = ErrClosed
+	}
+	if err == nil && m.lanes[key] == nil { // a queue that is named twice is read once
+		m.lanes[key] = l
+	} else {
+		l.end()
+	}
+	m.mu.Unlock()
+	l.pull()
+	return err
 }

@@ -1,0 +1,104 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocol"
+)
+
+// Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a
+// queue up looks first whether somebody else has committed it since.
+
+// commit tells the servers how far we are with all queues.
+func (m *member) commit(ctx context.Context) {
+	for _, l := range m.all() {
+		if ctx.Err() != nil {
+			return
+		}
+		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not cut short by Close, whose commit could overtake it
+		err := l.commit(try)
+		cancel()
+		if err != nil && !l.gone.Load() {
+			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
+		}
+	}
+	if err := m.file.write(); err != nil {
+		m.c.o.log.Warn("cannot write the progress of a broadcast member; it is tried again", "error", err)
+	}
+}
+
+// commit stores how far we are. Errors: [ErrLost].
+func (l *lane) commit(ctx context.Context) error {
+	select {
+	case l.committing <- struct{}{}:
+		defer func() { <-l.committing }()
+	case <-ctx.Done():
+		return fmt.Errorf("commit %v: %w", l.queue, ctx.Err())
+	}
+	return l.save(ctx, false)
+}
+
+// commitLast commits a queue that we give up. Only an ordered one, which stays locked for a late handler, may be committed again.
+func (l *lane) commitLast() error {
+	l.committing <- struct{}{}
+	defer func() { <-l.committing }()
+	if l.sealed || l.m.o.manual {
+		return nil
+	}
+	l.sealed = !l.m.o.ordered
+	ctx, cancel := context.WithTimeout(l.m.c.ctx, l.m.c.o.timeout)
+	defer cancel()
+	return l.save(ctx, true)
+}
+
+// save stores how far we are, unless that is stored. committing is held.
+func (l *lane) save(ctx context.Context, last bool) error {
+	l.mu.Lock()
+	at, known, epoch, due := l.position(), l.committed, l.epoch, l.saved != l.epoch
+	l.mu.Unlock()
+	switch ceded := l.ceded.Load(); {
+	case at == known && !due:
+		return nil
+	case l.gone.Load() && !last, !l.ours(time.Now()):
+		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
+	case last && !l.m.o.ordered && (ceded || !due): // a seek before Close counts in any case
+		theirs, err := l.stored(ctx, false)
+		if err != nil {
+			return fmt.Errorf("commit %v: %w", l.queue, err)
+		}
+		if theirs != known && theirs > at || ceded && 0 <= theirs && theirs < known { // somebody is further, or has gone back
+			return nil
+		}
+	}
+	err := l.store(ctx, at)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err != nil {
+		l.saved = -1
+		return fmt.Errorf("commit %v: %w", l.queue, err)
+	}
+	l.committed, l.saved = at, epoch
+	return nil
+}
+
+// store puts an offset where the member's progress is kept, if it is.
+func (l *lane) store(ctx context.Context, at int64) error {
+	m := l.m
+	if m.file != nil {
+		m.file.set(l.key, at)
+	}
+	if !m.onServer() {
+		return nil
+	}
+	k, err := m.known(ctx, l.b)
+	if err != nil {
+		return err
+	}
+	_, err = m.c.ask(ctx, k, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+		ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
+		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.name), Lo: true,
+	}, nil)
+	return err
+}

@@ -1,0 +1,81 @@
+package client
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/protocol"
+)
+
+// named makes an option that the tables below can speak of.
+func named(name string, set ConsumerOption) ConsumerOption {
+	return func(o *consumerOptions) {
+		o.given = append(o.given, name)
+		set(o)
+	}
+}
+
+// readers are the kinds of members, with the options that they would not obey.
+var readers = map[protocol.ConsumeType]struct {
+	name    string
+	foreign []string
+}{
+	protocol.ConsumePassively: {"Consumer", []string{"ManualCommit", "Invisible", "Renew"}},
+	protocol.ConsumeActively:  {"Puller", []string{"Ordered", "BalanceByServer", "MaxAttempts", "Workers", "StuckAfter", "Grace", "Invisible", "Renew"}},
+	protocol.ConsumePop: {"Receiver", []string{
+		"Broadcast", "ProgressFile", "ProgressOnServer", "FromLast", "FromTime", "FromOwn", "BalanceBy", "BalanceByServer", "MaxAttempts", "Workers",
+		"StuckAfter", "Grace", "ManualCommit", "CommitEvery",
+	}},
+}
+
+// conflicts are pairs of options that cannot both be obeyed.
+var conflicts = []struct{ a, b, why string }{
+	{"Ordered", "Broadcast", "every member gets every queue, so nobody can own one"},
+	{"BalanceBy", "Broadcast", "every member gets every queue"},
+	{"BalanceByServer", "Broadcast", "every member gets every queue"},
+	{"MaxAttempts", "Broadcast", "a message that fails is neither tried again nor a dead letter"},
+	{"BalanceBy", "BalanceByServer", "only one can share the queues"},
+	{"ProgressFile", "ProgressOnServer", "the progress is kept in one place"},
+	{"ManualCommit", "CommitEvery", "nothing is committed but by Commit"},
+	{"FromFirst", "FromLast", "a group begins in one place"},
+	{"FromFirst", "FromTime", "a group begins in one place"},
+	{"FromLast", "FromTime", "a group begins in one place"},
+}
+
+// check tells all that is wrong with the options of a kind of member.
+func (o *consumerOptions) check(kind protocol.ConsumeType) error {
+	errs, reader := o.errs, readers[kind]
+	has := func(name string) bool { return slices.Contains(o.given, name) }
+	for _, name := range reader.foreign {
+		if has(name) {
+			errs = append(errs, invalid("%s is no option of a %s", name, reader.name))
+		}
+	}
+	for _, c := range conflicts {
+		if has(c.a) && has(c.b) {
+			errs = append(errs, invalid("%s and %s: %s", c.a, c.b, c.why))
+		}
+	}
+	for _, name := range [...]string{"ProgressFile", "ProgressOnServer"} {
+		if has(name) && !o.broadcast && len(o.subs) > 0 { // queues that were assigned go to nobody else
+			errs = append(errs, invalid("%s needs Broadcast: members that share queues have to share their progress", name))
+		}
+	}
+	if len(o.subs) == 0 && kind != protocol.ConsumeActively {
+		errs = append(errs, invalid("a %s needs the option Subscribe", reader.name))
+	}
+	if o.renew > 0 && o.renew < o.invisible {
+		errs = append(errs, invalid("Renew: the limit of %v is less than the %v of Invisible", o.renew, o.invisible))
+	}
+	return errors.Join(errs...)
+}
+
+// checkTags refuses slips in a list of tags: the group would pass over the messages that were meant.
+func checkTags(sub *protocol.SubscriptionData) error {
+	slip := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
+	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, slip)) {
+		return errors.New(`it is neither "*" alone nor tags with "||" between them`)
+	}
+	return nil
+}
