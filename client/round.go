@@ -89,6 +89,9 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 // round asks for messages, and waits for some if there are none. If there is one source only, it is told to wait with its answer. Of several none
 // is: each might answer, and the application would have more than it wants. So they tell when there is something, and the next round gets it.
 func (r *Receiver) round(ctx context.Context, n int) ([]*Delivery, error) {
+	r.mu.Lock()
+	news := r.news // first: a source may be found while the others are asked
+	r.mu.Unlock()
 	sources, hold := r.usable()
 	switch {
 	case len(sources) == 0:
@@ -114,7 +117,7 @@ func (r *Receiver) round(ctx context.Context, n int) ([]*Delivery, error) {
 	if len(answering) == 0 {
 		return nil, errors.Join(problems...)
 	}
-	return nil, r.listen(ctx, answering, hold)
+	return nil, r.listen(ctx, answering, hold, news)
 }
 
 // popWithin is how much of the time of a caller a server may wait: the answer is to be there before the caller goes.
@@ -191,9 +194,8 @@ func (s *source) trouble(ctx context.Context, err error) error {
 }
 
 // listen waits until one of the sources has something, or has waited long enough. Each is asked once, however many wait.
-func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Duration) error {
+func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Duration, news <-chan struct{}) error {
 	r.mu.Lock()
-	news := r.news
 	var silent []*source
 	for _, s := range sources {
 		if !s.asked {
