@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -102,4 +103,21 @@ func TestCommitWritesTheProgressFile(t *testing.T) {
 		require.Equal(t, []string{want}, polled(t, l, 1))
 		require.NoError(t, l.Commit(within(t)))
 	}
+}
+
+// What was polled before a reset is not done by that when it has been fetched again.
+func TestAResetOutlastsWhatWasPolled(t *testing.T) {
+	srv := serverWith(t, 1, "a", "b")
+	c := patient(t, srv.Addr())
+	l := puller(t, c, "G", client.Subscribe("T", ""), client.ManualCommit())
+	polled(t, l, 2)
+	a, err := c.Admin(within(t))
+	require.NoError(t, err)
+	offsets, err := a.Offsets(within(t), "G", "T")
+	require.NoError(t, err)
+	require.NoError(t, a.ApplyReset(within(t), "G", []admin.Reset{{Queue: offsets[0].Queue, To: 0}}))
+	deal(srv, 1, "c")
+	require.Eventually(t, func() bool { return c.Stats().Received >= 5 }, limit, time.Millisecond)
+	require.NoError(t, l.Commit(within(t)))
+	srv.WaitLag("G", "T", 3)
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,8 +53,8 @@ func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, er
 				continue
 			}
 		}
-		if absence != nil && ctx.Err() != nil {
-			err = fmt.Errorf("%w: %w", ctx.Err(), absence)
+		if cause, over := cmp.Or(absence, err), ctx.Err(); over != nil && !errors.Is(cause, over) {
+			err = fmt.Errorf("%w: %w", over, cause)
 		}
 		p.stats.failed.Add(pc.count)
 		pc.err = fmt.Errorf("send to %s: %w", pc.m.Topic, p.c.closedOr(err))

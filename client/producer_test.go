@@ -254,3 +254,26 @@ func TestNobodyWaitsWhileAnAdministratorDials(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, ended)
 }
+
+func TestSendsUnderWayOutliveARestart(t *testing.T) {
+	srv := serverWith(t, 1)
+	c := patient(t, srv.Addr())
+	ctx, p := within(t), producer(t, c)
+	var back atomic.Bool
+	results := make(chan error, 4)
+	for range cap(results) {
+		go func() {
+			var err error
+			for err == nil && !back.Load() {
+				_, err = p.Send(ctx, toT("x"))
+			}
+			results <- err
+		}()
+	}
+	require.Eventually(t, func() bool { return c.Stats().Sent > 0 }, limit, time.Millisecond)
+	srv.Restart()
+	back.Store(true)
+	for range cap(results) {
+		require.NoError(t, await(t, results))
+	}
+}

@@ -33,7 +33,7 @@ func TestARunningTransactionIsUndecided(t *testing.T) {
 	watch, decisions := fieldOf(protocol.ReqEndTransaction, "commitOrRollback")
 	p := producer(t, patient(t, srv.Addr(), watch), always(client.Rollback), client.MaxInFlight(1<<20, 1))
 	_, err := p.SendInTransaction(within(t), toT("slow"), func(context.Context, string) error {
-		srv.Advance(2 * time.Minute)
+		srv.Advance(time.Minute)
 		require.Equal(t, "0", await(t, decisions))
 		send(t, p, "T", "meanwhile")
 		return nil
