@@ -44,4 +44,5 @@
 //   - room.go: sessions that wait for room, for their answers or for what they bring. files.go: how many connections there can be.
 //   - loop_linux.go (with loop_other.go), routine.go: the two drivers. replay.go: connections that leave.
 //   - client.go, client_read.go, client_turn.go, client_calls.go: the client. within.go: time limits without a timer.
+//     failfast.go: callers who do not wait for a server that is away.
 package remoting
