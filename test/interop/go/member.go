@@ -28,7 +28,9 @@ func beMember(nameServer, group string, ordered bool) {
 			fmt.Printf("%d %d %s %s %d %d\n", m.Queue.QueueId, m.QueueOffset, m.Body, instance, begin.UnixMicro(), time.Now().UnixMicro())
 		}
 		return consumer.ConsumeSuccess, nil
-	}, consumer.WithConsumerOrder(ordered), consumer.WithInstance(instance))
+	}, consumer.WithConsumerOrder(ordered), consumer.WithInstance(instance), consumer.WithStrategy(tellingLosses(group, func(queue int) {
+		fmt.Printf("lost %d %s %d\n", queue, instance, time.Now().UnixMicro())
+	})))
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	working.Lock()
 	r.close()

@@ -1,7 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
+	"sort"
+	"strings"
 	"time"
 
 	"github.com/apache/rocketmq-client-go/v2/consumer"
@@ -16,6 +20,7 @@ const retryLimit = 120 * time.Second
 func retrying(s *suite) {
 	s.addFor("retry", shared, retryLimit, retry)
 	s.addFor("dead-letter", shared, retryLimit, deadLetter)
+	s.addFor("largest", shared, retryLimit, largest)
 }
 
 func retry(r *rig) {
@@ -73,19 +78,61 @@ func deadLetter(r *rig) {
 	sent := r.send(p, message(topic, "TagA", "hopeless"))
 	r.reach("wait for two tries")
 	r.check(in.await(retryLimit, func() bool { return in.size() >= 2 }), "want two tries, got %d", in.size())
+	letter := r.deadLetterOf(group)
+	r.equal("hopeless", string(letter.Body), "body of the dead letter")
+	r.equal(topic, letter.GetProperty(primitive.PropertyRetryTopic), "its source")
+	r.equal(sent.MsgID, letter.MsgId, "its id")
+	r.equal(int32(2), letter.ReconsumeTimes, "its reconsume times")
+	r.check(in.staysAt(2, 2*time.Second), "a dead letter was delivered")
+}
+
+// deadLetterOf waits for the only dead letter of a group.
+func (r *rig) deadLetterOf(group string) *primitive.MessageExt {
 	dead := "%DLQ%" + group
 	queue := r.queues(dead, 1)[0]
 	c := r.puller(r.unique("reader"))
 	r.must(c.Subscribe(dead, all), "subscribe")
 	r.startPuller(c)
-	result, err := c.PullFrom(context.Background(), queue, 0, 32)
-	r.must(err, "pull dead letters")
-	r.equal(primitive.PullFound, result.Status, "status")
-	letters := result.GetMessageExts()
+	var letters []*primitive.MessageExt
+	r.until("a dead letter", func() bool { // its topic is there first
+		result, err := c.PullFrom(context.Background(), queue, 0, 32)
+		r.must(err, "pull dead letters")
+		letters = result.GetMessageExts()
+		return len(letters) > 0
+	})
 	r.equal(1, len(letters), "dead letters")
-	r.equal("hopeless", string(letters[0].Body), "body of the dead letter")
-	r.equal(topic, letters[0].GetProperty(primitive.PropertyRetryTopic), "its source")
-	r.equal(sent.MsgID, letters[0].MsgId, "its id")
-	r.equal(int32(2), letters[0].ReconsumeTimes, "its reconsume times")
-	r.check(in.staysAt(2, 2*time.Second), "a dead letter was delivered")
+	return letters[0]
+}
+
+// largest has the largest message that the server takes retried, and parked as a dead letter.
+func largest(r *rig) {
+	p, topic, group, in := r.producer(), r.topic(1), r.unique("cg"), newInbox()
+	sized := func(tag string, n int) *primitive.Message {
+		m := message(topic, tag, "largest")
+		m.WithProperty("big", strings.Repeat("v", n))
+		return m
+	}
+	size := sort.Search(1<<15, func(n int) bool {
+		_, err := p.SendSync(context.Background(), sized("TagB", n+1))
+		return err != nil
+	})
+	r.check(size > 30_000, "a property of %d bytes is refused", size+1)
+	r.push(group, topic, consumer.MessageSelector{Type: consumer.TAG, Expression: "TagA"}, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+		in.add(messages...)
+		if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
+			c.DelayLevelWhenNextConsume = 1
+		}
+		return consumer.ConsumeRetryLater, nil
+	}, consumer.WithMaxReconsumeTimes(1))
+	body := make([]byte, 4<<20-4096) // compression makes it larger
+	_, _ = rand.Read(body)
+	m := sized("TagA", size)
+	m.Body = body
+	r.send(p, m)
+	r.reach("wait for two tries")
+	r.check(in.await(retryLimit, func() bool { return in.size() >= 2 }), "want two tries, got %d", in.size())
+	r.equal(topic, in.all()[1].GetProperty(primitive.PropertyRetryTopic), "source of the retry")
+	letter := r.deadLetterOf(group)
+	r.check(bytes.Equal(body, letter.Body), "the dead letter has another body")
+	r.equal(size, len(letter.GetProperty("big")), "size of its property")
 }

@@ -17,6 +17,7 @@ import (
 // producer from its second heartbeat on, up to 30 seconds late.
 func transactions(s *suite) {
 	s.addFor("txn", shared, 150*time.Second, decisions)
+	s.addFor("txn-sender", shared, 150*time.Second, senderIsAsked)
 	s.addFor("txn-restart", restarting, 150*time.Second, transactionsRestart)
 }
 
@@ -50,9 +51,9 @@ func outcomeOf(text string) primitive.LocalTransactionState {
 	return primitive.RollbackMessageState
 }
 
-func (r *rig) transactionProducer(d *deciders) rocketmq.TransactionProducer {
+func (r *rig) transactionProducer(group string, d primitive.TransactionListener) rocketmq.TransactionProducer {
 	p, err := rocketmq.NewTransactionProducer(d,
-		producer.WithNsResolver(r.resolver()), producer.WithGroupName(r.unique("pg")), producer.WithInstanceName(r.unique("i")),
+		producer.WithNsResolver(r.resolver()), producer.WithGroupName(group), producer.WithInstanceName(r.unique("i")),
 		producer.WithSendMsgTimeout(10*time.Second), producer.WithRetry(2))
 	r.must(err, "new transaction producer")
 	r.must(p.Start(), "start transaction producer")
@@ -88,7 +89,7 @@ func (in *inbox) exactly(r *rig, wanted []string) {
 
 func decisions(r *rig) {
 	d := &deciders{checks: map[string]int{}}
-	p := r.transactionProducer(d)
+	p := r.transactionProducer(r.unique("pg"), d)
 	topic := r.topic(4)
 	in := newInbox()
 	r.push(r.unique("cg"), topic, all, into(in))
@@ -109,12 +110,36 @@ func decisions(r *rig) {
 }
 
 func transactionsRestart(r *rig) {
-	p := r.transactionProducer(&deciders{checks: map[string]int{}})
+	p := r.transactionProducer(r.unique("pg"), &deciders{checks: map[string]int{}})
 	topic := r.topic(4)
 	wanted := r.sendDeals(p, topic, 5)
 	r.reach("restart")
 	r.restartServer("kill")
 	in := newInbox() // after the restart: it sees what is stored
 	r.push(r.unique("cg"), topic, all, into(in))
+	in.exactly(r, wanted)
+}
+
+// stranger finds nothing of the transactions that it is asked about.
+type stranger struct{ deciders }
+
+// CheckLocalTransaction implements primitive.TransactionListener.
+func (*stranger) CheckLocalTransaction(*primitive.MessageExt) primitive.LocalTransactionState {
+	return primitive.RollbackMessageState
+}
+
+// senderIsAsked has two producers in a group. Apache asks them in turns.
+func senderIsAsked(r *rig) {
+	topic, group, in := r.topic(2), r.unique("pg"), newInbox()
+	r.push(r.unique("cg"), topic, all, into(in))
+	_, err := r.transactionProducer(group, &stranger{}).SendMessageInTransaction(context.Background(), message(topic, "TagA", "rollback-other"))
+	r.must(err, "send, so that the other one is connected")
+	p := r.transactionProducer(group, &deciders{checks: map[string]int{}})
+	var wanted []string
+	for i := range 6 {
+		wanted = append(wanted, fmt.Sprint("late-commit-", i))
+		_, err := p.SendMessageInTransaction(context.Background(), message(topic, "TagA", wanted[i]))
+		r.must(err, "send "+wanted[i])
+	}
 	in.exactly(r, wanted)
 }

@@ -9,6 +9,10 @@
 //
 //	queue offset key client begin end
 //
-// The key is NAME/NUMBER, begin and end are in microseconds since 1970. Files: member.go has the members, ledger.go what was sent and handled and
+// Go's also say when they drop a queue, which they may have again before anybody has asked them:
+//
+//	lost queue client time
+//
+// The key is NAME/NUMBER, times are in microseconds since 1970. Files: member.go has the members, ledger.go what was sent and handled and
 // what is wrong with it, owners.go who has which queue, group.go the course of events.
 package main

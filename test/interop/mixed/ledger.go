@@ -30,12 +30,20 @@ type who struct {
 	name string
 }
 
+// loss is that a member has said that it drops a queue.
+type loss struct {
+	name  string
+	queue int
+	at    int64 // µs since 1970
+}
+
 // ledger has what was sent and what was handled.
 type ledger struct {
-	mu   sync.Mutex // guards the following
-	sent map[place]string
-	all  []handling
-	once map[place]bool // was handled
+	mu     sync.Mutex // guards the following
+	sent   map[place]string
+	all    []handling
+	once   map[place]bool // was handled
+	losses []loss
 }
 
 func newLedger() *ledger { return &ledger{sent: map[place]string{}, once: map[place]bool{}} }
@@ -51,6 +59,19 @@ func (l *ledger) handled(h handling) {
 	defer l.mu.Unlock()
 	l.all = append(l.all, h)
 	l.once[h.place] = true
+}
+
+func (l *ledger) lose(one loss) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.losses = append(l.losses, one)
+}
+
+// dropped tells whether a member has dropped a queue in a span of time. It says so a moment earlier. REQUIRES: l.mu.
+func (l *ledger) dropped(name string, queue int, from, to time.Time) bool {
+	return slices.ContainsFunc(l.losses, func(one loss) bool {
+		return one.name == name && one.queue == queue && one.at >= from.Add(-time.Second).UnixMicro() && one.at <= to.UnixMicro()
+	})
 }
 
 // missing is how many messages were not handled.
@@ -95,7 +116,9 @@ func (l *ledger) close(ordered bool, lost func(name string, queue int, from, to 
 			a.fault("%s was handled, which is not what was sent to queue %d at %d (%q)", h.key, h.queue, h.offset, key)
 		}
 		if b, again := before[h.place]; again {
-			a.repeat(&b, &h, lost)
+			a.repeat(&b, &h, func(name string, queue int, from, to time.Time) bool {
+				return l.dropped(name, queue, from, to) || lost(name, queue, from, to)
+			})
 		}
 		before[h.place] = h
 	}

@@ -118,6 +118,11 @@ func (g *group) process(k kind, command []string) (*member, error) {
 func (g *group) read(k kind, from io.Reader) error {
 	lines := bufio.NewScanner(from)
 	for lines.Scan() {
+		var l loss
+		if _, err := fmt.Sscanf(lines.Text(), "lost %d %s %d", &l.queue, &l.name, &l.at); err == nil {
+			g.ledger.lose(l)
+			continue
+		}
 		h := handling{by: who{kind: k}}
 		if _, err := fmt.Sscan(lines.Text(), &h.queue, &h.offset, &h.key, &h.by.name, &h.begin, &h.end); err != nil {
 			return fmt.Errorf("a member says %q: %w", lines.Text(), err)

@@ -2,15 +2,19 @@ package metaq.interop;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Random;
 import java.util.Set;
 import org.apache.rocketmq.client.consumer.DefaultMQPullConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.client.exception.MQBrokerException;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendResult;
+import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
@@ -26,6 +30,7 @@ final class Retrying {
         suite.add("retry-some-of-a-batch", Suite.Kind.SHARED, LIMIT, Retrying::someOfBatch);
         suite.add("dead-letter", Suite.Kind.SHARED, LIMIT, Retrying::deadLetter);
         suite.add("dead-letter-orderly", Suite.Kind.SHARED, LIMIT, Retrying::deadLetterOrderly);
+        suite.add("largest", Suite.Kind.SHARED, LIMIT, Retrying::largest);
     }
 
     private static void retry(Rig rig) throws Exception {
@@ -110,6 +115,46 @@ final class Retrying {
         Check.equal("key-hopeless", dead.getKeys(), "its keys");
         Check.equal(3, dead.getReconsumeTimes(), "its reconsume times");
         Check.that(inbox.staysAt(3, Duration.ofSeconds(2)), "a dead letter was delivered");
+    }
+
+    /** The largest message that the server takes is delayed, retried, parked as a dead letter and found by its key. */
+    private static void largest(Rig rig) throws Exception {
+        DefaultMQProducer producer = rig.producer(p -> p.setCompressMsgBodyOverHowmuch(Integer.MAX_VALUE));
+        String topic = rig.topic(producer, 1);
+        int size = 0;
+        for (int step = 1 << 14; step > 0; step /= 2) {
+            try {
+                producer.send(sized(topic, "TagB", size + step));
+                size += step;
+            } catch (MQBrokerException e) {
+                Check.equal(13, e.getResponseCode(), "code for too many properties");
+            }
+        }
+        Check.that(size > 30_000, "a property of %d bytes is refused", size + 1);
+        String group = rig.unique("cg");
+        Inbox inbox = new Inbox();
+        rig.push(group, topic, "TagA", (MessageListenerConcurrently) (messages, context) -> {
+            inbox.addAll(messages);
+            context.setDelayLevelWhenNextConsume(1);
+            return ConsumeConcurrentlyStatus.RECONSUME_LATER;
+        }, c -> c.setMaxReconsumeTimes(1));
+        byte[] body = new byte[4 << 20];
+        new Random(1).nextBytes(body);
+        Message message = sized(topic, "TagA", size);
+        message.setBody(body);
+        producer.send(message);
+        Check.equal(topic, inbox.awaitCount(2, LIMIT).get(1).message().getProperty("RETRY_TOPIC"), "source of the retry");
+        MessageExt dead = deadLetterOf(rig, group);
+        Check.that(Arrays.equals(body, dead.getBody()), "the dead letter has another body");
+        Check.equal(size, dead.getProperty("big").length(), "size of its property");
+        Check.equal(1, producer.queryMessage("%DLQ%" + group, "key-largest", 8, 0, Long.MAX_VALUE).getMessageList().size(), "found by key");
+    }
+
+    private static Message sized(String topic, String tag, int size) {
+        Message message = Sending.text(topic, tag, "largest");
+        message.setDelayTimeLevel(1);
+        message.putUserProperty("big", "v".repeat(size));
+        return message;
     }
 
     static MessageExt deadLetterOf(Rig rig, String group) throws Exception {

@@ -4,10 +4,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
+import org.apache.rocketmq.client.impl.MQClientAPIImpl;
 import org.apache.rocketmq.client.producer.LocalTransactionState;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.client.producer.SendStatus;
@@ -29,6 +31,9 @@ final class Transactions {
         suite.add("txn", Suite.Kind.SHARED, LIMIT, Transactions::decisions);
         suite.add("txn-first-decision", Suite.Kind.SHARED, LIMIT, Transactions::firstDecision);
         suite.add("txn-restart", Suite.Kind.RESTARTS, LIMIT, Transactions::restart);
+        suite.add("txn-sender", Suite.Kind.SHARED, LIMIT, rig -> sender(rig, false));
+        suite.add("txn-sender-restart", Suite.Kind.RESTARTS, LIMIT, rig -> sender(rig, true));
+        suite.add("txn-interval", Suite.Kind.ALONE, LIMIT, Transactions::interval);
     }
 
     /** What a producer does is in the names of its messages: commit-…, rollback-…, late-commit-…, late-rollback-…. */
@@ -57,7 +62,11 @@ final class Transactions {
     }
 
     private static TransactionMQProducer producer(Rig rig, TransactionListener listener) throws Exception {
-        TransactionMQProducer producer = new TransactionMQProducer(rig.unique("pg"));
+        return producer(rig, rig.unique("pg"), listener);
+    }
+
+    private static TransactionMQProducer producer(Rig rig, String group, TransactionListener listener) throws Exception {
+        TransactionMQProducer producer = new TransactionMQProducer(group);
         rig.tune(producer);
         producer.setSendMsgTimeout(10_000);
         producer.setTransactionListener(listener);
@@ -109,6 +118,69 @@ final class Transactions {
         }
         rig.until(Rig.SOON, "twenty checks", () -> listener.checks.size() == 20);
         Check.that(listener.checks.keySet().stream().allMatch(t -> t.startsWith("late-")), "checked: %s", listener.checks);
+    }
+
+    /** Of two producers the sender is asked; the other would find nothing, and roll back. Apache asks them in turns. */
+    private static void sender(Rig rig, boolean restart) throws Exception {
+        String group = rig.unique("pg");
+        TransactionMQProducer sender = producer(rig, group, new Listener());
+        TransactionMQProducer other = producer(rig, group, new Listener() {
+            @Override
+            public LocalTransactionState checkLocalTransaction(MessageExt message) {
+                return LocalTransactionState.ROLLBACK_MESSAGE;
+            }
+        });
+        String topic = rig.topic(sender, 2);
+        send(other, topic, "rollback-other");
+        send(sender, topic, "rollback-sender");
+        String broker = Rig.broker(sender, rig.awaitQueues(sender, topic, 2).get(0));
+        rig.until(Rig.SOON, "two producers", () -> api(sender).getProducerConnectionList(broker, group, 10_000).getConnectionSet().size() == 2);
+        Set<String> wanted = new TreeSet<>();
+        for (int i = 0; i < 6; i++) {
+            wanted.add("late-commit-" + i);
+            send(sender, topic, "late-commit-" + i);
+        }
+        if (restart) {
+            rig.restart("kill");
+        }
+        Inbox inbox = new Inbox();
+        rig.collector(rig.unique("cg"), topic, inbox);
+        inbox.awaitTexts(wanted, Rig.SOON);
+    }
+
+    /** The time between checks does not grow, and they end at the limit. */
+    private static void interval(Rig rig) throws Exception {
+        Inbox asked = new Inbox();
+        TransactionMQProducer producer = producer(rig, new Listener() {
+            @Override
+            public LocalTransactionState checkLocalTransaction(MessageExt message) {
+                asked.add(message);
+                return LocalTransactionState.UNKNOW;
+            }
+        });
+        String topic = rig.topic(producer, 1);
+        String broker = Rig.broker(producer, rig.awaitQueues(producer, topic, 1).get(0));
+        Properties before = api(producer).getBrokerConfig(broker, 10_000);
+        Properties quick = new Properties();
+        quick.putAll(Map.of("transactionTimeOut", "100", "transactionCheckInterval", "200", "transactionCheckMax", "9"));
+        before.keySet().retainAll(quick.keySet());
+        api(producer).updateBrokerConfig(broker, quick, 10_000);
+        try {
+            send(producer, topic, "late-never");
+            List<Inbox.Arrival> all = asked.awaitCount(9, Rig.SOON);
+            long shortest = Long.MAX_VALUE; // of the later ones: a busy machine makes some longer
+            for (int i = 4; i < 9; i++) {
+                shortest = Math.min(shortest, (all.get(i).nanos() - all.get(i - 1).nanos()) / 1_000_000);
+            }
+            Check.that(shortest < 1200, "checks come after %d ms and more, 200 are set", shortest);
+            Check.that(asked.staysAt(9, Duration.ofMillis(600)), "more checks than the limit");
+        } finally {
+            api(producer).updateBrokerConfig(broker, before, 10_000);
+        }
+    }
+
+    private static MQClientAPIImpl api(TransactionMQProducer producer) {
+        return producer.getDefaultMQProducerImpl().getMqClientFactory().getMQClientAPIImpl();
     }
 
     /** The first decision counts, whatever is said later. Apache delivers each commit. */
