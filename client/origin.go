@@ -12,11 +12,12 @@ import (
 )
 
 // origin is the moment at which a member was made, for queues that begin with "what is sent from now on". They become ours later, maybe much later, and
-// their end at that time would leave out what came in between. It does not change after mark.
+// their end at that time would leave out what came in between.
 type origin struct {
 	time time.Time
 
-	mu sync.Mutex
+	mu      sync.Mutex // for mark; afterwards only who shares the queues changes anything
+	awaited []string   // topics that were not there, until the group's start in them is committed
 	// By topic, if the name servers answered, and by broker: where the queues ended, or nil if the broker did not tell.
 	ends map[string]map[*broker][]int64
 }
@@ -81,6 +82,9 @@ func (m *member) markTopic(ctx context.Context, topic string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ends[topic] = byBroker
+	if r == nil || r.template {
+		o.awaited = append(o.awaited, topic)
+	}
 }
 
 // endsOf asks where the queues of a topic at one broker end.
@@ -100,7 +104,7 @@ func endsOf(ctx context.Context, lanes []*lane) ([]int64, error) {
 // first and committed last: if it has an offset, the group is not new, and queues without one were added while it was away.
 func pin(ctx context.Context, lanes []*lane, ends []int64) error {
 	m := lanes[0].m
-	first, err := lanes[0].stored(ctx, false)
+	first, err := lanes[0].storedByElders(ctx)
 	if err != nil {
 		return err
 	}
@@ -126,6 +130,45 @@ func pin(ctx context.Context, lanes []*lane, ends []int64) error {
 		return err
 	}
 	return one(lanes[0])
+}
+
+// storedByElders is stored, but leaves older members a moment to commit their origin: they may have waited for the topic, and look for it again now that
+// we have joined.
+func (l *lane) storedByElders(ctx context.Context) (int64, error) {
+	for until := time.Now().Add(l.m.c.o.timeout / 3); ; {
+		at, err := l.stored(ctx, false)
+		if err != nil || at >= 0 || l.m.o.broadcast || time.Now().After(until) {
+			return at, err
+		}
+		if ids, err := l.m.memberIDs(ctx, l.b); err != nil || len(ids) < 2 {
+			return at, err
+		}
+		if err := pause(ctx, firstRest); err != nil {
+			return at, err
+		}
+	}
+}
+
+// pinAwaited commits our origin in all queues of a topic that has appeared, whoever gets them: younger members would begin later.
+func (m *member) pinAwaited(ctx context.Context, r *route) {
+	i := slices.Index(m.origin.awaited, r.topic)
+	if i < 0 {
+		return
+	}
+	for _, p := range slices.Backward(r.read) { // queue 0 last, see pin
+		l := newLane(m, protocol.MessageQueue{Topic: r.topic, BrokerName: p.name, QueueId: p.id}, p.broker)
+		at, err := l.stored(ctx, false)
+		if err == nil && at < 0 {
+			if at, err = l.atOrigin(ctx); err == nil {
+				err = l.store(ctx, at)
+			}
+		}
+		if err != nil {
+			m.c.o.log.Debug("cannot note yet where a new group begins", "queue", l.queue, "error", err)
+			return
+		}
+	}
+	m.origin.awaited = slices.Delete(m.origin.awaited, i, i+1)
 }
 
 // queuesAtOnce is about how many queues a broker is asked at a time.

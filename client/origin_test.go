@@ -82,3 +82,20 @@ func TestAGroupIsNewOnce(t *testing.T) {
 		require.ElementsMatch(t, []string{"a", "b", "c"}, polled(t, puller(t, patient(t, srv.Addr()), "G", opts...), 3))
 	}
 }
+
+func TestAYoungerMemberSkipsNothingOfALaterTopic(t *testing.T) {
+	srv, s := metaqtest.Start(t), newSeen()
+	join := func() {
+		_, err := patient(t, srv.Addr()).Consumer("G", s.handle, client.Subscribe("T", ""), client.FromLast())
+		require.NoError(t, err)
+	}
+	join()
+	show := srv.Inject(metaqtest.Fault{Request: metaqtest.Route, Code: int(protocol.RespSystemBusy)})
+	srv.CreateTopic("T", 4)
+	deal(srv, 4, "a", "b", "c", "d")
+	show()
+	join()
+	for got := map[string]bool{}; len(got) < 4; { // some may come twice while the queues are shared
+		got[string(s.next(t).Body)] = true
+	}
+}

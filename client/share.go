@@ -33,6 +33,7 @@ func (m *member) shareTopic(ctx context.Context, topic string) error {
 	}
 	queues := m.c.queues(topic, r.read)
 	if !m.o.broadcast {
+		m.pinAwaited(ctx, r)
 		if queues, err = m.mine(ctx, r, queues); err != nil {
 			return err
 		}
@@ -86,8 +87,8 @@ func (m *member) known(ctx context.Context, b *broker) (*link, error) {
 	return k, m.c.greet(ctx, k)
 }
 
-// members asks a broker who is in the group, and has our rule choose.
-func (m *member) members(ctx context.Context, b *broker, topic string, queues []Queue) ([]Queue, error) {
+// memberIDs asks a broker who is in the group.
+func (m *member) memberIDs(ctx context.Context, b *broker) ([]string, error) {
 	k, err := m.known(ctx, b)
 	if err != nil {
 		return nil, err
@@ -101,11 +102,20 @@ func (m *member) members(ctx context.Context, b *broker, topic string, queues []
 		return nil, fmt.Errorf("read members of group %s: %w", m.group, err)
 	}
 	slices.Sort(list.ConsumerIdList)
-	if !slices.Contains(list.ConsumerIdList, m.c.id) {
+	return list.ConsumerIdList, nil
+}
+
+// members has our rule choose, by the members that a broker knows.
+func (m *member) members(ctx context.Context, b *broker, topic string, queues []Queue) ([]Queue, error) {
+	ids, err := m.memberIDs(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(ids, m.c.id) {
 		return nil, fmt.Errorf("broker %s does not know yet that %s consumes %s", b.name, m.c.id, topic)
 	}
-	m.alone = len(list.ConsumerIdList) == 1
-	return m.o.balance(m.c.id, list.ConsumerIdList, queues), nil
+	m.alone = len(ids) == 1
+	return m.o.balance(m.c.id, ids, queues), nil
 }
 
 // assignment asks a broker which queues are ours.
