@@ -8,14 +8,14 @@ import (
 // Reasons that several keys share.
 const (
 	becauseLoops    = "event loops serve all requests; there are no pools to size"
-	becauseOneLog   = "the log is written by plain writes of whole batches, and everything else is folded from it"
+	becauseOneLog   = "the log is written by plain writes of whole batches, and everything else is derived from it"
 	becauseMetrics  = "metrics are read from /metrics, on every port"
-	becauseReplicas = "this version keeps one replica of a shard, so copies would be promised that do not exist"
+	becauseReplicas = "this version keeps one replica of a shard, and cannot provide the copies asked for"
 	becauseAccess   = "this version has no access control, so clients that should be refused would be let in"
 	becauseTimers   = "timers are a view of the log that is always on, and delivers when a message is due"
 	becauseTxn      = "decisions about transactions are entries of the log; there is no second topic for them"
 	becausePop      = "popped messages are a view of the log without such parts"
-	becauseStatic   = "it has no effect on what clients may rely on here"
+	becauseStatic   = "it changes no behaviour that clients rely on"
 )
 
 // brokerConf lists the keys of broker.conf that people set (and those of the store, which stand in the same file).
@@ -61,8 +61,8 @@ var brokerConf = slices.Concat(
 	},
 
 	// Replication.
-	unless(oneOf("ASYNC_MASTER", "SYNC_MASTER"), "replicas elect their leader; a fixed slave does not exist", "brokerRole"),
-	unless(isZero, "replicas elect their leader; a fixed slave does not exist", "brokerId"),
+	unless(oneOf("ASYNC_MASTER", "SYNC_MASTER"), "there are no slave brokers", "brokerRole"),
+	unless(isZero, "there are no slave brokers", "brokerId"),
 	unless(isOne, becauseReplicas, "totalReplicas", "inSyncReplicas", "minInSyncReplicas"),
 	unless(isEmpty, becauseReplicas, "haMasterAddress", "controllerAddr", "dLegerPeers", "dLegerGroup", "dLegerSelfId"),
 	unless(isFalse, becauseReplicas, "enableDLegerCommitLog", "enableControllerMode", "enableSlaveActingMaster", "enableRemoteEscape",
@@ -81,11 +81,11 @@ var brokerConf = slices.Concat(
 
 	// Where messages go and how long they stay.
 	unless(isEmpty, "this version has no tiered storage, so messages would be gone after retention-time", "messageStorePlugIn"),
-	not("light queues are always there for who names them", "enableLmq", "enableMultiDispatch"),
+	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
 	not("Apache's files are not read; messages and settings are brought over through the protocol", "readOnlyCommitLogStorePaths"),
 	not("expired segments are dropped when they expire, at any hour", "deleteWhen", "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
 		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "redeleteHangedFileInterval", "cleanResourceInterval"),
-	not("everything lies below data", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",
+	not("all files are in the data folder", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",
 		"storePathEpochFile", "brokerConfigPath", "rocketmqHome", "storeType"),
 	not("one log holds everything; offsets are entries of it and are durable at once", "flushConsumerOffsetInterval", "flushConsumerOffsetHistoryInterval"),
 	not(becauseOneLog, "mappedFileSizeConsumeQueue", "mappedFileSizeConsumeQueueExt", "flushCommitLogLeastPages", "flushCommitLogThoroughInterval",
@@ -101,7 +101,7 @@ var brokerConf = slices.Concat(
 
 	// Capabilities with switches.
 	not("SQL92 filters are always on, and what a pull with one may cost is bounded", "enablePropertyFilter"),
-	not("a retry topic has only what its group was given already", "filterSupportRetry"),
+	not("retried messages have matched the filter already", "filterSupportRetry"),
 	not("conditions are evaluated when messages are pulled; nothing is computed before, or kept", "enableCalcFilterBitMap",
 		"expectConsumerNumUseFilter", "maxErrorRateOfBloomFilter", "filterDataCleanTimeSpan"),
 	not(becauseTxn, "transactionOpMsgMaxSize", "transactionOpBatchInterval", "transRocksDBEnable"),
@@ -110,11 +110,11 @@ var brokerConf = slices.Concat(
 	not(becausePop, "popFromRetryProbability", "reviveQueueNum", "enablePopBufferMerge", "enablePopLog", "popConsumerKVServiceEnable",
 		"popConsumerKVServiceInit", "enableSkipLongAwaitingAck"),
 	not("retries of popped messages are written to topics of version 2, and read from both", "enableRetryTopicV2"),
-	not("pops that wait are among max-waiters", "popPollingSize", "maxPopPollingSize"),
-	not("it is on, and popping is asked for with setConsumeMode", "serverLoadBalancerEnable", "defaultMessageRequestMode"),
+	not("max-waiters limits long-polling pops", "popPollingSize", "maxPopPollingSize"),
+	not("server-side assignment is always on, and setConsumeMode selects pop", "serverLoadBalancerEnable", "defaultMessageRequestMode"),
 	not("max-popped is always on", "enablePopMessageThreshold"),
 	not("a topic is compacted when its attribute cleanup.policy says so", "enableCompaction"),
-	not("each view of the log is there from the start", "traceTopicEnable", "msgTraceTopicName", "clusterTopicEnable", "brokerTopicEnable"),
+	not("these topics always exist", "traceTopicEnable", "msgTraceTopicName", "clusterTopicEnable", "brokerTopicEnable"),
 	not("queries give 64 messages at most, those by unique key 32", "maxMsgsNumBatch", "defaultQueryMaxNum"),
 
 	// Inside the process.

@@ -71,8 +71,8 @@ var Table = []Setting{
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
 	}, {
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
-		Help: "Addresses to give to clients, for NAT and port mapping. By default a client gets the local address of its connection. " +
-			"The listeners are nameserver, broker, vip, grpc and http; a bare host applies to all.",
+		Help: "Broker address to give to clients, for NAT and port mapping. By default a client gets the address it connected to. " +
+			"Rules for the listeners other than `broker` (nameserver, vip, grpc, http) are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
 	}, {
 		Name: "nameservers", Group: "Listeners", Unit: "`host:port;…`", RocketMQ: []string{"namesrvAddr"},
@@ -94,8 +94,8 @@ var Table = []Setting{
 		binding: size(func(s *Settings) *int64 { return &s.SegmentBytes }, mib, 4*gib),
 	}, {
 		Name: "ring-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
-		Help: "Memory for the newest part of the log, rounded up to a power of two. A message may take an eighth of it: when this is not set, it grows with " +
-			"`max-message-bytes`; when that is not set, it shrinks with this.",
+		Help: "Buffer for the newest part of the log, rounded up to a power of two. It must hold eight of the largest messages: " +
+			"it grows to fit an explicit `max-message-bytes`, and otherwise lowers that limit.",
 		binding: size(func(s *Settings) *int64 { return &s.RingBytes }, mib, 16*gib),
 	}, {
 		Name: "checkpoint-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
@@ -200,19 +200,19 @@ var Table = []Setting{
 
 	{
 		Name: "transaction-timeout", Group: "Transactions", Default: "6s", Reloadable: true, RocketMQ: []string{"transactionTimeOut"},
-		Help:    "Age at which the producer of an undecided half message is asked for the first time, unless the message names an age of its own.",
+		Help:    "Age at which an open transaction is first checked, unless the message sets its own.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.TransactionTimeout }, 0, 24*time.Hour),
 	}, {
 		Name: "transaction-check-interval", Group: "Transactions", Default: "30s", Reloadable: true, RocketMQ: []string{"transactionCheckInterval"},
-		Help:    "Time until it is asked again. It doubles with each time, up to 16 times this.",
+		Help:    "Time between checks of an open transaction.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.TransactionCheckInterval }, 100*time.Millisecond, 24*time.Hour),
 	}, {
 		Name: "transaction-check-max", Group: "Transactions", Default: "15", Reloadable: true, RocketMQ: []string{"transactionCheckMax"},
-		Help:    "So often it is asked; then the message goes to `TRANS_CHECK_MAX_TIME_TOPIC`.",
+		Help:    "Checks of the original producer after which a transaction is abandoned to `TRANS_CHECK_MAX_TIME_TOPIC`.",
 		binding: integer(func(s *Settings) *int { return &s.TransactionCheckMax }, 1, 1000),
 	}, {
 		Name: "reject-transactions", Group: "Transactions", Default: "false", Reloadable: true, RocketMQ: []string{"rejectTransactionMessage"},
-		Help:    "Half messages are refused. Those that are there can be decided.",
+		Help:    "Reject new half messages. Open transactions can still be decided.",
 		binding: toggle(func(s *Settings) *bool { return &s.RejectTransactions }),
 	},
 
