@@ -5,6 +5,8 @@
 //
 //	METAQ_TEST_POSTGRES=postgres://postgres@127.0.0.1:5432/postgres METAQ_TEST_MYSQL='root@tcp(127.0.0.1:3306)/' go test ./client/...
 //
+// METAQ_TEST_PGBOUNCER names a proxy that pools by transaction and leads to any database of a PostgreSQL. scripts/with-databases starts all of them.
+//
 // Each test has a schema of its own, which is dropped when it ends.
 //
 // Goroutines: those of the drivers, until the test ends. Files: the test's.
