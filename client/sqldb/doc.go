@@ -7,5 +7,9 @@
 //
 //	sqldb.Postgres.SQL("UPDATE t SET until = {now} + ? WHERE id = ?")
 //
+// A database may abort a transaction because of others, the more often the higher its isolation level is. [Retry] runs it again:
+//
+//	err := sqldb.Retry(ctx, func() error { return sqldb.Postgres.Within(ctx, db, transfer) })
+//
 // Goroutines: none. Files: none. Tables: metaq_schema, which says how far the tables of each package are.
 package sqldb

@@ -2,6 +2,7 @@ package sqldb_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"log"
 
@@ -23,4 +24,25 @@ func ExampleMigrate() {
 	n, err := sqldb.SQLite.Exec(ctx, db, "INSERT INTO metaq_notes (title) VALUES (?)", "shopping")
 	fmt.Println(n, err)
 	// Output: 1 <nil>
+}
+
+// A transaction that the database aborts because of others is run again, from its beginning.
+func ExampleRetry() {
+	db, remove := testdb.Empty()
+	defer remove()
+	ctx, d := context.Background(), sqldb.SQLite
+	steps := []string{"CREATE TABLE main.visits (n INTEGER)", d.CreateIndex("main.visits", "n", "n")}
+	if err := sqldb.MigrateTable(ctx, db, d, "main.visits", steps); err != nil {
+		log.Panic(err)
+	}
+	visit := func(tx *sql.Tx) error {
+		var before int
+		if err := tx.QueryRowContext(ctx, "SELECT COUNT(*) FROM visits").Scan(&before); err != nil {
+			return err
+		}
+		_, err := d.Exec(ctx, tx, "INSERT INTO visits VALUES (?)", before+1)
+		return err
+	}
+	fmt.Println(sqldb.Retry(ctx, func() error { return d.Within(ctx, db, visit) }))
+	// Output: <nil>
 }

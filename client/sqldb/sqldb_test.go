@@ -25,7 +25,7 @@ func ExampleDialect_SQL() {
 }
 
 func TestMigrateByManyAtOnce(t *testing.T) {
-	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+	testdb.EachIsolation(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
 		first := []string{"CREATE TABLE things (id {serial}, name VARCHAR(20) {exact} NOT NULL, data {bytes})", "INSERT INTO things (name) VALUES ('one')"}
 		second := append(first, "INSERT INTO things (name) VALUES ('two')")
 		for _, steps := range [][]string{first, second, second} {
@@ -54,7 +54,7 @@ func TestWords(t *testing.T) {
 		before := time.Now().UnixMilli()
 		var now int64
 		require.NoError(t, d.Query(t.Context(), db, func(scan func(...any) error) error { return scan(&now) }, "SELECT {now} + ?", 1000))
-		require.InDelta(t, before+1000, now, 900, "the clock of the same machine")
+		require.WithinRange(t, time.UnixMilli(now-1000), time.UnixMilli(before-2), time.Now().Add(2*time.Millisecond), "the clock of the same machine")
 
 		_, err := d.Exec(t.Context(), db, "CREATE TABLE w (name VARCHAR(20) {exact} PRIMARY KEY)")
 		require.NoError(t, err)

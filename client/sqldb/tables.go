@@ -3,11 +3,14 @@ package sqldb
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 )
 
-var tableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.]{0,50}$`)
+// tableName leaves room for the suffixes of indexes: PostgreSQL cuts names off after 63 bytes.
+var tableName = regexp.MustCompile(`^([A-Za-z_]\w{0,50}|([A-Za-z_]\w{0,62}\.){1,2}\w{1,51})$`)
 
 // Check tells what is wrong with a database, its dialect, or the name of a table that is to be used.
 func Check(db *sql.DB, d Dialect, table string) error {
@@ -15,7 +18,7 @@ func Check(db *sql.DB, d Dialect, table string) error {
 		return fmt.Errorf("it needs a database and its dialect, not %v", d)
 	}
 	if !tableName.MatchString(table) {
-		return fmt.Errorf("option Table: %q is no name of a table", table)
+		return fmt.Errorf("option Table: %q is no name of a table: NAME or SCHEMA.NAME of letters, digits and _, with at most 51 in NAME", table)
 	}
 	return nil
 }
@@ -29,18 +32,45 @@ func (d Dialect) All(statements []string) []string {
 	return all
 }
 
-// Within runs do in a transaction, which it commits, or rolls back after an error or a panic.
-func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return fmt.Errorf("begin transaction: %w", err)
+// CreateIndex is the statement that makes an index of columns, named like its table with a suffix. The table's name may have a schema.
+func (d Dialect) CreateIndex(table, suffix, columns string) string {
+	_, index := split(table)
+	if d == SQLite { // it wants the schema with the index, the others with the table
+		index, table = table, index
 	}
-	defer func() { _ = tx.Rollback() }() // after an error or a panic; behind the commit there is nothing to roll back
-	if err := do(tx); err != nil {
-		return err
+	return "CREATE INDEX " + index + "_" + suffix + " ON " + table + " (" + columns + ")"
+}
+
+// DeleteByKey is the statement that deletes rows by their primary key, a column, with n arguments, at least one. "AND" and a condition may follow.
+// Given a list, MySQL scans a small table, and waits for every transaction that has a row in it; in a join it looks each row up.
+func (d Dialect) DeleteByKey(table, column string, n int) string {
+	if d != MySQL {
+		return "DELETE FROM " + table + " WHERE " + column + " IN (" + List(n) + ")"
 	}
-	if err := tx.Commit(); err != nil {
-		return fmt.Errorf("commit: %w", err)
+	keys := "(SELECT ? AS metaq_key" + strings.Repeat(" UNION ALL SELECT ?", n-1) + ") AS metaq_keys"
+	return "DELETE " + table + " FROM " + keys + " STRAIGHT_JOIN " + table + " FORCE INDEX (PRIMARY) WHERE " + column + " = metaq_key"
+}
+
+// split parts the name of a table behind the dot of its schema, if it has one.
+func split(table string) (schema, name string) {
+	at := strings.LastIndexByte(table, '.') + 1
+	return table[:at], table[at:]
+}
+
+// checkMySQL refuses settings with which MySQL answers "success" to a rollback that it does not do, or to a statement that it never commits.
+func checkMySQL(ctx context.Context, db *sql.DB, table string) error {
+	schema, name := split(table)
+	engine, transactions, autocommit := "", true, true
+	err := MySQL.QueryCommitted(ctx, db, into(&engine, &transactions, &autocommit), `SELECT e.engine, e.transactions = 'YES', @@autocommit + 0
+FROM information_schema.tables t JOIN information_schema.engines e ON e.engine = t.engine
+WHERE t.table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND t.table_name = ?`, strings.TrimSuffix(schema, "."), name)
+	switch {
+	case err != nil:
+		return fmt.Errorf("read storage engine: %w", err)
+	case !transactions:
+		return fmt.Errorf("storage engine %s has no transactions: see default_storage_engine, and run ALTER TABLE %s ENGINE=InnoDB", engine, table)
+	case !autocommit:
+		return errors.New("autocommit is off, so that statements outside of transactions would be lost: connect with autocommit=1")
 	}
 	return nil
 }

@@ -1,0 +1,66 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// failure is a kind of error as each database reports it. No driver is imported, so their types are not known here.
+type failure struct {
+	postgres []string // SQLSTATE
+	mySQL    []string // error numbers
+	sqlite   []string // parts of the text
+}
+
+var (
+	busy         = failure{sqlite: []string{"database is locked", "database table is locked", "database schema is locked"}}
+	aborted      = failure{postgres: []string{"40001", "40P01"}, mySQL: []string{"1213", "1020"}}
+	readOnly     = failure{sqlite: []string{"readonly database"}}
+	exists       = failure{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
+	duplicateKey = failure{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
+	standsAlone  = failure{postgres: []string{"25001"}} // the statement cannot run in a transaction
+)
+
+func (f failure) is(err error) bool {
+	if err == nil {
+		return false
+	}
+	if e, ok := errors.AsType[interface {
+		error
+		SQLState() string
+	}](err); ok {
+		return slices.Contains(f.postgres, e.SQLState())
+	}
+	has := func(part string) bool { return strings.Contains(err.Error(), part) }
+	numbered := func(n string) bool { return has("Error "+n+" (") || has("Error "+n+":") }
+	return slices.ContainsFunc(f.mySQL, numbered) || slices.ContainsFunc(f.sqlite, has)
+}
+
+// Conflict tells whether a transaction failed only because of others that ran at the same time: a deadlock, a serialization failure, a locked
+// SQLite file. It has to be rolled back, and may succeed when it is run again.
+func Conflict(err error) bool { return aborted.is(err) || busy.is(err) || errors.Is(err, errMigrating) }
+
+// patience is how long conflicts are retried, and how long a migration waits for another.
+const patience = time.Minute
+
+// Retry calls do, which runs a whole transaction, again as long as it fails with a [Conflict]: after short random pauses, for a minute at most
+// or until ctx ends. It returns the last error.
+func Retry(ctx context.Context, do func() error) error {
+	start := time.Now()
+	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
+		err := do()
+		if !Conflict(err) || time.Since(start) >= patience {
+			return err
+		}
+		select {
+		case <-time.After(pause/2 + rand.N(pause/2)):
+		case <-ctx.Done():
+			return fmt.Errorf("%w: %w", err, ctx.Err())
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// Within is [Dialect.Within] for those who have no dialect at hand. It knows SQLite by the name of the driver's package, and so not behind a driver
+// that wraps another.
+func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
+	driver := reflect.TypeOf(db.Driver())
+	if driver != nil && driver.Kind() == reflect.Pointer {
+		driver = driver.Elem()
+	}
+	if driver != nil && strings.Contains(driver.PkgPath(), "sqlite") {
+		return withinSQLite(ctx, db, do)
+	}
+	return within(ctx, db, nil, do)
+}
+
+// Within calls do once, in a transaction, which it commits, or rolls back after an error or a panic. See [Retry] for deadlocks and serialization failures.
+//
+// With SQLite it first waits for the write lock, a minute at most: a transaction that asks for it after it has read fails at once when another writes.
+func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
+	if d == SQLite {
+		return withinSQLite(ctx, db, do)
+	}
+	return within(ctx, db, nil, do)
+}
+
+func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
+	tx, err := db.BeginTx(ctx, opts)
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	defer func() { _ = tx.Rollback() }() // after an error or a panic; behind the commit there is nothing to roll back
+	if err := do(tx); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	return nil
+}
+
+// withinSQLite puts a transaction of its own in the place of the driver's: database/sql can neither ask for the write lock, nor repeat a commit that
+// found readers in its way.
+func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
+	var tx *sql.Tx
+	err := Retry(ctx, func() (err error) {
+		tx, err = db.BeginTx(ctx, nil)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	defer func() { _ = tx.Rollback() }() // as above
+	if err = insist(ctx, tx, "ROLLBACK", "BEGIN IMMEDIATE"); readOnly.is(err) {
+		err = insist(ctx, tx, "BEGIN")
+	}
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	if err := do(tx); err != nil {
+		return err
+	}
+	if err := insist(ctx, tx, "COMMIT"); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	if insist(ctx, tx, "BEGIN") == nil {
+		_ = tx.Commit() // an empty one, for the driver to end
+	}
+	return nil
+}
+
+// insist runs statements that begin or end a transaction of SQLite, each until the file is not locked. None is interrupted, for nobody would know
+// whether it had its effect.
+func insist(ctx context.Context, on Runner, statements ...string) error {
+	for _, statement := range statements {
+		err := Retry(ctx, func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			return run(context.WithoutCancel(ctx), on, statement)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
