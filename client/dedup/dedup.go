@@ -41,14 +41,15 @@ type Dedup struct {
 	done  *recent
 }
 
-// New makes a Dedup. All who share the work use the same name: that of the consumer group, as a rule.
+// New makes a Dedup. All who share the work use the same name: that of the consumer group, as a rule. Work is known as NAME/KEY, so
+// no name in a store may begin with another one and a slash. Errors: client.ErrInvalid.
 func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	o, err := newOptions(opts)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("dedup: %w", err)
+		return nil, fmt.Errorf("dedup: %w: %w", client.ErrInvalid, err)
 	case name == "" || s == nil:
-		return nil, errors.New("dedup: it needs a name and a store")
+		return nil, fmt.Errorf("dedup: %w: it needs a name and a store", client.ErrInvalid)
 	}
 	return &Dedup{name: name, store: s, o: o, done: newRecent(o.remember)}, nil
 }
@@ -65,7 +66,7 @@ func (d *Dedup) Handler(next client.Handler) client.Handler {
 			return nil
 		}
 		holder := message.NewUniqueKey()
-		state, err := d.store.Claim(ctx, work, holder, d.o.lease)
+		state, until, err := d.claim(ctx, work, holder)
 		switch {
 		case err != nil:
 			return fmt.Errorf("ask whether message %s was handled: %w", m.ID(), err)
@@ -75,16 +76,16 @@ func (d *Dedup) Handler(next client.Handler) client.Handler {
 		case state == Taken:
 			return client.Later(d.o.lease)
 		}
-		return d.do(ctx, next, m, work, holder)
+		return d.do(ctx, next, m, work, holder, until)
 	}
 }
 
 // noting bounds how long it takes to note what became of some work.
 const noting = 10 * time.Second
 
-// do does some work that is ours.
-func (d *Dedup) do(ctx context.Context, next client.Handler, m *client.Delivery, work, holder string) (err error) {
-	lease := d.hold(ctx, work, holder)
+// do does some work that is ours until a time.
+func (d *Dedup) do(ctx context.Context, next client.Handler, m *client.Delivery, work, holder string, until time.Time) (err error) {
+	lease := d.hold(ctx, work, holder, until)
 	finished := false
 	defer func() { // also when next panics
 		lease.end()

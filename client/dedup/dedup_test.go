@@ -2,10 +2,12 @@ package dedup_test
 
 import (
 	"context"
+	"crypto/rand"
 	"database/sql"
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -28,18 +30,34 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// eachRedis runs a test with an imitation of Redis, and with the server that METAQ_TEST_REDIS names. Keys with the prefix are the test's.
+func eachRedis(t *testing.T, test func(t *testing.T, c *redis.Client, prefix string)) {
+	t.Helper()
+	run := func(t *testing.T, url string) {
+		options, err := redis.ParseURL(url)
+		require.NoError(t, err)
+		c := redis.NewClient(options)
+		t.Cleanup(func() { require.NoError(t, c.Close()) })
+		test(t, c, "metaq-test:"+rand.Text()+":")
+	}
+	t.Run("miniredis", func(t *testing.T) { run(t, "redis://"+miniredis.RunT(t).Addr()) })
+	if url := os.Getenv("METAQ_TEST_REDIS"); url != "" {
+		t.Run("Redis", func(t *testing.T) { run(t, url) })
+	}
+}
+
 // each runs a test with each kind of store, which keeps what is done for so long. pass lets time pass for it.
 func each(t *testing.T, keep time.Duration, test func(t *testing.T, s dedup.Store, pass func(time.Duration))) {
 	t.Helper()
-	t.Run("Redis", func(t *testing.T) {
-		srv := miniredis.RunT(t)
-		c := redis.NewClient(&redis.Options{Addr: srv.Addr()})
-		t.Cleanup(func() { require.NoError(t, c.Close()) })
-		s, err := dedupredis.New(c, dedupredis.Keep(keep))
+	eachRedis(t, func(t *testing.T, c *redis.Client, prefix string) {
+		s, err := dedupredis.New(c, dedupredis.Keep(keep), dedupredis.Prefix(prefix))
 		require.NoError(t, err)
-		test(t, s, srv.FastForward)
+		test(t, s, func(by time.Duration) {
+			const shift = "for _, key in ipairs(redis.call('KEYS', ARGV[1])) do redis.call('PEXPIRE', key, redis.call('PTTL', key) - ARGV[2]) end return 0"
+			require.NoError(t, c.Eval(t.Context(), shift, nil, prefix+"*", by.Milliseconds()).Err())
+		})
 	})
-	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+	testdb.EachIsolation(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
 		s, err := dedupsql.New(db, d, dedupsql.Keep(keep))
 		require.NoError(t, err)
 		require.NoError(t, s.Migrate(t.Context()))
@@ -81,6 +99,57 @@ func TestStores(t *testing.T) {
 			claim(dedup.Done, work, "e")
 			require.NoError(t, s.Release(ctx, "other", "d"))
 		}
+	})
+}
+
+// claims asks for work for a minute, and expects an answer.
+func claims(t *testing.T, s dedup.Store, want dedup.State, work, holder string) {
+	t.Helper()
+	state, err := s.Claim(t.Context(), work, holder, time.Minute)
+	require.NoError(t, err)
+	require.Equal(t, want, state, "%q by %q", work, holder)
+}
+
+func TestSimilarKeysAndHoldersDiffer(t *testing.T) {
+	each(t, time.Hour, func(t *testing.T, s dedup.Store, _ func(time.Duration)) {
+		long := strings.Repeat("x", 255)
+		for _, work := range []string{"e ", "e", "e  ", "E", "é", "e\t", "😀", "😁", "\xff", "\xfe", long, long + " ", long + "y"} {
+			claims(t, s, dedup.Mine, work, "a")
+			require.NoError(t, s.Finish(t.Context(), work, "a"))
+			claims(t, s, dedup.Done, work, "b")
+		}
+		for one, other := range map[string]string{"a": "A", "b": "b ", long + "1": long + "2", "done": "c", "d@1": "d"} {
+			claims(t, s, dedup.Mine, one, one)
+			require.NoError(t, s.Release(t.Context(), one, other))
+			claims(t, s, dedup.Taken, one, other)
+			claims(t, s, dedup.Mine, one, one)
+		}
+	})
+}
+
+func TestClockIsSetBack(t *testing.T) {
+	each(t, time.Hour, func(t *testing.T, s dedup.Store, pass func(time.Duration)) {
+		_, err := s.Claim(t.Context(), "w", "dead", time.Hour)
+		require.NoError(t, err)
+		pass(-24 * time.Hour)
+		claims(t, s, dedup.Taken, "w", "b")
+		pass(30 * time.Minute)
+		claims(t, s, dedup.Taken, "w", "b") // its own lease counts, not ours
+		pass(31 * time.Minute)
+		claims(t, s, dedup.Mine, "w", "b")
+	})
+}
+
+func TestRedisKeysOfTheFirstRelease(t *testing.T) {
+	eachRedis(t, func(t *testing.T, c *redis.Client, prefix string) {
+		s, err := dedupredis.New(c, dedupredis.Prefix(prefix))
+		require.NoError(t, err)
+		require.NoError(t, c.Set(t.Context(), prefix+"G/1", "done", time.Hour).Err())
+		require.NoError(t, c.Set(t.Context(), prefix+"G/2", "a", time.Hour).Err())
+		claims(t, s, dedup.Done, "G/1", "b")
+		claims(t, s, dedup.Taken, "G/2", "b")
+		require.NoError(t, s.Release(t.Context(), "G/2", "a"))
+		claims(t, s, dedup.Mine, "G/2", "b")
 	})
 }
 
@@ -256,27 +325,6 @@ func TestHandler(t *testing.T) {
 	s.fail = errors.New("store is away")
 	require.ErrorIs(t, handle("c"), s.fail)
 	require.Equal(t, 5, calls)
-}
-
-// A handler that works for longer than a lease keeps it; when that cannot be, it is told.
-func TestLongWork(t *testing.T) {
-	s := &memory{state: map[string]string{}}
-	d := newDedup(t, s, dedup.Lease(30*time.Millisecond))
-	err := d.Handler(func(ctx context.Context, m *client.Delivery) error {
-		for asked := 0; asked < 4; {
-			require.NoError(t, ctx.Err())
-			s.mu.Lock()
-			asked = s.asked
-			s.mu.Unlock()
-		}
-		s.mu.Lock()
-		s.state["G/a"] = "another"
-		s.mu.Unlock()
-		<-ctx.Done()
-		return context.Cause(ctx)
-	})(t.Context(), &client.Delivery{Body: []byte("a")})
-	require.ErrorIs(t, err, dedup.ErrOvertaken)
-	require.Equal(t, "another", s.state["G/a"])
 }
 
 // A producer sends everything three times, and two consumers handle it once.

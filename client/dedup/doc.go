@@ -12,6 +12,9 @@
 // One gap is left: a process that dies after the work, and before it was noted. Who cannot bear that notes it in the transaction of the work itself, with
 // dedupsql.Store.Once, or keeps the offsets there (package txoffset).
 //
+// Leases go by the store's clock. When it is set back they last no longer for that. When it jumps ahead, they and what is kept end so much earlier: a
+// handler whose message another has taken then learns it with the next renewal ([ErrOvertaken]).
+//
 // # How
 //
 // There are two stages. What this process has done not long ago it knows by itself; for all else it asks the store: tables (package dedupsql), or Redis

@@ -2,6 +2,7 @@ package dedup
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -13,47 +14,69 @@ type lease struct {
 
 	ctx    context.Context // ends when the work may be another's
 	cancel context.CancelCauseFunc
-	timer  *time.Timer
+	expiry *time.Timer // ends ctx in time, also while the store does not answer
 
-	mu    sync.Mutex // is held while the lease is renewed, and guards the following
-	until time.Time
-	ended bool
+	held    context.Context // of renewals: a handler that was told to stop may still be at work
+	release context.CancelFunc
+
+	mu      sync.Mutex // is held while the lease is renewed, and guards the following
+	renewal *time.Timer
 }
 
-func (d *Dedup) hold(ctx context.Context, work, holder string) *lease {
-	l := &lease{d: d, work: work, holder: holder, until: time.Now().Add(d.o.lease)}
+// claim asks for some work, and tells until when it is ours. A lease counts from the question, so after a slow answer it asks again.
+func (d *Dedup) claim(ctx context.Context, work, holder string) (state State, until time.Time, err error) {
+	for range 3 {
+		until = time.Now().Add(d.o.lease)
+		state, err = d.store.Claim(ctx, work, holder, d.o.lease)
+		if err != nil || state != Mine || time.Until(until) > d.o.lease/2 {
+			return state, until, err
+		}
+	}
+	if time.Now().Before(until) {
+		return Mine, until, nil
+	}
+	return Taken, until, fmt.Errorf("the store takes more than %v (option Lease) to answer", d.o.lease)
+}
+
+func (d *Dedup) hold(ctx context.Context, work, holder string, until time.Time) *lease {
+	l := &lease{d: d, work: work, holder: holder}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
+	l.held, l.release = context.WithCancel(context.WithoutCancel(ctx))
+	l.expiry = time.AfterFunc(time.Until(until), func() { l.cancel(ErrOvertaken) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.timer = time.AfterFunc(d.o.lease/3, l.renew)
+	l.renewal = time.AfterFunc(l.due(until), l.renew)
 	return l
 }
+
+// due is how long it is until a third of a lease has passed that ends at a time.
+func (l *lease) due(until time.Time) time.Duration { return time.Until(until) - l.d.o.lease/3*2 }
 
 func (l *lease) renew() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ended {
+	if l.held.Err() != nil {
 		return
 	}
-	ctx, cancel := context.WithDeadline(l.ctx, l.until)
+	until := time.Now().Add(l.d.o.lease)
+	ctx, cancel := context.WithDeadline(l.held, until)
 	defer cancel()
-	start := time.Now()
-	state, err := l.d.store.Claim(ctx, l.work, l.holder, l.d.o.lease)
-	switch {
-	case err == nil && state == Mine:
-		l.until = start.Add(l.d.o.lease)
-	case err == nil, !time.Now().Before(l.until):
-		l.cancel(ErrOvertaken)
-		return
+	if state, err := l.d.store.Claim(ctx, l.work, l.holder, l.d.o.lease); err == nil {
+		if state != Mine {
+			l.cancel(ErrOvertaken)
+			return
+		}
+		l.expiry.Reset(time.Until(until))
 	}
-	l.timer.Reset(l.d.o.lease / 3)
+	l.renewal.Reset(l.due(until))
 }
 
 // end waits for a renewal that is under way: it would undo what is noted next.
 func (l *lease) end() {
-	l.timer.Stop()
 	l.cancel(nil)
+	l.release()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ended = true
+	l.renewal.Stop()
+	l.expiry.Stop()
 }

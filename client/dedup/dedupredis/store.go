@@ -2,12 +2,12 @@ package dedupredis
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/dedup"
 )
 
@@ -37,24 +37,30 @@ func New(r redis.Scripter, opts ...Option) (*Store, error) {
 	}
 	switch {
 	case r == nil:
-		return nil, errors.New("dedupredis: it needs a client")
+		return nil, fmt.Errorf("dedupredis: %w: it needs a client", client.ErrInvalid)
 	case s.keep < time.Millisecond:
-		return nil, fmt.Errorf("dedupredis: option Keep: %v is less than 1 ms", s.keep)
+		return nil, fmt.Errorf("dedupredis: %w: option Keep: %v is less than 1 ms", client.ErrInvalid, s.keep)
 	}
 	return s, nil
 }
 
-// The value of a key is "done", or who is at work.
+// The value of a key is "done", or who is at work and the length of the lease in ms: HOLDER@30000 (earlier versions: HOLDER). If more than that is
+// left of it, the clock was set back, and it begins anew.
 var (
 	claim = redis.NewScript(`
 local has = redis.call('GET', KEYS[1])
 if has == 'done' then return 1 end
-if has and has ~= ARGV[1] then return 2 end
-redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
+local holder, lease = string.match(has or '', '^(.*)@(%d+)$')
+if has and (holder or has) ~= ARGV[1] then
+	if lease and redis.call('PTTL', KEYS[1]) > tonumber(lease) then redis.call('PEXPIRE', KEYS[1], lease) end
+	return 2
+end
+redis.call('SET', KEYS[1], ARGV[1] .. '@' .. ARGV[2], 'PX', ARGV[2])
 return 0`)
 	finish  = redis.NewScript(`return redis.call('SET', KEYS[1], 'done', 'PX', ARGV[1])`)
 	release = redis.NewScript(`
-if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
+local has = redis.call('GET', KEYS[1])
+if has and has ~= 'done' and (string.match(has, '^(.*)@%d+$') or has) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0`)
 )
 
