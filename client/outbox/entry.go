@@ -64,12 +64,14 @@ type head struct {
 	DeliverAt  int64             `json:"at,omitempty"` // ms since 1970
 	DelayLevel int               `json:"level,omitempty"`
 	Flag       int32             `json:"flag,omitempty"`
+	Raw        *raw              `json:"raw,omitempty"`
 }
 
 // Encode writes a message down, as stores keep it. It was prepared.
 func Encode(m *client.Message) ([]byte, error) {
 	h := head{
 		ID: m.ID, Topic: m.Topic, Tag: m.Tag, Keys: m.Keys, OrderKey: m.OrderKey, Properties: m.Properties, DelayLevel: m.DelayLevel, Flag: m.Flag,
+		Raw: rawOf(m),
 	}
 	if !m.DeliverAt.IsZero() {
 		h.DeliverAt = m.DeliverAt.UnixMilli()
@@ -103,6 +105,9 @@ func Decode(b []byte) (client.Message, error) {
 	m := client.Message{
 		ID: h.ID, Topic: h.Topic, Tag: h.Tag, Keys: h.Keys, OrderKey: h.OrderKey, Properties: h.Properties, DelayLevel: h.DelayLevel, Flag: h.Flag,
 		Body: b[size:],
+	}
+	if h.Raw != nil {
+		h.Raw.restore(&m)
 	}
 	if h.DeliverAt != 0 {
 		m.DeliverAt = time.UnixMilli(h.DeliverAt)

@@ -17,6 +17,10 @@ func TestEncodeKeepsEverything(t *testing.T) {
 			DeliverAt: time.UnixMilli(time.Now().UnixMilli() + 5000), Flag: -7,
 		},
 		{Topic: "t", Body: []byte("x"), DelayLevel: 3, ID: "own"},
+		{Topic: "t", Body: []byte("x"), ID: "\xff"},
+		{Topic: "t", Body: []byte("x"), OrderKey: "\xfe"},
+		{Topic: "t", Body: []byte("x"), Keys: []string{"a", "\xb6\xa9"}},
+		{Topic: "t", Body: []byte("x"), Properties: map[string]string{"\xff": "1", "\xfe": "\xfd"}},
 	} {
 		require.NoError(t, Prepare(&m))
 		b, err := Encode(&m)

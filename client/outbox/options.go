@@ -36,9 +36,9 @@ func Parallel(n int) Option {
 	return func(o *options) { o.positive("Parallel", int64(n)); o.parallel = n }
 }
 
-// Lease is how long what a process has taken is closed to others, should it die: default 30 s. It has to be longer than a send takes.
+// Lease is how long what a process has taken is closed to others, should it die: default 30 s, at least 10 ms. It has to be longer than a send takes.
 func Lease(d time.Duration) Option {
-	return func(o *options) { o.positive("Lease", int64(d)); o.lease = d }
+	return func(o *options) { o.lease = d }
 }
 
 // Rest is how long it waits, at most, before it tries again what has failed: default 10 s. It begins with a tenth of a second.
@@ -59,6 +59,9 @@ func newOptions(opts []Option) (options, error) {
 	}
 	if o.log == nil {
 		o.log = slog.New(slog.DiscardHandler)
+	}
+	if o.lease < 10*time.Millisecond {
+		o.errs = append(o.errs, fmt.Errorf("option Lease: %v is less than 10 ms, and would be over before anything is sent", o.lease))
 	}
 	return o, errors.Join(o.errs...)
 }

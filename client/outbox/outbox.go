@@ -26,10 +26,10 @@ type Outbox struct {
 func New(p *client.Producer, s Store, opts ...Option) (*Outbox, error) {
 	o, err := newOptions(opts)
 	if err != nil {
-		return nil, fmt.Errorf("outbox: %w", err)
+		return nil, fmt.Errorf("outbox: %w: %w", client.ErrInvalid, err)
 	}
 	if p == nil || s == nil {
-		return nil, errors.New("outbox: it needs a producer and a store")
+		return nil, fmt.Errorf("outbox: %w: it needs a producer and a store", client.ErrInvalid)
 	}
 	return &Outbox{p: p, s: s, o: o, wake: make(chan struct{}, 1)}, nil
 }
@@ -163,11 +163,14 @@ type passed struct {
 
 // pass takes messages out of the store, sends them and tells what became of them.
 func (b *Outbox) pass(ctx context.Context, failures int) (p passed, err error) {
-	until := time.Now().Add(b.o.lease * 3 / 4) // behind that others may have what we took
+	until := time.Now().Add(b.o.lease / 4 * 3) // behind that others may have what we took
 	token := message.NewUniqueKey()
 	entries, err := b.s.Take(ctx, token, b.o.batch, b.o.lease)
 	if err != nil || len(entries) == 0 {
 		return p, err
+	}
+	if !time.Now().Before(until) {
+		b.o.log.Warn("the outbox sends nothing, because its store takes too long for option Lease", "lease", b.o.lease)
 	}
 	outcomes, away := b.send(ctx, entries, until, failures)
 	p.taken, p.away = len(entries), away

@@ -397,4 +397,7 @@ func TestWrongOptions(t *testing.T) {
 	_, err = outbox.New(nil, nil, outbox.Batch(0), outbox.Lease(-1))
 	require.ErrorContains(t, err, "Batch")
 	require.ErrorContains(t, err, "Lease")
+	_, err = outbox.New(nil, nil, outbox.Lease(30)) // seconds were meant
+	require.ErrorIs(t, err, client.ErrInvalid)
+	require.ErrorContains(t, err, "option Lease")
 }

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/outbox"
 )
 
@@ -117,7 +118,7 @@ func open(path string, readOnly bool, opts []Option) (*Store, error) {
 		set(s)
 	}
 	if s.most <= 0 || s.mostSize <= 0 {
-		return nil, fmt.Errorf("open outbox %s: option Max: %d messages and %d bytes leave no room for any", path, s.most, s.mostSize)
+		return nil, fmt.Errorf("open outbox %s: %w: option Max: %d messages and %d bytes leave no room for any", path, client.ErrInvalid, s.most, s.mostSize)
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: patience, ReadOnly: readOnly, FreelistType: bbolt.FreelistMapType})
 	switch {

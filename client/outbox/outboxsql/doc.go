@@ -14,7 +14,8 @@
 // metaq_outbox has a row for each message that has not been sent yet (named otherwise by [Table]), metaq_outbox_slots 64 rows: a slot is an equal part of
 // all lanes. Who sends leases the slots of the oldest messages, sends them, and gives the slots back, so that any number of processes share the
 // work, and lanes stay in order. [Store.Migrate] makes the tables and changes them for newer versions; [Schema] gives the statements to those who do so
-// themselves. The clock for leases is the database's.
+// themselves. The clock for leases is the database's. When it is set back, leases begin anew; when it jumps ahead they end early, and two
+// processes may send the same message, with the same id.
 //
 // Goroutines: none. Files: none.
 package outboxsql

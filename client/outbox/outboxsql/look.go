@@ -31,13 +31,13 @@ func (s *Store) look(ctx context.Context, n int) (slots []any, err error) {
 	seen, args := s.seen()
 	first := int64(0) // if none may leave: the number that comes next
 	asked := time.Now()
-	err = s.query(ctx, s.db, func(scan func(...any) error) error { return scan(&first) }, "SELECT COALESCE(MAX(seq), 0) + 1 FROM {t}")
+	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&first) }, "SELECT COALESCE(MAX(seq), 0) + 1 FROM {t}")
 	if err != nil {
 		return nil, err
 	}
 	start := time.Now()
 	way := start.Sub(asked) // to the database and back: that is no reason to look less often
-	err = s.query(ctx, s.db, func(scan func(...any) error) error {
+	err = s.committed(ctx, func(scan func(...any) error) error {
 		var seq, slot int64
 		if err := scan(&seq, &slot); err != nil {
 			return err

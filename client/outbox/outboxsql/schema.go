@@ -12,7 +12,7 @@ import (
 const slots = 64
 
 // steps are all statements that ever made and changed the tables. Only what comes behind them may be new.
-func steps(table string) []string {
+func steps(d sqldb.Dialect, table string) []string {
 	numbers := make([]string, slots)
 	for i := range numbers {
 		numbers[i] = fmt.Sprintf("(%d, '', 0)", i)
@@ -31,8 +31,8 @@ func steps(table string) []string {
 	problem VARCHAR(1000) NOT NULL DEFAULT '',
 	data {bytes} NOT NULL
 )`,
-		"CREATE INDEX {t}_lane ON {t} (lane, refused, resume)",
-		"CREATE INDEX {t}_first ON {t} (lane, refused, seq)",
+		d.CreateIndex(table, "lane", "lane, refused, resume"),
+		d.CreateIndex(table, "first", "lane, refused, seq"),
 		"CREATE TABLE {t}_slots (slot INTEGER PRIMARY KEY, holder VARCHAR(64) NOT NULL, until BIGINT NOT NULL)",
 		"INSERT INTO {t}_slots (slot, holder, until) VALUES " + strings.Join(numbers, ", "),
 	}
@@ -43,9 +43,9 @@ func steps(table string) []string {
 }
 
 // Schema is what [Store.Migrate] does, statement by statement. Those of later versions are added at the end.
-func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(table)) }
+func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(d, table)) }
 
 // Migrate makes the tables, or brings them to the newest form. Any number of processes may call it at the same time.
 func (s *Store) Migrate(ctx context.Context) error {
-	return sqldb.Migrate(ctx, s.db, s.d, s.table, steps(s.table))
+	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, steps(s.d, s.table))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client"
@@ -19,6 +20,7 @@ type Store struct {
 	d     sqldb.Dialect
 	table string
 	most  int
+	clock atomic.Int64 // the database's at the last Take, ms since 1970
 
 	mu      sync.Mutex // guards the following: an estimate of how much is there
 	counted time.Time
@@ -31,7 +33,7 @@ var _ outbox.Store = (*Store)(nil)
 // Option is a setting of a [Store].
 type Option func(*Store)
 
-// Table names the table: default metaq_outbox.
+// Table names the table, with or without a schema: default metaq_outbox.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
 // MaxMessages is how many messages there may be: default 1,000,000. They are counted once a second, so it may be a few more.
@@ -44,10 +46,10 @@ func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
 		set(s)
 	}
 	if err := sqldb.Check(db, d, s.table); err != nil {
-		return nil, fmt.Errorf("outboxsql: %w", err)
+		return nil, fmt.Errorf("outboxsql: %w: %w", client.ErrInvalid, err)
 	}
 	if s.most <= 0 {
-		return nil, fmt.Errorf("outboxsql: option MaxMessages: %d is not more than 0", s.most)
+		return nil, fmt.Errorf("outboxsql: %w: option MaxMessages: %d is not more than 0", client.ErrInvalid, s.most)
 	}
 	return s, nil
 }
@@ -60,8 +62,18 @@ func (s *Store) query(ctx context.Context, on sqldb.Runner, row func(scan func(.
 	return s.d.Query(ctx, on, row, strings.ReplaceAll(statement, "{t}", s.table), args...)
 }
 
+// committed is a query that sees no message whose transaction may still be rolled back.
+func (s *Store) committed(ctx context.Context, row func(scan func(...any) error) error, statement string, args ...any) error {
+	return s.d.QueryCommitted(ctx, s.db, row, strings.ReplaceAll(statement, "{t}", s.table), args...)
+}
+
+// within runs a transaction, again after a conflict.
+func (s *Store) within(ctx context.Context, do func(tx *sql.Tx) error) error {
+	return sqldb.Retry(ctx, func() error { return s.d.Within(ctx, s.db, do) })
+}
+
 // Put keeps messages within a transaction of the application: they are sent after it was committed, and never if it is not. Errors:
-// outbox.ErrFull, client.ErrInvalid, and those of the database; the transaction should be rolled back then.
+// outbox.ErrFull, client.ErrInvalid, and those of the database; the transaction has to be rolled back then. After a [sqldb.Conflict] it may be run again.
 func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) error {
 	return s.put(ctx, tx, ms)
 }
@@ -89,7 +101,7 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 				return err
 			}
 			lane := outbox.Lane(m)
-			args = append(args, m.ID, m.Topic, lane, lane&(slots-1), data)
+			args = append(args, short(ascii(m.ID), longestID), m.Topic, lane, lane&(slots-1), data)
 		}
 		rows := strings.TrimSuffix(strings.Repeat("(?, ?, ?, ?, {now}, ?), ", len(now)), ", ")
 		if _, err := s.exec(ctx, on, "INSERT INTO {t} (id, topic, lane, slot, added, data) VALUES "+rows, args...); err != nil {
@@ -108,9 +120,7 @@ func (s *Store) room(ctx context.Context, on sqldb.Runner, more int) error {
 	}
 	s.mu.Unlock()
 	if old {
-		there := 0
-		err := s.query(ctx, on, func(scan func(...any) error) error { return scan(&there) },
-			"SELECT COUNT(*) FROM (SELECT 1 AS one FROM {t} LIMIT ?) AS few", s.most+1)
+		there, err := s.count(ctx, on)
 		if err != nil {
 			return err
 		}
@@ -127,9 +137,20 @@ func (s *Store) room(ctx context.Context, on sqldb.Runner, more int) error {
 	return nil
 }
 
+// count counts messages, up to as many as there may be.
+func (s *Store) count(ctx context.Context, on sqldb.Runner) (there int, err error) {
+	if s.d == sqldb.SQLite { // it waits for the write lock only if the transaction has not read yet
+		if _, err := s.exec(ctx, on, "DELETE FROM {t} WHERE 0 = 1"); err != nil {
+			return 0, err
+		}
+	}
+	err = s.query(ctx, on, func(scan func(...any) error) error { return scan(&there) }, "SELECT COUNT(*) FROM (SELECT 1 AS one FROM {t} LIMIT ?) AS few", s.most)
+	return there, err
+}
+
 // Add keeps messages in a transaction of its own.
 func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
-	return sqldb.Within(ctx, s.db, func(tx *sql.Tx) error { return s.put(ctx, tx, ms) })
+	return s.within(ctx, func(tx *sql.Tx) error { return s.put(ctx, tx, ms) })
 }
 
 // Waiting tells whether messages of a lane are there that are still to be sent.

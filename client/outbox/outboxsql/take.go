@@ -5,7 +5,6 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/client/outbox"
@@ -20,6 +19,9 @@ const free = "m.refused = 0 AND NOT EXISTS (SELECT 1 FROM {t} b WHERE b.lane = m
 
 // Take leases the slots that the oldest messages are in, and gives messages of them.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
+	if err := s.followClock(ctx, lease); err != nil {
+		return nil, fmt.Errorf("look into outbox: %w", err)
+	}
 	candidates, err := s.look(ctx, n)
 	if err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
@@ -52,7 +54,7 @@ func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err 
 
 // read reads messages. One that is damaged comes with the reason and without its message.
 func (s *Store) read(ctx context.Context, where string, args ...any) (entries []outbox.Entry, err error) {
-	err = s.query(ctx, s.db, func(scan func(...any) error) error {
+	err = s.committed(ctx, func(scan func(...any) error) error {
 		var e outbox.Entry
 		var added int64
 		var refused int
@@ -76,7 +78,17 @@ func (s *Store) read(ctx context.Context, where string, args ...any) (entries []
 
 // Settle removes what was sent, notes what was not, and gives the slots back.
 func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outcome) error {
-	return sqldb.Within(ctx, s.db, func(tx *sql.Tx) error {
+	err := s.settle(ctx, token, outcomes, valid)
+	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return ascii(o.Problem) != o.Problem }) {
+		// The table's character set may lack a letter. That must not have the other messages sent again and again.
+		return s.settle(ctx, token, outcomes, ascii)
+	}
+	return err
+}
+
+// settle is Settle with a way to write problems.
+func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outcome, write func(string) string) error {
+	return s.within(ctx, func(tx *sql.Tx) error {
 		var sent []int64
 		for _, o := range outcomes {
 			if o.Sent {
@@ -88,30 +100,23 @@ func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outc
 				refused = 1
 			}
 			_, err := s.exec(ctx, tx, "UPDATE {t} SET attempts = attempts + 1, problem = ?, refused = ?, resume = {now} + ? WHERE seq = ?",
-				short(o.Problem), refused, o.Wait.Milliseconds(), o.Seq)
+				short(write(o.Problem), longestProblem), refused, o.Wait.Milliseconds(), o.Seq)
 			if err != nil {
 				return err
 			}
 		}
-		if _, err := s.each(ctx, tx, "DELETE FROM {t}", sent); err != nil {
+		if _, err := s.each(ctx, tx, s.deletion, sent); err != nil {
 			return err
 		}
 		return s.release(ctx, tx, token, nil)
 	})
 }
 
-// longest is what the column for problems can have.
-const longest = 1000
-
-// short makes a text fit, and valid for any database.
-func short(text string) string {
-	text = strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", ""), "?")
-	runes := []rune(text)
-	return string(runes[:min(len(runes), longest)])
-}
+// deletion is the statement that removes n messages.
+func (s *Store) deletion(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
 
 // each runs a statement for messages with certain numbers, and tells how many there were.
-func (s *Store) each(ctx context.Context, on sqldb.Runner, statement string, seqs []int64) (all int, err error) {
+func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
 	for len(seqs) > 0 {
 		now := seqs[:min(len(seqs), 500)]
 		seqs = seqs[len(now):]
@@ -119,7 +124,7 @@ func (s *Store) each(ctx context.Context, on sqldb.Runner, statement string, seq
 		for i, seq := range now {
 			args[i] = seq
 		}
-		n, err := s.exec(ctx, on, statement+" WHERE seq IN ("+sqldb.List(len(now))+")", args...)
+		n, err := s.exec(ctx, on, statement(len(now)), args...)
 		if err != nil {
 			return all, err
 		}
@@ -131,7 +136,7 @@ func (s *Store) each(ctx context.Context, on sqldb.Runner, statement string, seq
 // Stats counts.
 func (s *Store) Stats(ctx context.Context) (outbox.Stats, error) {
 	var stats outbox.Stats
-	err := s.query(ctx, s.db, func(scan func(...any) error) error {
+	err := s.committed(ctx, func(scan func(...any) error) error {
 		var refused, n int
 		var oldest int64
 		if err := scan(&refused, &n, &oldest); err != nil {
@@ -157,7 +162,7 @@ func (s *Store) List(ctx context.Context, after int64, n int) ([]outbox.Entry, e
 
 // Drop gives messages up.
 func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
-	n, err := s.each(ctx, s.db, "DELETE FROM {t}", seqs)
+	n, err := s.each(ctx, s.db, s.deletion, seqs)
 	if err != nil {
 		return n, fmt.Errorf("drop from outbox: %w", err)
 	}
@@ -166,7 +171,9 @@ func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
 
 // Retry has messages sent soon.
 func (s *Store) Retry(ctx context.Context, seqs ...int64) (int, error) {
-	n, err := s.each(ctx, s.db, "UPDATE {t} SET attempts = 0, refused = 0, resume = {now}", seqs)
+	n, err := s.each(ctx, s.db, func(n int) string {
+		return "UPDATE {t} SET attempts = 0, refused = 0, resume = {now} WHERE seq IN (" + sqldb.List(n) + ")"
+	}, seqs)
 	s.mu.Lock()
 	s.blind = blind{}
 	s.mu.Unlock()

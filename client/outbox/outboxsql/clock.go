@@ -1,0 +1,33 @@
+package outboxsql
+
+import (
+	"context"
+	"time"
+)
+
+// setBack is how far the database's clock has to go back to be worth a look at all rows.
+const setBack = time.Second
+
+// followClock notices that the database's clock was set back, which would hold messages up until it is there again. Lanes that rest are tried at once
+// then, and leases begin anew.
+func (s *Store) followClock(ctx context.Context, lease time.Duration) error {
+	var now, added int64
+	before, statement := s.clock.Load(), "SELECT {now}, 0"
+	if before == 0 { // of the time before this store, the messages tell
+		statement = "SELECT {now}, COALESCE(MAX(added), 0) FROM {t}"
+	}
+	if err := s.query(ctx, s.db, func(scan func(...any) error) error { return scan(&now, &added) }, statement); err != nil {
+		return err
+	}
+	if now < max(before, added)-setBack.Milliseconds() {
+		ms := lease.Milliseconds()
+		if _, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET until = {now} + ? WHERE until > {now} + ?", ms, ms); err != nil {
+			return err
+		}
+		if _, err := s.exec(ctx, s.db, "UPDATE {t} SET resume = 0 WHERE resume > {now}"); err != nil {
+			return err
+		}
+	}
+	s.clock.Store(now)
+	return nil
+}
