@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -65,7 +66,7 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 	}
 	var why error
 	if !wait {
-		if sent, why = b.p.Send(ctx, m); why == nil || hopeless(why) {
+		if sent, why = b.p.Send(remoting.FailFast(ctx), m); why == nil || hopeless(why) {
 			return sent, false, why
 		}
 		if absent(why) {

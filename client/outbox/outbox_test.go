@@ -401,3 +401,27 @@ func TestWrongOptions(t *testing.T) {
 	require.ErrorIs(t, err, client.ErrInvalid)
 	require.ErrorContains(t, err, "option Lease")
 }
+
+// A producer waits for a server that is away; who sends through an outbox does not.
+func TestSendDoesNotWaitForTheServer(t *testing.T) {
+	srv := metaqtest.Start(t)
+	c, err := client.New(srv.Addr(), client.WithLogger(quiet))
+	require.NoError(t, err)
+	defer c.Close()
+	p, err := c.Producer()
+	require.NoError(t, err)
+	s, err := outboxfile.Open(filepath.Join(t.TempDir(), "outbox"))
+	require.NoError(t, err)
+	defer s.Close()
+	b, err := outbox.New(p, s)
+	require.NoError(t, err)
+	ctx := within(t)
+	for _, away := range []bool{false, true} {
+		srv.RefuseConnections(away)
+		srv.DropConnections()
+		_, kept, err := b.Send(ctx, &client.Message{Topic: "T"})
+		require.NoError(t, err)
+		require.Equal(t, away, kept)
+	}
+	require.NoError(t, ctx.Err())
+}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // grace is how long messages under way may take when Run is told to end. What is cut off is sent again with the next start.
@@ -63,7 +65,7 @@ func (b *Outbox) one(ctx context.Context, e *Entry, failures int) (o Outcome, aw
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
 		e.Message.DeliverAt = time.Time{} // it is late already
 	}
-	_, err := b.p.Send(ctx, &e.Message)
+	_, err := b.p.Send(remoting.FailFast(ctx), &e.Message) // the outbox does the waiting
 	if err == nil {
 		return Outcome{Seq: e.Seq, Sent: true}, false
 	}
