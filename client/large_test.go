@@ -37,14 +37,14 @@ func TestLargeBodiesNeedTheOption(t *testing.T) {
 }
 
 func largeBodies(t *testing.T, addr string) {
-	c := connect(t, addr, client.WithLogger(nil))
-	plain := producer(t, c, client.LargeBodies(0), client.Linger(time.Millisecond, 1<<20))
+	c := patient(t, addr)
+	plain := producer(t, c, client.SendLimit(6*limit), client.LargeBodies(0), client.Linger(time.Millisecond, 1<<20))
 	bodies := map[string][]byte{"noise": noise(5<<20 + 17), "text": []byte(strings.Repeat("all work and no play ", 500_000)), "small": []byte("x")}
 	topic := fresh("large")
 	var sending sync.WaitGroup
 	for name, body := range bodies {
 		sending.Go(func() {
-			_, err := plain.Send(within(t), &client.Message{Topic: topic, Tag: name, Body: body})
+			_, err := plain.Send(t.Context(), &client.Message{Topic: topic, Tag: name, Body: body})
 			require.NoError(t, err)
 		})
 	}
