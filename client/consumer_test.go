@@ -6,6 +6,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -98,4 +99,15 @@ func TestFixedQueuesHaveRetries(t *testing.T) {
 	attempts := failing(t, c, "G", "T", client.BalanceBy(client.Fixed(q)), client.MaxAttempts(math.MaxInt))
 	require.Equal(t, "T 1", await(t, attempts))
 	require.Equal(t, "T 2", await(t, attempts))
+}
+
+func TestAReceiverOfDeadLettersHasAttemptsOfItsOwn(t *testing.T) {
+	srv := serverWith(t, 1, "x")
+	c := patient(t, srv.Addr())
+	failing(t, c, "G", "T", client.Ordered(), client.MaxAttempts(17)) // all that a group has by default
+	r := receiver(t, c, "R", "%DLQ%G")
+	for want := 1; want <= 2; want++ {
+		require.Equal(t, want, receive(t, r, 1)[0].Attempt)
+		srv.Advance(time.Minute)
+	}
 }

@@ -69,8 +69,8 @@ func (s *source) read(k *link, cmd *protocol.Command) ([]*Delivery, error) {
 		}
 		if s.r.m.o.ordered {
 			d.Attempt = l.attempt(h.OrderCountInfo)
-		} else if message.IsDLQTopic(s.sub.Topic) {
-			d.Attempt = l.attemptAtDeadLetter(d)
+		} else if l.kind == popTopic && message.IsDLQTopic(s.sub.Topic) {
+			d.Attempt = 1 // the others were those of the group that gave it up
 		}
 		if !wanted(s.sub, d) {
 			_ = k.Oneway(s.r.m.c.request(protocol.ReqAckMessage, l.ackRequest(), nil)) // else it comes again, and is left out again
@@ -178,15 +178,6 @@ func (l *lease) attempt(counts []byte) int {
 		n, _ = valueOf(counts, l.key())
 	}
 	return int(n) + 1
-}
-
-// attemptAtDeadLetter leaves out the attempts of the group that gave a message up, as far as the server tells them.
-func (l *lease) attemptAtDeadLetter(d *Delivery) int {
-	if l.kind == popTopic {
-		return 1
-	}
-	theirs, _ := strconv.Atoi(d.Property(message.PropertyDLQAttempts))
-	return max(d.Attempt-theirs, 2)
 }
 
 // receipt is the text of it.

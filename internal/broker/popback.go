@@ -252,6 +252,9 @@ func (b *Broker) comeBack(ctx context.Context, e *pop.Ended) (r returned, err er
 	if len(to) > message.MaxLongTopic {
 		reason = noRoom
 	}
+	if message.IsDLQTopic(e.Topic) {
+		rec.ReconsumeTimes = 0 // those were the attempts of the group that gave it up
+	}
 	if rec.ReconsumeTimes >= g.RetryMaxTimes || reason == noRoom {
 		r.dead = true
 		rec.Topic = []byte(origin)
