@@ -206,5 +206,6 @@ func TestADamagedMessageHoldsUpNoOther(t *testing.T) {
 	f.pass(2 * time.Hour)
 	eventually(t, func() bool { return c.low("R", 0) == 40 }, "all are old")
 	eventually(t, func() bool { return f.log.has("queue compacted") }, "the rest is compacted")
+	eventually(t, func() bool { return len(c.read("C", 0, 21)) < 19 }, "they can be read until the checkpoint that follows")
 	require.Equal(t, []string{"36", "37", "38", "39"}, bodies(c.read("C", 0, 21)))
 }
