@@ -173,7 +173,11 @@ func (l *loop) react(ev *eventloop.Event) {
 // readOne reads s once and serves what came.
 func (l *loop) readOne(s *Session, broken bool) {
 	if !l.reading(s) {
-		if broken {
+		switch {
+		case !broken:
+		case s.held && !s.paused && !s.ended && len(s.later) <= maxLater/2: // only its answers hold it up: send drops them
+			s.Touched()
+		default:
 			l.end(s, ErrBroken, true)
 		}
 		return
@@ -243,6 +247,8 @@ func (l *loop) send(s *Session) {
 		n, errno := s.sock.Write(s.Out[s.outAt:])
 		switch {
 		case errno == eventloop.Again:
+		case errno != 0 && !s.eof && !s.ended: // what it sent before it went, such as last commits, is still to be read
+			n = len(s.Out) - s.outAt
 		case errno != 0:
 			l.end(s, broke(errno), true)
 			return

@@ -349,13 +349,17 @@ func (r *routine) step(b []byte) {
 		return
 	}
 	s.queued -= n
+	unread := err != nil && !s.eof && !s.ended // what it sent before it went, such as last commits, is still to be read
+	if unread {
+		s.queued -= len(b) - n
+	}
 	r.now = clock()
 	s.activeAt, s.sentAt = r.now, r.now
 	r.srv.counters.bytesOut.Add(int64(n))
 	if r.drained(r.s) {
 		r.changed()
 	}
-	if err != nil {
+	if err != nil && !unread {
 		r.wrErr = errors.Join(ErrBroken, err)
 	}
 }
