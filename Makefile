@@ -48,7 +48,7 @@ generated:
 
 # Histories that are played thousands of times, from a seed or with a power cut at each write: the race detector would make them seven times as slow
 # and more, and other tests of their packages have it look at the same code. `make race HISTORIES=none` runs them with it.
-HISTORIES := ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
+HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
 PLAYED_BY = $(sort $(dir $(shell grep -rlE 'func Test[A-Za-z0-9_]*($(HISTORIES))' --include='*_test.go' internal client message)))
 
 # The detector needs C; by the tag Pebble does without, as in the program. Each package is vetted on the way.

@@ -147,6 +147,8 @@ type Membership struct {
 	From          string         `json:"consume_from,omitempty"` // where a new group begins
 	Members       []Member       `json:"members"`
 	Subscriptions []Subscription `json:"subscriptions"`
+	// Conflicts says in sentences what the members do not agree on, and what happens to their messages. Apache RocketMQ tells none.
+	Conflicts []string `json:"conflicts,omitempty"`
 }
 
 // Member is a client that is connected.
@@ -184,11 +186,17 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 			return Membership{}, err
 		}
 		m.Type, m.Model, m.From = string(cc.ConsumeType), string(cc.MessageModel), string(cc.ConsumeFromWhere)
+		if m.Conflicts == nil { // all brokers have the same members
+			m.Conflicts = cc.Conflicts
+		}
+		seen := map[string]int{} // processes with the same client id get a line each
 		for _, conn := range cc.ConnectionSet {
-			if members[conn.ClientId] == nil {
-				members[conn.ClientId] = &Member{ClientID: conn.ClientId, Addr: conn.ClientAddr, Language: conn.Language, Version: conn.Version}
+			seen[conn.ClientId]++
+			key := fmt.Sprint(conn.ClientId, "\x00", seen[conn.ClientId])
+			if members[key] == nil {
+				members[key] = &Member{ClientID: conn.ClientId, Addr: conn.ClientAddr, Language: conn.Language, Version: conn.Version}
 			}
-			members[conn.ClientId].Brokers = append(members[conn.ClientId].Brokers, b.Name)
+			members[key].Brokers = append(members[key].Brokers, b.Name)
 		}
 		for topic, s := range cc.SubscriptionTable {
 			topics[topic] = Subscription{Topic: topic, Expression: s.SubString, Type: cmp.Or(s.ExpressionType, protocol.ExpressionTag)}

@@ -43,6 +43,9 @@ func newGroupMembers() *cobra.Command {
 			if err := printResult(cmd, *output, nil, s); err != nil {
 				return err
 			}
+			for _, conflict := range m.Conflicts {
+				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", conflict)
+			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", m.Type, m.Model, m.From)
 			return err
 		})

@@ -35,7 +35,7 @@ func (b *Broker) resetByClients(ctx context.Context, r *ResetRequest, items []en
 	if err := b.ResetOffset(ctx, r.Group, r.Topic, items, false, r.Actor); err != nil {
 		return nil, err
 	}
-	b.pulled.forget(r.Group, r.Topic)
+	b.readings.forget(r.Group, r.Topic)
 	return items, nil
 }
 
@@ -87,7 +87,7 @@ func (b *Broker) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int,
 	}
 	for _, c := range commands {
 		if c := c.(*entry.ResetOffsets); c.Group == r.To {
-			b.pulled.forget(r.To, c.Topic)
+			b.readings.reset(r.To, c.Topic, c.Items)
 			b.wakeWaiting(c.Topic, c.Items)
 		}
 	}

@@ -54,7 +54,7 @@ func (b *Broker) Assign(r *AssignRequest) (queues []QueueOf, pops, known bool) {
 	if r.Broadcast {
 		return r.Queues, false, true
 	}
-	members := b.MemberIDs(r.Group)
+	members := b.Partners(r.Group, b.clients.named(r.Group, r.Client))
 	at := slices.Index(members, r.Client)
 	if at < 0 || r.Strategy != "AVG" && r.Strategy != "AVG_BY_CIRCLE" {
 		return nil, false, false
@@ -78,6 +78,18 @@ func (b *Broker) Assign(r *AssignRequest) (queues []QueueOf, pops, known bool) {
 		}
 	}
 	return queues, true, true
+}
+
+// named finds a member of a group by its client id; nil when there is none.
+func (t *clients) named(group, id string) *Client {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for c := range t.groups[group] {
+		if c.ID == id {
+			return c
+		}
+	}
+	return nil
 }
 
 // SetPopMode says how the members of a group consume a topic that ask the server.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
@@ -17,8 +18,12 @@ import (
 // An offset behind the end that a queue had at the start is credible if an answer since then has led the consumer there, or if it has been led anywhere
 // in the queue and now seeks. Else the consumer knows it from before: it is sent back to that end, once, and what it commits counts up to there. It
 // is nil when nothing can have been lost.
+//
+// The broker may start again before a consumer is back. So the ends are kept on the disk for a while, and count after the next start too, as far as
+// the consumer's group has not committed more.
 type before struct {
-	ends map[*queue.Queue]message.QueueOffset // at the start, those that are not 0; does not change
+	ends    map[*queue.Queue]message.QueueOffset // at the start, those that are not 0; does not change
+	earlier map[*queue.Queue]message.QueueOffset // the same of a start before; nil: that had lost nothing, or long ago
 
 	mu      sync.RWMutex // guards the following, not what they hold
 	readers map[readerID]*reader
@@ -63,19 +68,57 @@ func (b *Broker) lookBefore() {
 	if err != nil {
 		b.log.Warn("it cannot be noted that the broker runs with durability async: after a power cut, consumers that stay up may pass over new messages", "error", err)
 	}
-	if !lost {
+	kept := shard.ReadEnds(b.opts.Shard)
+	if !lost && kept == nil {
 		return
 	}
 	k := &before{ends: map[*queue.Queue]message.QueueOffset{}, readers: map[readerID]*reader{}, told: map[toldOffset]struct{}{}}
-	b.queues.Each(func(q *queue.Queue) {
-		if q.End() > 0 {
-			k.ends[q] = q.End()
+	if kept != nil {
+		k.earlier = map[*queue.Queue]message.QueueOffset{}
+	}
+	ends := shard.Ends{}
+	b.queues.Each(func(topic string, q *queue.Queue) {
+		if q.End() == 0 {
+			return
+		}
+		if ends[topic] == nil {
+			ends[topic] = map[int32]message.QueueOffset{}
+		}
+		k.ends[q], ends[topic][q.ID()] = q.End(), q.End()
+		if kept != nil {
+			k.earlier[q] = kept[topic][q.ID()]
 		}
 	})
 	b.before = k
+	if kept == nil {
+		if err := shard.WriteEnds(b.opts.Shard, ends); err != nil {
+			b.log.Warn("where the queues end cannot be noted: if the broker starts again before its consumers are back, they may pass over new messages", "error", err)
+		}
+	}
+	if !lost {
+		return
+	}
 	b.log.Warn("the broker ran with durability async and did not stop in order: if the machine did not either, messages are lost that were acknowledged right "+
 		"before; all others are safe, and consumers that had read further are sent back to where the queues end now; with durability=sync none are lost",
 		"sync_interval", b.opts.Shard.SyncInterval)
+}
+
+// comeBackTime is how long a broker has to run until the next start need not expect consumers that know of lost messages.
+const comeBackTime = 10 * time.Minute
+
+// runBefore removes the ends from the disk when that time is over.
+func (b *Broker) runBefore(ctx context.Context) error {
+	for b.before != nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(comeBackTime):
+		}
+		if shard.RemoveEnds(b.opts.Shard) == nil {
+			break
+		}
+	}
+	return nil
 }
 
 // followEnds takes back offsets of groups that are behind the end of their queue, because the log has lost messages and kept what was committed after
@@ -115,17 +158,23 @@ func (b *Broker) settleBefore() {
 	}
 }
 
-// end is the offset up to which everybody knows the same of a queue.
-func (k *before) end(q *queue.Queue) message.QueueOffset { return max(k.ends[q], q.Min()) }
+// end is the offset up to which everybody knows the same of a queue, in a group that has committed at.
+func (k *before) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset {
+	end := k.ends[q]
+	if k.earlier != nil {
+		end = min(end, max(k.earlier[q], at))
+	}
+	return max(end, q.Min())
+}
 
 // find is what is known of a consumer; nil when it has not been led anywhere.
-func (k *before) find(group, topic []byte, queue int32, client *Client) *reader {
+func (k *before) find(o committed, client *Client) *reader {
 	if k == nil {
 		return nil
 	}
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return k.readers[readerID{committed{string(group), string(topic), queue}, client.id()}]
+	return k.readers[readerID{o, client.id()}]
 }
 
 // id names a client; it is empty for one that has not said who it is.
@@ -143,7 +192,7 @@ func (k *before) meet(q *pull, client *Client) *reader {
 	if len(k.readers) >= maxReaders {
 		return nil
 	}
-	id := readerID{committed{q.group.Name, q.dest.topic.Name, q.queue.ID()}, ""}
+	id := readerID{q.key(), ""}
 	group := k.readers[id]
 	if group == nil {
 		group = &reader{}
@@ -167,11 +216,11 @@ func (r *reader) lead(to message.QueueOffset) {
 }
 
 // sendBack says whether a pull is for an offset that its consumer knows from before, and where it has to go on.
-func (k *before) sendBack(r *PullRequest, q *pull) (to message.QueueOffset, back bool) {
+func (k *before) sendBack(r *PullRequest, q *pull, at message.QueueOffset) (to message.QueueOffset, back bool) {
 	if k == nil {
 		return 0, false
 	}
-	to = k.end(q.queue)
+	to = k.end(q.queue, at)
 	if q.reader == nil {
 		q.reader = k.meet(q, r.Client)
 		back = q.reader != nil && r.Offset > to && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
@@ -185,13 +234,13 @@ func (k *before) sendBack(r *PullRequest, q *pull) (to message.QueueOffset, back
 	return to, back
 }
 
-// credible is how far a client can have consumed a queue that says to have consumed it up to an offset.
-func (k *before) credible(group, topic []byte, q *queue.Queue, client *Client, off message.QueueOffset) message.QueueOffset {
-	if k == nil || off <= k.end(q) || k.answered(topic, q.ID(), off, client) {
+// credible is how far a client can have consumed a queue that says to have consumed it up to off, in a group that has committed at.
+func (k *before) credible(o committed, q *queue.Queue, client *Client, off, at message.QueueOffset) message.QueueOffset {
+	if k == nil || off <= k.end(q, at) || k.answered([]byte(o.topic), q.ID(), off, client) {
 		return off
 	}
-	led := k.end(q)
-	if r := k.find(group, topic, q.ID(), client); r != nil {
+	led := k.end(q, at)
+	if r := k.find(o, client); r != nil {
 		led = max(led, message.QueueOffset(r.to.Load()))
 	}
 	return min(off, led)

@@ -285,10 +285,10 @@ func (b *Broker) flushNotes(ctx context.Context) {
 	}
 }
 
-// resetMembers are the commands by which a reset of a group counts for its members too.
+// resetMembers are the commands by which a reset of a group counts for its members and subgroups too.
 func (b *Broker) resetMembers(name, topic string, items []entry.QueueAt, actor string) (commands []entry.Command) {
 	if g, ok := b.Group(name); !ok || g.Attributes[attributeProgress] != "server" {
-		return nil
+		return b.resetSubgroups(entry.ResetOffsets{Group: name, Topic: topic, Items: items, Pending: true, Actor: actor})
 	}
 	for _, m := range b.membersIn(name, topic) {
 		b.notes.drop(m, topic)
@@ -315,7 +315,7 @@ func (b *Broker) checkReset(name string) error {
 func (p *Pass) commitOwn(r *CommitRequest, member string) Committed {
 	r.Client.commits.Store(true)
 	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) {
-		return CommitPassed
+		return CommitKnown
 	}
 	p.durable = true
 	return CommitPending

@@ -68,6 +68,7 @@ type Stats struct {
 	Ended                  [entry.Resume + 1]stats.Counter // transactions by decision
 	Replies                stats.Counter                   // given to who asked
 	Overtaken              stats.Counter                   // messages that retention gave up before a group had consumed them, for each group
+	IgnoredCommits         stats.Counter                   // of offsets, that did not count
 	Pops                   stats.Counter                   // requests
 	Popped, PopAcks        stats.Counter                   // messages given for a while, and acknowledged
 	PopRetries, PopDead    stats.Counter                   // messages whose time was over: to be tried again, dead letters
@@ -99,31 +100,30 @@ type Broker struct {
 	steady        *clock // what is behind clock
 	ages          *ages
 
-	clients    *clients
-	filters    filter.Parser
-	locks      *locks
-	storing    chan struct{} // taken by who stores the holders of locks
-	raised     raised
-	committers committers
-	takenBack  takenBack
-	before     *before     // nil: nobody knows more than the log has
-	unheard    atomic.Bool // commits that were announced may have failed
-	poppers    poppers
-	pulled     pulled
-	pool       *pool
-	readers    *pool // for what waits for the budget of reads
-	replies    replies
-	cold       coldBudget
-	waiting    atomic.Int64  // parked pulls
-	parked     chan struct{} // tells runDeadlines of the first one
-	history    history
-	meters     meters
-	deciding   deciding
-	notes      notes
-	senders    *senders
-	halves     unread       // belongs to runTransactions
-	returns    unread       // popped messages; belongs to runPops
-	givenUp    atomic.Int64 // retention wants to drop the log up to here
+	clients  *clients
+	filters  filter.Parser
+	locks    *locks
+	storing  chan struct{} // taken by who stores the holders of locks
+	raised   raised
+	resumed  map[string]bool // groups that had offsets at the start; does not change
+	before   *before         // nil: nobody knows more than the log has
+	unheard  atomic.Bool     // commits that were announced may have failed
+	poppers  poppers
+	readings readings
+	pool     *pool
+	readers  *pool // for what waits for the budget of reads
+	replies  replies
+	cold     coldBudget
+	waiting  atomic.Int64  // parked pulls
+	parked   chan struct{} // tells runDeadlines of the first one
+	history  history
+	meters   meters
+	deciding deciding
+	notes    notes
+	senders  *senders
+	halves   unread       // belongs to runTransactions
+	returns  unread       // popped messages; belongs to runPops
+	givenUp  atomic.Int64 // retention wants to drop the log up to here
 
 	mu     sync.Mutex         // guards the following
 	passes map[*Pass]struct{} // that have waiting pulls
@@ -186,6 +186,7 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b.ages = newAges(steady, rec.Tail, s.Log().Tail)
 	b.windows.SetAge(b.ages.inWindow)
 	b.owners.Each(b.locks.restore)
+	b.resumeGroups()
 	b.lookBefore()
 	b.followEnds(context.Background())
 	if err := b.ensureSystem(context.Background()); err != nil {
@@ -300,6 +301,8 @@ func (b *Broker) Run(ctx context.Context) error {
 	g.Go(func() error { return b.runDiskWatch(ctx) })
 	g.Go(func() error { return b.runExpiry(ctx) })
 	g.Go(func() error { return b.runNotes(ctx) })
+	g.Go(func() error { return b.runBefore(ctx) })
+	g.Go(func() error { return b.runSubgroups(ctx) })
 	return g.Wait()
 }
 

@@ -41,8 +41,10 @@ func (c *changes) over(group string) bool {
 
 // changed tells the members of a group that it changed, unless the group does not want that.
 func (b *Broker) changed(name string) {
+	b.report(name)
 	b.shard.RLock()
 	g := b.groups.Get([]byte(name))
+	b.wakeSubgroups(name)
 	b.shard.RUnlock()
 	if g == nil || g.NotifyIDsChanged {
 		b.clients.notify(name)

@@ -44,7 +44,9 @@ type Client struct {
 	Version  int32
 	Peer     Peer
 
-	commits atomic.Bool // it says how far it is as a member that broadcasts
+	commits  atomic.Bool // it says how far it is as a member that broadcasts
+	balances atomic.Bool // it has asked with whom it divides queues
+	gone     atomic.Bool // its connection has ended, or it has been silent for too long
 
 	// What follows belongs to the table.
 	seen      time.Time
@@ -60,6 +62,8 @@ type Consumer struct {
 	From          string // CONSUME_FROM_LAST_OFFSET …
 	UnitMode      bool
 	Subscriptions []Subscription
+
+	subgroup string // see subgroupName
 }
 
 // Subscription is what a consumer wants of a topic. Immutable.
@@ -105,20 +109,27 @@ type clients struct {
 	producers map[string]map[*Client]struct{}
 	asking    map[string]map[*Client]struct{} // those with a producer, by client id
 	all       map[*Client]struct{}
+	splits    map[string]*split   // of groups whose members differ
+	retired   map[string]struct{} // subgroups whose offsets are still to be deleted
 
 	changes changes
+
+	reporting sync.Mutex            // guards the following; taken before mu
+	conflicts map[string][]Conflict // by group
 }
 
 func newClients() *clients {
 	return &clients{
 		groups: map[string]map[*Client]struct{}{}, producers: map[string]map[*Client]struct{}{}, asking: map[string]map[*Client]struct{}{},
 		all: map[*Client]struct{}{}, changes: changes{groups: map[string]bool{}},
+		splits: map[string]*split{}, retired: map[string]struct{}{}, conflicts: map[string][]Conflict{},
 	}
 }
 
 // subscription finds what a pull that brings no expression filters by: the
 // subscription of the client that asks. A subscription that is older than the
-// pull's says too little. If both are about tags, nothing is filtered here: the client
+// pull's says too little, and so does another member's where members differ.
+// If both are about tags, nothing is filtered here: the client
 // does it itself. It does not do that for other expressions; what it wants is stale then.
 func (t *clients) subscription(r *PullRequest, g *group.Group) (f filter.Filter, stale bool, err error) {
 	t.mu.RLock()
@@ -136,7 +147,7 @@ func (t *clients) subscription(r *PullRequest, g *group.Group) (f filter.Filter,
 	}
 	s := c.Of(r.Topic)
 	switch {
-	case s.Version < r.SubVersion:
+	case s.Version < r.SubVersion, s.Version != r.SubVersion && t.splits[g.Name] != nil && (r.Client == nil || r.Client.consumers[g.Name] == nil):
 		return f, !s.ByClass && !(filter.IsTag(s.Type) && filter.IsTag(r.ExpressionType)), nil
 	case s.refused != nil:
 		return f, false, s.refused
@@ -168,6 +179,7 @@ func (t *clients) beat(c *Client, h *Heartbeat) (changed []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c.seen = time.Now()
+	c.gone.Store(false)
 	t.all[c] = struct{}{}
 	for _, p := range h.Producers {
 		if _, ok := c.producers[p]; !ok {
@@ -184,14 +196,19 @@ func (t *clients) beat(c *Client, h *Heartbeat) (changed []string) {
 		if old != nil {
 			n = old.newer(n)
 		}
-		if old == nil || !old.sameTopics(n) {
-			changed = append(changed, n.Group)
+		if old == nil || old.Model != n.Model || !old.sameTopics(n) {
+			changed, n.subgroup = append(changed, n.Group), n.subgroupName()
+		} else {
+			n.subgroup = old.subgroup
 		}
 		if c.consumers == nil {
 			c.consumers = map[string]*Consumer{}
 		}
 		c.consumers[n.Group] = n
 		link(t.groups, n.Group, c)
+	}
+	for _, g := range changed {
+		t.regroup(g)
 	}
 	return changed
 }
@@ -251,11 +268,13 @@ func (t *clients) leave(c *Client, producer, consumer string, everything bool) (
 		if everything || g == consumer {
 			delete(c.consumers, g)
 			unlink(t.groups, g, c)
+			t.regroup(g)
 			changed = append(changed, g)
 		}
 	}
 	if everything {
 		delete(t.all, c)
+		c.gone.Store(true)
 	}
 	return changed
 }
@@ -368,6 +387,8 @@ func (p *Pass) Beat(c *Client, h *Heartbeat) (needs []string, err error) {
 	}
 	changed := p.b.clients.beat(c, h)
 	for _, name := range changed {
+		p.b.report(name)
+		p.b.wakeSubgroups(name)
 		if g := p.b.groups.Get([]byte(name)); g == nil || g.NotifyIDsChanged {
 			p.b.clients.notify(name)
 		}

@@ -128,11 +128,11 @@ func (p *Pass) lookCold(r *PullRequest) (l coldLook, err error) {
 		return l, err
 	}
 	q := &l.pull
-	l.res = q.bounds()
-	if q.stale {
-		l.res.Status = OffsetOverflowOne
+	if res, moved := p.place(q, nil); moved {
+		l.res = res
 		return l, nil
 	}
+	l.res = q.bounds()
 	if !q.within(&l.res) {
 		return l, nil
 	}

@@ -22,7 +22,8 @@
 // Files: broker.go (assembly), clock.go (time that does not jump), age.go (how old messages are, for who gives them up), unread.go (records that cannot be read now),
 // names.go (limits of topics and groups), config.go, errors.go, system.go (topics that are
 // always there), pass.go, send.go, park.go (delayed messages), pull.go, match.go
-// (pulls that filter), read.go, clients.go, changes.go (members are told), locks.go, owners.go (locks in the log), format.go, offsets.go, committers.go, takenback.go, pulled.go, before.go (offsets that are given again after a power cut), topics.go, groups.go, sendback.go, reply.go, timer.go, query.go,
+// (pulls that filter), read.go, clients.go, changes.go (members are told), locks.go, owners.go (locks in the log), format.go, offsets.go, commit.go, cursors.go (who reads a queue), place.go (resets reach pulls),
+// subgroups.go, share.go, popshare.go and conflicts.go (members that differ), before.go (offsets that are given again after a power cut), topics.go, groups.go, sendback.go, reply.go, timer.go, query.go,
 // sendbatch.go, room.go (sizes that copies need), dedup.go and dedupage.go (messages that are stored once), broadcast.go (progress and retries of members),
 // txn.go, decide.go and txncheck.go (transactions), txnsender.go (who is asked), txnadmin.go,
 // pop.go, poporder.go, popper.go (what is on its way), popwait.go, ack.go, popback.go (whose time is over), popleft.go (of groups that pull again), assign.go,

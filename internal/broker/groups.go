@@ -144,9 +144,10 @@ func (b *Broker) PutGroup(ctx context.Context, g entry.Group, actor string) erro
 func (b *Broker) DeleteGroup(ctx context.Context, name string, cleanOffsets bool, actor string) error {
 	b.changing.Lock()
 	defer b.changing.Unlock()
-	defer b.pulled.forget(name, "")
+	defer b.readings.forget(name, "")
 	commands := []entry.Command{&entry.DeleteGroup{Name: name, CleanOffsets: cleanOffsets, Actor: actor}}
 	if cleanOffsets {
+		defer b.clients.forgetSubgroups(name)
 		b.shard.RLock()
 		for _, m := range b.membersOf(name) {
 			commands = append(commands, &entry.DeleteGroup{Name: m, CleanOffsets: true, Actor: actor})

@@ -186,7 +186,7 @@ func (b *Broker) Progress(_ context.Context, group string, topics []string) ([]Q
 			if at != offset.None {
 				p.Consumed = at
 			}
-			p.Pulled = min(max(p.Consumed, b.pulled.of(group, topic, id)), max(p.Max, p.Consumed))
+			p.Pulled = min(max(p.Consumed, b.readings.pulled(committed{group, topic, id})), max(p.Max, p.Consumed))
 			if last := p.Consumed - 1; last >= w.low && last < w.high {
 				var err error
 				if p.LastConsumed, err = w.storeTime(last); err != nil {
@@ -320,7 +320,7 @@ func (b *Broker) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.Queue
 	if err := b.do(ctx, commands...); err != nil {
 		return nil, err
 	}
-	b.pulled.forget(r.Group, r.Topic)
+	b.readings.reset(r.Group, r.Topic, items)
 	b.wakeWaiting(r.Topic, items)
 	return items, nil
 }

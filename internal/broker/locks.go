@@ -249,12 +249,15 @@ func (l *locks) held(group string) bool {
 	return false
 }
 
-// deny says whether the client that pulls is not to get messages of the queue.
-func (l *locks) deny(r *PullRequest) bool {
-	if l.count.Load() == 0 || r.Client == nil {
+// holds says whether a client has the lock of a queue.
+func (l *locks) holds(o committed, client *Client) bool {
+	if l.count.Load() == 0 {
 		return false
 	}
-	return l.denies(string(r.Group), string(r.Topic), r.QueueID, r.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	k := l.groups[o.group][QueueID{o.topic, o.queue}]
+	return k != nil && k.client == client.ID && !k.free(l.now())
 }
 
 // denies says whether another client holds the lock of a queue, or this one has lost it.

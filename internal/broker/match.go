@@ -23,9 +23,12 @@ const (
 	runBytes   = 256 << 10
 )
 
+// selects says whether records have to be read to know which the pull gets.
+func (q *pull) selects() bool { return !q.filter.All() || q.share != nil }
+
 // want is how many entries a pull looks at.
 func (q *pull) want(c *Config) int {
-	if q.filter.All() {
+	if !q.selects() {
 		return q.max
 	}
 	return max(c.MaxScan, q.max)
@@ -37,7 +40,7 @@ func (q *pull) want(c *Config) int {
 func (p *Pass) choose(q *pull, res *PullResult, found []queue.Entry, hot bool) error {
 	looked := 0
 	c := chosen{pass: p, pull: q, found: found, left: p.conf.MaxScanBytes, damaged: p.b.shard.Log().Damaged() != nil}
-	if q.filter.All() {
+	if !q.selects() {
 		looked = c.takeFirst(min(len(found), q.max))
 	} else {
 		var err error
@@ -53,11 +56,14 @@ func (p *Pass) choose(q *pull, res *PullResult, found []queue.Entry, hot bool) e
 	case len(found) == 0: // there is nothing from the offset on, although the queue goes on
 		res.Next = max(res.Next, res.Max)
 	}
-	q.reader.lead(res.Next)
+	q.lead(res.Next)
 	res.Count = c.n
 	res.Status = Found
 	if c.n == 0 {
 		res.Status = NoMatchedMessage
+	}
+	if q.held && res.Next == q.offset {
+		res.Status = OffsetOverflowOne
 	}
 	return nil
 }
@@ -137,7 +143,7 @@ func (c *chosen) candidates(run []int, from int) (n, next int) {
 	}
 	for next = from; next < len(c.found); next++ {
 		e := &c.found[next]
-		if e.Position < start || !c.pull.filter.MatchTag(e.Tag) || c.lost(e) {
+		if e.Position < start || !c.pull.filter.MatchTag(e.Tag) && c.pull.rivals == nil || c.lost(e) {
 			continue
 		}
 		if n == len(run) || n > 0 && bytes+int(e.Size) > runBytes {
@@ -171,7 +177,8 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 			return i, fmt.Errorf("record at %d: %w", c.found[i].Position, err)
 		}
 		rest = rest[size:]
-		if c.pull.filter.MatchProperties(r.Properties) && !c.take(i) {
+		v := c.pull.decide(c.found[i].Offset, r.Properties)
+		if c.pull.held = v == hold; v == hold || v == deliver && !c.take(i) {
 			return i, nil
 		}
 		c.left -= recordWork + size + c.pull.filter.Weight()*len(r.Properties)

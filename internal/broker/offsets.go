@@ -2,10 +2,8 @@ package broker
 
 import (
 	"context"
-	"errors"
 
 	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -18,24 +16,18 @@ type pendingCommit struct {
 	known        *offset.Table // what is known of the group's offsets in the topic
 }
 
-// commit notes a group's offset for the pass's batch, if it is further than what is
-// known. Nothing beyond the queue's end can have been consumed.
-func (p *Pass) commit(group, topic []byte, queue int32, off message.QueueOffset, client *Client) {
-	d := p.find(topic)
-	if d == nil || int(queue) >= len(d.queues.Queues) {
-		return
+// table has the offset that counts for a group or a subgroup: one that has none of its own is where its group is.
+func (p *Pass) table(name string, o committed) *offset.Table {
+	t := p.b.offsets.Named(name, o.topic)
+	if name != o.group && t.At(o.queue) == offset.None {
+		return p.b.offsets.Named(o.group, o.topic)
 	}
-	off = min(off, d.queues.Queues[queue].End())
-	t := p.b.offsets.Of(group, topic)
-	if t.At(queue) >= off {
-		return
-	}
-	if g := p.b.groupOf(group); g != nil {
-		if client != nil {
-			p.b.committers.set(committed{g.Name, d.topic.Name, queue}, client.ID)
-		}
-		p.note(pendingCommit{g.Name, d.topic.Name, entry.QueueAt{Queue: queue, Offset: off}, t})
-	}
+	return t
+}
+
+// forward notes an offset of a group or a subgroup for the pass's batch. It takes none back.
+func (p *Pass) forward(name string, o committed, off message.QueueOffset) {
+	p.note(pendingCommit{name, o.topic, entry.QueueAt{Queue: o.queue, Offset: off}, p.b.offsets.Named(name, o.topic)})
 }
 
 // note keeps an offset for the batch, the largest for each queue.
@@ -67,122 +59,23 @@ func (p *Pass) flushCommits() {
 	p.commits = p.commits[:0]
 }
 
-// CommitRequest says how far a group has consumed a queue.
-type CommitRequest struct {
-	Group, Topic []byte
-	QueueID      int32
-	Offset       message.QueueOffset
-	Client       *Client
-}
-
-// Committed says what became of a commit.
-type Committed byte
-
-const (
-	// CommitPassed: there is nothing to be stored, because it comes late or is known already.
-	CommitPassed Committed = iota
-	// CommitPending: it is stored once the pass's batch is done.
-	CommitPending
-	// CommitBackwards: it is a reset, see ResetOffset.
-	CommitBackwards
-)
-
-// Commit stores a group's offset. It never goes back by itself: a smaller offset is
-// passed over as one that comes late. It is a reset, with a name on it, when the
-// client that committed last takes it back (it seeks), or when nobody of the group is
-// connected (an administrator's tool).
-func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
-	g := p.b.groupOf(r.Group)
-	if g == nil {
-		if p.mayCreateGroup(string(r.Group)) {
-			return CommitPassed, ErrCold
-		}
-		return CommitPassed, refuse(GroupNotFound, "Group %s not exist!", r.Group)
-	}
-	d := p.find(r.Topic)
-	if d == nil {
-		return CommitPassed, refuse(TopicNotFound, "Topic %s not exist!", r.Topic)
-	}
-	if r.QueueID < 0 || int(r.QueueID) >= len(d.queues.Queues) {
-		return CommitPassed, refuse(InvalidParameter, "queueId %d is illegal, topic %s has %d queues", r.QueueID, r.Topic, len(d.queues.Queues))
-	}
-	if r.Offset < 0 { // so Go clients say that they have consumed nothing yet
-		return CommitPassed, nil
-	}
-	claimed := r.Offset
-	r.Offset = p.b.before.credible(r.Group, r.Topic, d.queues.Queues[r.QueueID], r.Client, claimed)
-	if m := p.b.memberOf(g, r.Client); m != "" {
-		return p.commitOwn(r, m), nil
-	}
-	t := p.b.offsets.Of(r.Group, r.Topic)
-	if t.Pending(r.QueueID) || p.b.locks.denies(string(r.Group), string(r.Topic), r.QueueID, r.Client) {
-		return CommitPassed, nil
-	}
-	switch at := t.At(r.QueueID); {
-	case r.Offset < at && r.Offset == claimed && (!p.b.clients.online(string(r.Group)) || p.b.committers.is(r.Group, r.Topic, r.QueueID, r.Client)):
-		p.b.takenBack.set(committed{g.Name, d.topic.Name, r.QueueID}, r.Offset)
-		return CommitBackwards, nil
-	case min(r.Offset, d.queues.Queues[r.QueueID].End()) <= at:
-		return CommitPassed, nil
-	}
-	p.durable = true
-	p.commit(r.Group, r.Topic, r.QueueID, r.Offset, r.Client)
-	return CommitPending, nil
-}
-
-// ColdCommit is Commit for a group that has to be made first, or by order of actor
-// when that takes its offset back.
-func (b *Broker) ColdCommit(ctx context.Context, r *CommitRequest, actor string) error {
-	defer b.takenBack.drop(committed{string(r.Group), string(r.Topic), r.QueueID}, r.Offset)
-	if err := b.EnsureGroups(ctx, []string{string(r.Group)}); err != nil {
-		return err
-	}
-	p, batch := b.coldPass(), &shard.Batch{}
-	done := make(chan struct{})
-	batch.Done = func(*shard.Batch) { close(done) }
-	p.Begin(batch)
-	outcome, err := p.Commit(r)
-	submitted := p.End()
-	switch {
-	case errors.Is(err, ErrCold):
-		return refuse(GroupNotFound, "Group %s not exist!", r.Group)
-	case err != nil:
-		return err
-	case outcome == CommitBackwards:
-		return b.ResetOffset(ctx, string(r.Group), string(r.Topic), []entry.QueueAt{{Queue: r.QueueID, Offset: r.Offset}}, false, actor)
-	case !submitted:
-		return nil
-	}
-	select {
-	case <-done:
-		return batch.Err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// settle notes that the group, or the member, was told of a reset.
-func (p *Pass) settle(group, topic string, queue int32, at message.QueueOffset) {
-	p.batch.Command(&entry.ResetOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: at}}, Actor: entry.ActorTold})
-}
-
 // ResetOffset sets offsets by order of actor, back or forth. Pending makes it bind
 // the group's next pulls.
 func (b *Broker) ResetOffset(ctx context.Context, group, topic string, items []entry.QueueAt, pending bool, actor string) error {
-	return b.do(ctx, &entry.ResetOffsets{Group: group, Topic: topic, Items: items, Pending: pending, Actor: actor})
+	reset := entry.ResetOffsets{Group: group, Topic: topic, Items: items, Pending: pending, Actor: actor}
+	return b.do(ctx, append(b.resetSubgroups(reset), &reset)...)
 }
 
 // Offset is how far a group has consumed a queue, or the client that asks, where the server keeps that for each member. A group without an offset begins
-// at 0 if the queue's first message is young; else the error's reason is NoOffset
+// with the queue's first message if that is young, or still to come; else the error's reason is NoOffset
 // and the client decides where to begin. ErrCold: call ColdOffset.
 func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, client *Client) (message.QueueOffset, error) {
+	o := committed{string(group), string(topic), queueID}
+	t := p.table(p.b.clients.role(client, o.group).name, o)
 	if m := p.b.memberOf(p.b.groupOf(group), client); m != "" {
-		group = []byte(m)
+		t = p.b.offsets.Named(m, o.topic)
 	}
-	if at, ok := p.b.takenBack.of(group, topic, queueID); ok {
-		return at, nil
-	}
-	if at := p.b.offsets.Of(group, topic).At(queueID); at != offset.None {
+	if at := t.At(queueID); at != offset.None {
 		return at, nil
 	}
 	d := p.find(topic)
@@ -190,7 +83,10 @@ func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, clien
 		return 0, errNoOffset
 	}
 	q := d.queues.Queues[queueID]
-	if q.Min() > 0 || q.End() == 0 {
+	if q.Min() == q.End() { // told that there is none, the client would ask for the end, and skip what came in between
+		return q.End(), nil
+	}
+	if q.Min() > 0 {
 		return 0, errNoOffset
 	}
 	var first [1]queue.Entry

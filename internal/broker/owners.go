@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
@@ -40,7 +41,7 @@ func (b *Broker) StoreOwners(ctx context.Context) error {
 // storeOwnersSoon is StoreOwners when nobody waits for it. What cannot be stored now is with the next change, or when locks are looked at again.
 func (b *Broker) storeOwnersSoon() {
 	b.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), takingTime)
+		ctx, cancel := context.WithTimeout(context.Background(), storingTime)
 		defer cancel()
 		if err := b.StoreOwners(ctx); err != nil && !errors.Is(err, shard.ErrStopped) && !errors.Is(err, shard.ErrNotLeader) {
 			b.log.Warn("whose queues are free could not be stored, and is tried again; after a restart their next consumers would wait for the lease of the last ones", "error", err)
@@ -107,3 +108,6 @@ func (l *locks) restore(group, topic string, queue int32, client string) {
 	held[QueueID{topic, queue}] = &lock{client: client, until: l.now().Add(l.lease()), stored: client}
 	l.count.Add(1)
 }
+
+// storingTime is more than it may take to store the holders of locks.
+const storingTime = 15 * time.Second

@@ -83,6 +83,9 @@ func (g *Popped) Offsets(i int) []message.QueueOffset { return g.offsets[g.Parts
 // popping is a request whose names are looked up and checked.
 type popping struct {
 	*PopRequest
+	split  *split
+	rivals []*filter.Filter
+	held   bool // it has stopped in the queue at hand for one of them
 	group  *group.Group
 	dest   *destination
 	filter filter.Filter
@@ -133,6 +136,7 @@ func (p *Pass) checkPop(r *PopRequest) (q popping, err error) {
 	if len(r.Expression) > 0 && (string(r.Expression) != "*" || !filter.IsTag(r.ExpressionType)) {
 		q.filter, err = p.b.parse(r.ExpressionType, r.Expression)
 	}
+	q.rivals = p.rivals(&q)
 	return q, err
 }
 
@@ -274,9 +278,9 @@ func (p *Pass) popQueue(q *popping, kind PopKind, d *destination, id int32) {
 		last = q.got.Parts[k-1].end
 	}
 	if n == last {
-		q.got.More = q.got.More || next < from.End()
+		q.got.More = q.got.More || next < from.End() && !q.held
 		if c.flying == 0 && next > at && q.Only == Take {
-			p.commit(q.Group, d.name, id, next, nil) // nothing there was for the group
+			p.forward(q.group.Name, committed{q.group.Name, d.topic.Name, id}, next) // nothing there was for the group
 		}
 		return
 	}
@@ -288,6 +292,9 @@ func (p *Pass) popQueue(q *popping, kind PopKind, d *destination, id int32) {
 		c.next = next
 	}
 	c.flying++
+	if q.split != nil { // others may have stopped in front of these
+		q.by.waiters.NotifyAll()
+	}
 }
 
 // popStart is the first offset to look at where a group's offset is at.
@@ -317,18 +324,20 @@ func (p *Pass) pick4Pop(q *popping, d *destination, from *queue.Queue, c *cursor
 	got := q.got
 	room := max(int(q.Max), 1) - got.count
 	if a := c.ahead; a != nil {
-		if a.covers(start, q.PopRequest) {
+		if a.covers(start, q) {
+			q.held = start == a.next
 			return got.takeAhead(a, start, room, p.conf.MaxPullBytes, q.Order), nil
 		}
 		if start >= a.next {
 			c.ahead = nil
 		}
 	}
-	look := pull{dest: d, group: q.group, queue: from, filter: q.filter, offset: start, max: room}
+	look := pull{dest: d, group: q.group, queue: from, filter: q.filter, rivals: q.rivals, offset: start, max: room}
 	res := look.bounds()
 	if res, err = p.pick(&look, res); err != nil {
 		return start, err
 	}
+	q.held = look.held
 	first := message.QueueOffset(-1)
 	for _, e := range p.entries {
 		if first < 0 {

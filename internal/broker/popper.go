@@ -53,6 +53,8 @@ type cursor struct {
 type ahead struct {
 	begin, next message.QueueOffset // it is about these
 	filter      string              // type and expression by which it was chosen
+	split       *split              // of the group then
+	held        bool                // the message at next is left to another member
 	entries     []queue.Entry
 }
 
@@ -180,7 +182,7 @@ func (t *poppers) tidy() {
 // Landed tells the broker what became of a batch that has pops or acknowledgements, or has failed. It is to be called by the batch's Done, and
 // nowhere else: the fold is asked, which forgets it with the next entry.
 func (b *Broker) Landed(batch *shard.Batch, pops []*Popped, acks []Receipts) {
-	if batch.Err != nil && batch.Late {
+	if batch.Err != nil && len(batch.Commands) > 0 {
 		b.unheard.Store(true)
 	}
 	var refused []pop.Refusal

@@ -178,14 +178,14 @@ func (p *Pass) lookColdPop(r *PopRequest) (*coldPop, error) {
 			if c.flying == 0 {
 				at = p.b.offsets.Of(r.Group, d.name).At(id)
 			}
-			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), pull: pull{dest: d, group: q.group, queue: from, filter: q.filter}}
+			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), pull: pull{dest: d, group: q.group, queue: from, filter: q.filter, rivals: q.rivals, role: role{split: q.split}}}
 			start, err := p.popStart(&q, kind, from, at)
 			if err != nil {
 				look.unplaced = at == offset.None
 				return look, nil
 			}
 			look.pull.offset = start
-			if start >= from.End() || c.ahead != nil && c.ahead.covers(start, r) {
+			if start >= from.End() || c.ahead != nil && c.ahead.covers(start, &q) {
 				continue
 			}
 			var one [1]queue.Entry
@@ -197,14 +197,14 @@ func (p *Pass) lookColdPop(r *PopRequest) (*coldPop, error) {
 	return nil, nil
 }
 
-func (a *ahead) covers(start message.QueueOffset, r *PopRequest) bool {
-	return a.begin <= start && start < a.next && a.filter == string(r.ExpressionType)+string(r.Expression)
+func (a *ahead) covers(start message.QueueOffset, q *popping) bool {
+	return a.begin <= start && (start < a.next || a.held && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
 }
 
 // chooseAhead picks what a pop wants of index entries, which may take the disk.
 func (p *Pass) chooseAhead(look *coldPop, found []queue.Entry, r *PopRequest) (*ahead, error) {
 	start := look.pull.offset
-	a := &ahead{begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), entries: found}
+	a := &ahead{begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.pull.role.split, entries: found}
 	if len(found) > 0 {
 		a.next = found[len(found)-1].Offset + 1
 	} else if look.pull.queue.Sparse() {
@@ -221,6 +221,6 @@ func (p *Pass) chooseAhead(look *coldPop, found []queue.Entry, r *PopRequest) (*
 	if err := p.choose(&look.pull, &res, found, false); err != nil {
 		return nil, err
 	}
-	a.next, a.entries = res.Next, p.entries
+	a.next, a.entries, a.held = res.Next, p.entries, look.pull.held
 	return a, nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/view/group"
+	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -68,6 +69,19 @@ type pull struct {
 	offset message.QueueOffset
 	max    int
 	reader *reader // who asks, when consumers may know offsets from before; may be nil
+	client *Client
+	role   role
+	member string // under which the server keeps the progress of a member that broadcasts; "": it does not
+
+	rivals []*filter.Filter // of a pop, see popshare.go
+
+	// What place has found.
+	denied  bool // another client has the lock of the queue
+	reading *reading
+	cursor  *pullCursor // may be nil
+	share   *share      // nil: no other subgroup has to be minded
+	held    bool        // it waits for one
+	locked  bool        // it has the lock of the queue; only known with a share
 }
 
 // checkPull checks a request in the order of the protocol.
@@ -101,9 +115,13 @@ func (p *Pass) checkPull(r *PullRequest) (pull, error) {
 		return q, refuse(InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.topic.ReadQueues)
 	}
 	q.queue = q.dest.queues.Queues[r.QueueID]
+	q.client, q.role, q.member = r.Client, p.b.clients.role(r.Client, q.group.Name), p.b.memberOf(q.group, r.Client)
+	if r.Offset == offset.None { // the client could not find out where its group is
+		r.Offset = p.offsets(&q).At(r.QueueID)
+	}
 	q.offset = r.Offset
 	q.max = min(max(int(r.Max), 1), p.conf.MaxPullMessages)
-	q.reader = p.b.before.find(r.Group, r.Topic, r.QueueID, r.Client)
+	q.reader = p.b.before.find(q.key(), r.Client)
 	var err error
 	if q.filter, q.stale, err = p.subscription(r, q.group); err != nil {
 		return q, err
@@ -133,45 +151,11 @@ func (p *Pass) Pull(r *PullRequest) (PullResult, error) {
 	if err != nil {
 		return PullResult{}, err
 	}
-	whose, member := r.Group, p.b.memberOf(q.group, r.Client)
-	if member != "" {
-		whose = []byte(member)
-	}
-	if t := p.b.offsets.Of(whose, r.Topic); t.Pending(r.QueueID) { // what the pull commits is older than the reset, and void
-		at := t.At(r.QueueID)
-		followed := member != "" && r.Offset == at
-		if member == "" || followed {
-			p.settle(string(whose), string(r.Topic), r.QueueID, at)
-		}
-		if !followed {
-			p.b.before.answer(r.Topic, r.QueueID, at, r.Client)
-			return q.sent(at), nil
-		}
-	}
-	denied := p.b.locks.deny(r)
-	if !denied {
-		if to, back := p.b.before.sendBack(r, &q); back {
-			return q.sent(to), nil
-		}
-	}
-	r.Commit = p.b.before.credible(r.Group, r.Topic, q.queue, r.Client, r.Commit)
-	switch {
-	case denied:
-	case member != "":
-		p.advance(r, &q, member)
-	case r.Commit >= 0:
-		p.commit(r.Group, r.Topic, r.QueueID, r.Commit, r.Client)
-	}
-	if r.Client != nil && !denied {
-		p.b.pulled.set(r.Group, r.Topic, r.QueueID, r.Offset)
-	}
-	p.looked = q
-	if denied || q.stale { // another client owns the queue, or it is not known what this one wants: there is nothing for it
-		res := q.bounds()
-		res.Status = OffsetOverflowOne
+	if res, moved := p.place(&q, r); moved {
 		return res, nil
 	}
-	return p.look(&q)
+	p.looked = q
+	return p.look(&p.looked)
 }
 
 // bounds is a result without messages.
@@ -182,27 +166,26 @@ func (q *pull) bounds() PullResult {
 	}
 }
 
-// sent is the result of a pull that has to go on elsewhere.
-func (q *pull) sent(to message.QueueOffset) PullResult {
-	res := q.bounds()
-	res.Status, res.Next = OffsetReset, to
-	return res
-}
-
 // look decides by the bounds of the queue and picks entries.
 func (p *Pass) look(q *pull) (PullResult, error) {
 	res := q.bounds()
 	p.entries = p.entries[:0]
 	p.pickedOf, p.pickedFor, p.pickedLight = q.dest.topic, q.group, q.dest.queues.Light()
 	if !q.within(&res) {
-		q.reader.lead(res.Next)
 		return res, nil
 	}
 	return p.pick(q, res)
 }
 
-// within says whether there are messages from the offset on; if not, the result says what there is.
+// within says whether there are messages for the pull from its offset on; if not, the result says what there is.
 func (q *pull) within(res *PullResult) bool {
+	if q.denied || q.stale || q.held {
+		res.Status = OffsetOverflowOne
+		return false
+	}
+	if q.offset < res.Min && q.pushed() {
+		q.offset, res.Next = res.Min, res.Min
+	}
 	switch {
 	case res.Max == 0:
 		res.Status, res.Next = NoMessageInQueue, 0
@@ -215,12 +198,22 @@ func (q *pull) within(res *PullResult) bool {
 	default:
 		return true
 	}
+	if q.offset > res.Max {
+		q.soften(res)
+	}
+	q.lead(res.Next)
 	return false
+}
+
+// lead notes that the answer says where to go on.
+func (q *pull) lead(to message.QueueOffset) {
+	q.reader.lead(to)
+	q.cursor.lead(to)
 }
 
 // pick chooses the entries of the answer from those in memory.
 func (p *Pass) pick(q *pull, res PullResult) (PullResult, error) {
-	if !q.filter.All() && p.scanned >= passScans*p.conf.MaxScanBytes {
+	if q.selects() && p.scanned >= passScans*p.conf.MaxScanBytes {
 		return res, ErrCold // others of this pass wait
 	}
 	want := q.want(p.conf)

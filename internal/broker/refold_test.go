@@ -100,7 +100,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		case 5:
 			_ = b.SendBack(ctx, &SendBackRequest{Group: g, Position: message.Position(rng.Int64N(int64(b.shard.Applied()))), DelayLevel: rng.Int32N(4) - 1, MaxReconsume: -1})
 		case 6:
-			_ = b.ColdCommit(ctx, &CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(300))}, "test")
+			_ = b.ColdCommit(ctx, &CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(300))})
 		case 7:
 			x.cold(t, ctx)
 		case 8:

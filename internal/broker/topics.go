@@ -142,7 +142,7 @@ func (b *Broker) DeleteTopic(ctx context.Context, name, actor string) error {
 		}
 	}
 	b.shard.RUnlock()
-	defer b.pulled.forget("", name)
+	defer b.readings.forget("", name)
 	return b.do(ctx, commands...)
 }
 

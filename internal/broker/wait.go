@@ -23,7 +23,6 @@ type Waiting struct {
 	client   *Client
 	version  int64  // of the subscription that the pull was sent with
 	typ      string // TAG or SQL92, of that; empty when the pull brought its own expression
-	progress string // whose offsets count: the group's, or the member's
 	began    int64  // offset that was asked for
 	deadline time.Time
 	index    int      // in the heap of deadlines
@@ -75,9 +74,6 @@ func (p *Pass) Park(r *PullRequest, q PullResult, reply any) (*Waiting, bool) {
 		Reply: reply, pull: p.looked, group: string(r.Group), client: r.Client, began: int64(r.Offset),
 		deadline: time.Now().Add(r.Suspend),
 	}
-	if w.progress = p.b.memberOf(p.looked.group, r.Client); w.progress == "" {
-		w.progress = w.group
-	}
 	w.pull.offset = q.Next
 	if !r.HasExpression {
 		w.version, w.typ = r.SubVersion, filter.TypeSQL92
@@ -93,6 +89,9 @@ func (p *Pass) Park(r *PullRequest, q PullResult, reply any) (*Waiting, bool) {
 	p.waits.setNext()
 	p.watchDeadlines()
 	w.pull.queue.Waiters.Park(&w.Waiter)
+	if w.pull.held { // commits are not held off as arrivals are
+		w.Notify()
+	}
 	return w, true
 }
 
@@ -257,13 +256,9 @@ func (p *Pass) lookAgain(w *Waiting, due bool, answer func(*Waiting, PullResult,
 		answer(w, PullResult{}, due, refuse(TopicNotFound, "topic[%s] not exist, it was deleted", w.pull.dest.name))
 		return
 	}
-	if t := p.b.offsets.Of([]byte(w.progress), w.pull.dest.name); t.Pending(w.pull.queue.ID()) {
-		res := w.pull.bounds()
-		res.Status, res.Next = OffsetReset, t.At(w.pull.queue.ID())
+	w.pull.role = p.b.clients.role(w.client, w.group)
+	if res, moved := p.place(&w.pull, nil); moved {
 		p.end(w)
-		if w.progress == w.group { // a member has its own file, so it has followed when it pulls from there
-			p.settle(w.progress, string(w.pull.dest.name), w.pull.queue.ID(), res.Next)
-		}
 		answer(w, res, due, nil)
 		return
 	}
@@ -274,12 +269,7 @@ func (p *Pass) lookAgain(w *Waiting, due bool, answer func(*Waiting, PullResult,
 			return
 		}
 	}
-	denied := p.b.locks.denies(w.group, string(w.pull.dest.name), w.pull.queue.ID(), w.client)
-	res, err := w.pull.bounds(), error(nil)
-	res.Status = OffsetOverflowOne
-	if !denied && !w.pull.stale {
-		res, err = p.look(&w.pull)
-	}
+	res, err := p.look(&w.pull)
 	switch {
 	case err != nil, res.Status != OffsetOverflowOne && res.Status != NoMatchedMessage && res.Status != NoMessageInQueue:
 	case res.Status == NoMatchedMessage && res.Next < res.Max: // there is more, and nothing would wake it: the client comes again at once

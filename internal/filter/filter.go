@@ -17,6 +17,9 @@ type Filter struct {
 // All says whether every message matches.
 func (f *Filter) All() bool { return len(f.codes) == 0 && f.condition == nil }
 
+// Tags lists the tags that match, sorted and each once; none for a filter that is not by tags.
+func (f *Filter) Tags() []string { return slices.Compact(slices.Sorted(slices.Values(f.tags))) }
+
 // MatchTag is the first stage: by the hash of the tag as the queue index has it. It
 // may let a message through that the second stage stops, never the other way round.
 func (f *Filter) MatchTag(hash int32) bool {

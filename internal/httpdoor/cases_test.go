@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,7 +30,7 @@ func TestC166EachGroupHasItsOwnNumbers(t *testing.T) {
 	left := map[string]int{"One": 0, "Two": 0, "Three": 60}
 	for group, lag := range left {
 		at := message.QueueOffset(101 - lag)
-		require.NoError(t, b.ColdCommit(t.Context(), &broker.CommitRequest{Group: []byte(group), Topic: []byte("T"), Offset: at}, "test"))
+		require.NoError(t, b.ColdCommit(t.Context(), &broker.CommitRequest{Group: []byte(group), Topic: []byte("T"), Offset: at}))
 	}
 	text := ask(newDoor(b, Config{MaxLags: 10}), http.MethodGet, "/metrics").Body.String()
 	for group, lag := range left {
@@ -72,4 +73,27 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 	require.Equal(t, 1, strings.Count(text, "\nmetaq_group_lag_messages{"))
 	require.Contains(t, text, `metaq_group_lag_messages{group="G99",shard="broker-a",topic="T7"} 0`)
 	require.Contains(t, text, "metaq_group_lags_left_out{shard=\"broker-a\"} 0\n")
+}
+
+// deaf is the connection of a member that does not mind changes.
+type deaf struct{ broker.Peer }
+
+func (deaf) ConsumersChanged(string) {}
+
+func TestC040MembersThatDifferAreInTheMetrics(t *testing.T) {
+	b := openBroker(t, vfs.NewMem())
+	defer b.Close()
+	var last *broker.Client
+	for _, topic := range []string{"T", "U"} {
+		last = &broker.Client{ID: topic, Peer: deaf{}}
+		p := b.NewPass(func() {})
+		p.Begin(&shard.Batch{})
+		_, err := p.Beat(last, &broker.Heartbeat{Consumers: []*broker.Consumer{{Group: "G", Subscriptions: []broker.Subscription{{Topic: topic}}}}})
+		p.End()
+		require.NoError(t, err)
+	}
+	d := newDoor(b, Config{MaxLags: 10})
+	require.Contains(t, ask(d, http.MethodGet, "/metrics").Body.String(), `metaq_group_conflicts{group="G",kind="topics",shard="broker-a"} 1`)
+	b.Gone(last)
+	require.NotContains(t, ask(d, http.MethodGet, "/metrics").Body.String(), "metaq_group_conflicts{")
 }

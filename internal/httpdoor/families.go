@@ -327,6 +327,18 @@ func groupFamilies() []family {
 				}
 			},
 		},
+		{
+			heading: aboutGroups, name: "metaq_group_conflicts", kind: gauge, shard: true, labels: []string{"group", "kind"},
+			help: "1 while the members of a group differ in topics, filters or model, or share a client_id; at most metrics-max-lags series.",
+			each: func(s *sample, emit func(float64, ...string)) {
+				all := s.broker.AllConflicts()
+				for _, c := range all[:min(len(all), s.door.conf.Load().MaxLags)] {
+					emit(1, c.Group, c.Kind)
+				}
+			},
+		},
+		count(aboutGroups, "metaq_ignored_commits_total", "Offset commits that did not count, mostly from members that had lost the queue.",
+			func(s *broker.Stats) *stats.Counter { return &s.IgnoredCommits }),
 		number("metaq_clients", "Clients that have sent a heartbeat and are connected.", func(g *broker.Gauges) int { return g.Clients }),
 		number("metaq_consumers", "Memberships of connected clients in consumer groups.", func(g *broker.Gauges) int { return g.Consumers }),
 		number("metaq_consumer_groups_online", "Consumer groups with connected members.", func(g *broker.Gauges) int { return g.ConsumerGroups }),

@@ -15,6 +15,8 @@ type ConsumerConnection struct {
 	ConsumeType       ConsumeType                 `json:"consumeType,omitempty"`
 	MessageModel      MessageModel                `json:"messageModel,omitempty"`
 	SubscriptionTable map[string]SubscriptionData `json:"subscriptionTable"` // by topic
+	// Conflicts is ours, and passed over by Apache's tools: what the members do not agree on, in sentences.
+	Conflicts []string `json:"conflicts,omitempty"`
 }
 
 // ProducerConnection is the body of 204.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/shard"
 )
 
 // cut starts a broker whose power is cut when its queue has 4 messages on the disk and 10 in all. known does what its clients do before that. Afterwards
@@ -120,6 +121,7 @@ func TestASeekAfterAPowerCutIsNotDisturbed(t *testing.T) {
 // Without a loss nobody is sent anywhere: not after a stop in order, nor when everything was synced.
 func TestNobodyIsSentBackWithoutALoss(t *testing.T) {
 	r := cut(t, 15, nil)
+	require.NoError(t, shard.RemoveEnds(shard.Options{FS: r.fs, Dir: "shard"})) // as after some minutes
 	r.restart()
 	c := r.client(t)
 	c.join("c1", "G", "T")
@@ -172,4 +174,25 @@ func TestAGroupIsNotBehindTheEndAfterAStart(t *testing.T) {
 	c.requireCommitted("G", "T", 0, 0)
 	c.requireCommitted("G", "T", 1, 3)
 	c.requireCommitted("H", "T", 1, 4)
+}
+
+// The broker may start again before those are back who know of lost messages.
+func TestMembersMissNothingAfterASecondRestart(t *testing.T) {
+	r := cut(t, 15, nil)
+	quick := r.client(t)
+	quick.join("c1", "Quick", "T")
+	quick.pull("Quick", "T", 0, 4, plain)
+	quick.commit("Quick", "T", 0, 12)
+	r.restart()
+	r.restart()
+	quick, slow, all := r.client(t), r.client(t), r.client(t)
+	quick.join("c1", "Quick", "T")
+	require.Len(t, records(t, quick.pull("Quick", "T", 0, 12, plain).Body), 7)
+	slow.join("c2", "Slow", "T")
+	slow.commit("Slow", "T", 0, 10)
+	slow.requireCommitted("Slow", "T", 0, 4)
+	requirePulled(t, slow.pull("Slow", "T", 0, 10, plain), 21, "OFFSET_RESET", 4, 0, 19)
+	all.version = java49
+	all.joinBroadcast("c3", "All", "T")
+	requirePulled(t, all.pullBroadcast("All", "T", 10), 20, "NO_MATCHED_MESSAGE", 4, 0, 19)
 }

@@ -134,7 +134,7 @@ func TestC042AFullQueueStarvesNoOther(t *testing.T) {
 	})
 }
 
-// A new group asks where to begin, finds nothing, and asks again when the first message has come: it begins with that one.
+// A new group asks where to begin in an empty queue, and asks again when the first message has come: it begins with that one.
 func TestC050AMessageBetweenTwoQuestionsIsConsumed(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -147,7 +147,7 @@ func TestC050AMessageBetweenTwoQuestionsIsConsumed(t *testing.T) {
 			return number(t, a, "offset"), true
 		}
 		at, known := ask()
-		require.False(t, known)
+		require.True(t, known)
 		require.Zero(t, at)
 		c.mustSend("T", 0, "between", "")
 		at, known = ask()

@@ -132,14 +132,14 @@ func unregisterClient(w *worker, s *remoting.Session, c *protocol.Command) {
 	w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
 }
 
-// GET_CONSUMER_LIST_BY_GROUP (38): the client ids of a group, 1 when it has none.
+// GET_CONSUMER_LIST_BY_GROUP (38): the client ids of those who divide the queues of a group with the one that asks, 1 when it has no members.
 func getConsumerList(w *worker, s *remoting.Session, c *protocol.Command) {
 	var h protocol.GetConsumerListByGroupRequest
 	if err := h.Decode(&c.Ext); err != nil {
 		w.refuse(s, c, err)
 		return
 	}
-	ids := w.d.b.MemberIDs(h.ConsumerGroup)
+	ids := w.d.b.Partners(h.ConsumerGroup, w.d.b.Asker(h.ConsumerGroup, nil, w.conn(s).client, s.Remote().Addr()))
 	if len(ids) == 0 {
 		w.answer(s, c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
 		return

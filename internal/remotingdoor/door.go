@@ -83,14 +83,7 @@ type request struct {
 }
 
 // actor names who asked, for entries of administrators.
-func (r *request) actor() string { return actorOf(r.client, r.s) }
-
-func actorOf(client *broker.Client, s *remoting.Session) string {
-	if client != nil {
-		return client.ID + " at " + s.Remote().String()
-	}
-	return s.Remote().String()
-}
+func (r *request) actor() string { return broker.Actor(r.client, r.s.Remote()) }
 
 // ok is the answer of a request that succeeded.
 func (r *request) ok() *protocol.Command { return r.Reply(protocol.RespSuccess, "") }

@@ -18,7 +18,8 @@ func queryConsumerOffset(w *worker, s *remoting.Session, c *protocol.Command) {
 		w.refuse(s, c, err)
 		return
 	}
-	at, err := w.pass.Offset(h.ConsumerGroup, h.Topic, h.QueueId, h.SetZeroIfNotFound, w.conn(s).client)
+	client := w.d.b.Asker(string(h.ConsumerGroup), h.Topic, w.conn(s).client, s.Remote().Addr())
+	at, err := w.pass.Offset(h.ConsumerGroup, h.Topic, h.QueueId, h.SetZeroIfNotFound, client)
 	switch {
 	case errors.Is(err, broker.ErrCold):
 		w.goCold(s, c, coldOffset)
@@ -54,29 +55,33 @@ func (w *worker) answerOffset(s *remoting.Session, c *protocol.Command, topic []
 
 // UPDATE_CONSUMER_OFFSET (15), often one-way
 //
-// * forwards: answered once it is stored
-// * backwards, while members of the group are connected: passed over and answered with success, it comes late
-// * backwards, otherwise (a tool): an administrator's reset
+// * one that counts is answered once it is stored
+// * one that does not is answered with success too, which clients need to let go of a queue, and with a remark
 func updateConsumerOffset(w *worker, s *remoting.Session, c *protocol.Command) {
-	r, err := decodeCommit(c, w.conn(s).client)
+	r, err := decodeCommit(s, c, w.conn(s).client)
 	if err != nil {
 		w.refuse(s, c, err)
 		return
 	}
 	outcome, err := w.pass.Commit(&r)
 	switch {
-	case errors.Is(err, broker.ErrCold) || outcome == broker.CommitBackwards:
+	case errors.Is(err, broker.ErrCold):
 		w.goCold(s, c, coldCommit)
 	case err != nil:
 		w.refuse(s, c, err)
-	case outcome == broker.CommitPassed:
-		w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
+	case outcome != broker.CommitPending:
+		w.answer(s, c, c.Reply(protocol.RespSuccess, commitRemarks[outcome]))
 	case !c.IsOneway():
 		w.cur.commits = append(w.cur.commits, plainReply{s, c.Opaque, c.Encoding})
 	}
 }
 
-func decodeCommit(c *protocol.Command, client *broker.Client) (r broker.CommitRequest, err error) {
+var commitRemarks = map[broker.Committed]string{
+	broker.CommitLate:    "the offset was not stored: another member reads the queue now, or the offset was reset",
+	broker.CommitUnknown: "the offset was not stored: the broker has just started or the group's members differ, and this connection has sent no heartbeat; reset the offset instead",
+}
+
+func decodeCommit(s *remoting.Session, c *protocol.Command, client *broker.Client) (r broker.CommitRequest, err error) {
 	var h protocol.UpdateConsumerOffsetRequest
 	if err := h.Decode(&c.Ext); err != nil {
 		return r, err
@@ -85,17 +90,17 @@ func decodeCommit(c *protocol.Command, client *broker.Client) (r broker.CommitRe
 		return r, &broker.Error{Reason: broker.InvalidParameter, Text: "QueueId and offset must be given"}
 	}
 	return broker.CommitRequest{
-		Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Offset: message.QueueOffset(h.CommitOffset), Client: client,
+		Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Offset: message.QueueOffset(h.CommitOffset), Client: client, From: s.Remote(),
 	}, nil
 }
 
-// coldCommit makes the group first, or takes its offset back by order of a tool.
+// coldCommit makes the group first.
 func coldCommit(ctx context.Context, r *request) *protocol.Command {
-	req, err := decodeCommit(r.Command, r.client)
+	req, err := decodeCommit(r.s, r.Command, r.client)
 	if err != nil {
 		return r.fail(err)
 	}
-	if err := r.d.b.ColdCommit(ctx, &req, r.actor()); err != nil {
+	if err := r.d.b.ColdCommit(ctx, &req); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()

@@ -78,7 +78,7 @@ func TestC146C213AnOffsetNeverGoesBackByItself(t *testing.T) {
 		c.requireCommitted("G", "T", 0, 5)
 		second := r.client(t) // of the same client, as old ones have for the other port
 		require.Equal(t, int32(0), second.commit("G", "T", 0, 2).Code)
-		c.requireCommitted("G", "T", 0, 5)
+		c.requireCommitted("G", "T", 0, 2)
 		require.Equal(t, int32(0), second.commit("G", "T", 0, 6).Code)
 		c.requireCommitted("G", "T", 0, 6)
 	})
@@ -135,8 +135,9 @@ func TestANewGroupBeginsAtTheStartOfAYoungQueue(t *testing.T) {
 			}
 			return c.call(protocol.ReqQueryConsumerOffset, f, nil)
 		}
-		none := query(c, 0, nil)
-		require.Equal(t, int32(22), none.Code, "an empty queue has no first message")
+		require.Equal(t, "0", value(query(c, 0, nil), "offset"), "in an empty queue it begins with what comes")
+		none := query(c, 0, false)
+		require.Equal(t, int32(22), none.Code)
 		require.Equal(t, "Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first", none.Remark)
 		c.mustSend("T", 0, "first", "")
 		for _, zero := range []any{nil, true} {
@@ -145,7 +146,7 @@ func TestANewGroupBeginsAtTheStartOfAYoungQueue(t *testing.T) {
 			require.Equal(t, "0", value(a, "offset"))
 		}
 		require.Equal(t, int32(22), query(c, 0, false).Code)
-		require.Equal(t, int32(22), query(c, 1, nil).Code)
+		require.Equal(t, "0", value(query(c, 1, nil), "offset"))
 		require.Equal(t, int32(22), query(c, 9, nil).Code)
 		require.Equal(t, int32(22), query(c, -1, nil).Code)
 

@@ -116,6 +116,9 @@ var knownDifferences = map[string]string{
 	"java-sql/19 remark":       "says what is wrong in other words",
 }
 
+// emptyQueues are where a new group asks for its offset in one: Apache knows none, here it is 0.
+var emptyQueues = []string{"go-order/8", "java-delay/12", "java-order/8", "java-push/7", "java-retry/7", "java-tx/11"}
+
 func (p *replay) one(e *exchange) {
 	request, want := e.frames(p.t)
 	if e.Unanswered || e.Push {
@@ -133,6 +136,10 @@ func (p *replay) one(e *exchange) {
 		p.last = records(p.t, got.Body)[0]
 	}
 	p.noteHalf(request, got)
+	if slices.Contains(emptyQueues, e.ID) {
+		require.Equal(p.t, []any{int32(22), int32(0), "0"}, []any{want.Code, got.Code, value(got, "offset")})
+		return
+	}
 	for name, difference := range p.compare(request, want, got) {
 		id := e.ID + " " + name
 		if knownDifferences[id] != "" {

@@ -77,6 +77,9 @@ func consumerConnections(_ context.Context, r *request) *protocol.Command {
 			body.SubscriptionTable[s.Topic] = subscriptionData(&s)
 		}
 	}
+	for _, c := range r.d.b.Conflicts(h.ConsumerGroup) {
+		body.Conflicts = append(body.Conflicts, c.Text)
+	}
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 

@@ -63,10 +63,10 @@ type conn struct {
 	fingerprint int32
 }
 
-// actor is actorOf for the connection.
+// actor is broker.Actor for the connection.
 func (c *conn) actor() string {
 	if c.name == "" || c.nameOf != c.client {
-		c.name, c.nameOf = actorOf(c.client, c.s), c.client
+		c.name, c.nameOf = broker.Actor(c.client, c.s.Remote()), c.client
 	}
 	return c.name
 }

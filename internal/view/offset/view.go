@@ -17,17 +17,22 @@ const None message.QueueOffset = -1
 type Table struct {
 	offsets []message.QueueOffset // None where nothing was committed
 	pending []bool                // a reset binds
-	coming  []int64               // atomic: 1 more than the offset of a commit that was announced, 0: none
+	coming  []int64               // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
+	reset   uint64                // see Reset
 	dirty   bool
 }
 
 // At is the offset committed for a queue, or None. It knows of commits that were announced.
 func (t *Table) At(queue int32) message.QueueOffset {
 	at := t.folded(queue)
-	if at != None {
-		at = max(at, message.QueueOffset(atomic.LoadInt64(&t.coming[queue])-1))
+	if at == None {
+		return None
 	}
-	return at
+	coming := message.QueueOffset(atomic.LoadInt64(&t.coming[queue]))
+	if coming < 0 {
+		return -coming - 1
+	}
+	return max(at, coming-1)
 }
 
 // folded is At without what is still to come.
@@ -41,11 +46,25 @@ func (t *Table) folded(queue int32) message.QueueOffset {
 // Announce says that a commit is on its way to the log, for a queue that has an offset. It is done with the state lock held shared.
 func (t *Table) Announce(queue int32, off message.QueueOffset) {
 	for at := &t.coming[queue]; ; {
-		if old := atomic.LoadInt64(at); old > int64(off) || atomic.CompareAndSwapInt64(at, old, int64(off)+1) {
+		old, next := atomic.LoadInt64(at), int64(off)+1
+		if old < 0 {
+			next = -next
+		}
+		if max(old, -old) > int64(off) || atomic.CompareAndSwapInt64(at, old, next) {
 			return
 		}
 	}
 }
+
+// AnnounceReset is Announce for an offset that is set, also back. It does nothing for a queue without one.
+func (t *Table) AnnounceReset(queue int32, off message.QueueOffset) {
+	if t.folded(queue) != None {
+		atomic.StoreInt64(&t.coming[queue], -int64(off)-1)
+	}
+}
+
+// Reset tells the table's newest reset that binds from all others of this process. It is never 0.
+func (t *Table) Reset() uint64 { return t.reset + 1 }
 
 // Forget takes back everything that was announced, because some of it may not come. It is done with the state lock held shared.
 func (v *View) Forget() {
@@ -73,6 +92,7 @@ type View struct {
 	groups map[string]map[string]*Table // group → topic → offsets
 	dirty  map[key]struct{}
 	gone   map[key]struct{}
+	resets uint64           // that bind, folded so far
 	parsed entry.RawOffsets // of the command that is being folded
 }
 
@@ -83,6 +103,9 @@ func New() *View {
 
 // Of finds the offsets of a group in a topic; nil when there are none. Names may alias anything.
 func (v *View) Of(group, topic []byte) *Table { return v.groups[string(group)][string(topic)] }
+
+// Named is Of for names that are strings.
+func (v *View) Named(group, topic string) *Table { return v.groups[group][topic] }
 
 // TopicsOf lists the topics in which a group has offsets.
 func (v *View) TopicsOf(group string) []string { return slices.Sorted(maps.Keys(v.groups[group])) }
@@ -115,6 +138,10 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 			return err
 		}
 		t := v.changing(o.Group, o.Topic)
+		if o.Pending {
+			v.resets++
+			t.reset = v.resets
+		}
 		for _, it := range o.Items {
 			switch {
 			case !t.reach(it.Queue):

@@ -164,6 +164,11 @@ func TestOffsetsAreLoadedAsTheyWereFolded(t *testing.T) {
 			}
 		}
 		checkpoint(t, s, v)
+		for _, topics := range v.groups {
+			for _, table := range topics {
+				table.reset = 0 // it counts in one process only
+			}
+		}
 		require.Equal(t, v.groups, load(t, s).groups)
 	}
 }

@@ -1,10 +1,10 @@
 package queue
 
 // Each calls f with every queue there is, in no order. REQUIRES: the state lock, shared.
-func (v *View) Each(f func(*Queue)) {
-	for _, t := range v.topics {
+func (v *View) Each(f func(topic string, q *Queue)) {
+	for name, t := range v.topics {
 		for _, q := range t.Queues {
-			f(q)
+			f(name, q)
 		}
 	}
 }
