@@ -15,23 +15,24 @@ import (
 
 const (
 	queryConsumerOffset = 14
+	updateTopic         = 17
+	getMinOffset        = 31
 	queryNotFound       = 22
 )
 
-// committed asks the server how far a group has committed in a queue, 0 if it has not. The client has no question for it
-// that leaves the group as it is.
-func (r *rig) committed(group string, queue *primitive.MessageQueue) int64 {
-	type command struct {
-		Code     int               `json:"code"`
-		Language string            `json:"language"`
-		Version  int               `json:"version"`
-		Opaque   int               `json:"opaque"`
-		Remark   string            `json:"remark"`
-		Fields   map[string]string `json:"extFields"`
-	}
-	header, err := json.Marshal(command{Code: queryConsumerOffset, Language: "GO", Version: 317, Opaque: 1, Fields: map[string]string{
-		"consumerGroup": group, "topic": queue.Topic, "queueId": strconv.Itoa(queue.QueueId),
-	}})
+// command is the header of a request or an answer.
+type command struct {
+	Code     int               `json:"code"`
+	Language string            `json:"language"`
+	Version  int               `json:"version"`
+	Opaque   int               `json:"opaque"`
+	Remark   string            `json:"remark"`
+	Fields   map[string]string `json:"extFields"`
+}
+
+// ask sends the broker a request that the client has no call for.
+func (r *rig) ask(code int, fields map[string]string) command {
+	header, err := json.Marshal(command{Code: code, Language: "GO", Version: 317, Opaque: 1, Fields: fields})
 	r.must(err, "encode a request")
 	conn, err := net.DialTimeout("tcp", r.broker(), 10*time.Second)
 	r.must(err, "connect to the broker")
@@ -40,12 +41,19 @@ func (r *rig) committed(group string, queue *primitive.MessageQueue) int64 {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(4+len(header)))
 	frame = binary.BigEndian.AppendUint32(frame, uint32(len(header)))
 	_, err = conn.Write(append(frame, header...))
-	r.must(err, "ask for an offset")
+	r.must(err, "send a request")
 	var sizes [8]byte
 	_, err = io.ReadFull(conn, sizes[:])
-	r.must(err, "read an offset")
+	r.must(err, "read an answer")
 	var answer command
-	r.must(json.NewDecoder(io.LimitReader(conn, int64(binary.BigEndian.Uint32(sizes[4:])&0xffffff))).Decode(&answer), "read an offset")
+	r.must(json.NewDecoder(io.LimitReader(conn, int64(binary.BigEndian.Uint32(sizes[4:])&0xffffff))).Decode(&answer), "read an answer")
+	return answer
+}
+
+// committed asks the server how far a group has committed in a queue, 0 if it has not. The client has no question for it
+// that leaves the group as it is.
+func (r *rig) committed(group string, queue *primitive.MessageQueue) int64 {
+	answer := r.ask(queryConsumerOffset, map[string]string{"consumerGroup": group, "topic": queue.Topic, "queueId": strconv.Itoa(queue.QueueId)})
 	if answer.Code == queryNotFound {
 		return 0
 	}

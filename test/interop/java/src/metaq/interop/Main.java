@@ -17,6 +17,7 @@ public final class Main {
         Conditions.register(suite);
         Groups.register(suite);
         Positions.register(suite);
+        Skips.register(suite);
         Pulling.register(suite);
         LitePulling.register(suite);
         Ordering.register(suite);

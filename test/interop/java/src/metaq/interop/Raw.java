@@ -13,6 +13,7 @@ import org.apache.rocketmq.remoting.protocol.RemotingCommand;
 final class Raw {
     private static final int SEND_MESSAGE = 10;
     private static final int QUERY_CONSUMER_OFFSET = 14;
+    private static final int UPDATE_TOPIC = 17;
     private static final int GET_ROUTE = 105;
     private static final int GET_CONSUMER_CONNECTION_LIST = 203;
     private static final int QUERY_NOT_FOUND = 22;
@@ -56,6 +57,14 @@ final class Raw {
         }
         Check.equal(0, answer.getCode(), "code of the committed offset, " + answer.getRemark());
         return Long.parseLong(answer.getExtFields().get("offset"));
+    }
+
+    /** Changes attributes of a topic that has this one queue. */
+    void attributes(DefaultMQProducer producer, MessageQueue queue, String changes) throws Exception {
+        RemotingCommand answer = ask(Rig.broker(producer, queue), UPDATE_TOPIC, Map.of(
+            "topic", queue.getTopic(), "defaultTopic", "TBW102", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6",
+            "topicFilterType", "SINGLE_TAG", "order", "false", "attributes", changes), null);
+        Check.equal(0, answer.getCode(), "code of the topic's change, " + answer.getRemark());
     }
 
     /** The members of a group and their subscriptions as the broker of this queue knows them, in JSON. */
