@@ -71,7 +71,7 @@ func TestPathsAndMakeTargetsExist(t *testing.T) {
 	for _, page := range Pages(t) {
 		for _, code := range append(page.Spans(), page.Blocks("sh")...) {
 			for _, m := range sourcePath.FindAllStringSubmatch(code, -1) {
-				_, err := os.Stat(filepath.Join(root(t), m[1]))
+				_, err := os.Stat(filepath.Join(root(t), strings.TrimSuffix(m[1], "...")))
 				require.NoError(t, err, page.Path)
 			}
 			for _, m := range makeTarget.FindAllStringSubmatch(code, -1) {

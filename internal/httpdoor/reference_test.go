@@ -47,7 +47,7 @@ func TestManualNamesMetricsAndPaths(t *testing.T) {
 	metric := regexp.MustCompile(`\bmetaq_\w+`)
 	var spans []string
 	for _, page := range doctest.Pages(t) {
-		if page.Path == "docs/client.md" { // its names are those of SQL tables and client metrics
+		if page.Path == "docs/databases.md" { // its names are those of SQL tables
 			continue
 		}
 		spans = append(spans, page.Spans()...)
