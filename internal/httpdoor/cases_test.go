@@ -80,18 +80,23 @@ type deaf struct{ broker.Peer }
 
 func (deaf) ConsumersChanged(string) {}
 
-func TestC040MembersThatDifferAreInTheMetrics(t *testing.T) {
-	b := openBroker(t, vfs.NewMem())
-	defer b.Close()
-	var last *broker.Client
+// differ connects two members of a group with a topic each, and returns one of them.
+func differ(t *testing.T, b *broker.Broker, group string) (last *broker.Client) {
 	for _, topic := range []string{"T", "U"} {
 		last = &broker.Client{ID: topic, Peer: deaf{}}
 		p := b.NewPass(func() {})
 		p.Begin(&shard.Batch{})
-		_, err := p.Beat(last, &broker.Heartbeat{Consumers: []*broker.Consumer{{Group: "G", Subscriptions: []broker.Subscription{{Topic: topic}}}}})
+		_, err := p.Beat(last, &broker.Heartbeat{Consumers: []*broker.Consumer{{Group: group, Subscriptions: []broker.Subscription{{Topic: topic}}}}})
 		p.End()
 		require.NoError(t, err)
 	}
+	return last
+}
+
+func TestC040MembersThatDifferAreInTheMetrics(t *testing.T) {
+	b := openBroker(t, vfs.NewMem())
+	defer b.Close()
+	last := differ(t, b, "G")
 	d := newDoor(b, Config{MaxLags: 10})
 	require.Contains(t, ask(d, http.MethodGet, "/metrics").Body.String(), `metaq_group_conflicts{group="G",kind="topics",shard="broker-a"} 1`)
 	b.Gone(last)

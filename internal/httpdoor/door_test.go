@@ -144,6 +144,7 @@ func TestMetrics(t *testing.T) {
 		require.NoError(t, b.EnsureGroups(t.Context(), []string{g}))
 		require.NoError(t, b.ResetOffset(t.Context(), g, "T", []entry.QueueAt{{Queue: 0, Offset: 1}}, false, "test"))
 	}
+	differ(t, b, "Split")
 	b.Stats.Sends.Add(3)
 	b.Stats.RefusedFor[broker.Busy].Add(2)
 	b.Stats.PullTime.ObserveN(3*time.Microsecond, 4)
