@@ -9,9 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/bench"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
@@ -229,4 +231,34 @@ func damage(t *testing.T, dir, text string) {
 	require.Positive(t, at)
 	_, err = f.WriteAt([]byte{'j'}, int64(at))
 	require.NoError(t, err)
+}
+
+func TestTwoServicesInOneGroupGetTheirMessagesAndAreTold(t *testing.T) {
+	l := startLive(t)
+	got := make(chan string, 64)
+	for _, topic := range []string{"orders", "prices"} {
+		l.ok("topic create " + topic)
+		c, err := client.New(l.server)
+		require.NoError(t, err)
+		defer c.Close()
+		_, err = c.Consumer("shared", func(_ context.Context, d *client.Delivery) error {
+			got <- string(d.Body)
+			return nil
+		}, client.Subscribe(topic, ""), client.FromFirst())
+		require.NoError(t, err)
+	}
+	require.Eventually(t, func() bool {
+		return strings.Contains(l.ok("group members shared"), "warning: members subscribe different topics")
+	}, time.Minute, 10*time.Millisecond)
+	for _, topic := range []string{"orders", "prices"} {
+		l.ok("message send --count 16 --topic " + topic + " --body " + topic)
+		for range 16 {
+			select {
+			case body := <-got:
+				require.Equal(t, topic, body)
+			case <-time.After(time.Minute):
+				require.Fail(t, "a message of "+topic+" has not come")
+			}
+		}
+	}
 }
