@@ -30,11 +30,14 @@ type checkpoint struct {
 // beginCheckpoint takes down what the views say has changed and writes it in the
 // background. REQUIRES: the caller holds the tail.
 func (s *Shard) beginCheckpoint() {
-	if s.checkpoint.busy.Load() || s.tail.failed || !s.log.Settled() { // what views hand over has to be written: they say it once
+	if s.checkpoint.busy.Load() || s.tail.failed {
 		return
 	}
 	at := kv.Applied{Position: s.Applied(), Index: s.checkpoint.index, Term: s.checkpoint.term}
-	if at.Index == 0 || at.Position == s.checkpoint.started {
+	if at.Index == 0 || at.Position == s.checkpoint.started || !s.log.Settled() { // what views hand over has to be written: they say it once
+		if s.Full() && s.checkpoint.drop.Load() > int64(s.log.Start()) { // no entry will come before they are gone
+			s.inBackground(func() { s.dropSegments(true) })
+		}
 		return
 	}
 	start := time.Now()
@@ -46,15 +49,8 @@ func (s *Shard) beginCheckpoint() {
 		writes, done = append(writes, w), append(done, d)
 	}
 	s.state.Unlock()
-	s.checkpoint.busy.Store(true)
 	s.checkpoint.started = at.Position
-	finish := func() {
-		defer func() {
-			s.checkpoint.busy.Store(false)
-			if s.checkpoint.again.Swap(false) {
-				s.do(s.beginCheckpoint)
-			}
-		}()
+	s.inBackground(func() {
 		err := s.awaitRoom()
 		if err == nil {
 			err = s.writeCheckpoint(at, writes)
@@ -73,6 +69,18 @@ func (s *Shard) beginCheckpoint() {
 		s.Stats.Checkpoints.Add(1)
 		s.Stats.Checkpoint.Observe(time.Since(start))
 		s.dropSegments(true)
+	})
+}
+
+// inBackground runs f, which the next checkpoint waits for. REQUIRES: the caller holds the tail, and none is being written.
+func (s *Shard) inBackground(f func()) {
+	s.checkpoint.busy.Store(true)
+	finish := func() {
+		f()
+		s.checkpoint.busy.Store(false)
+		if s.checkpoint.again.Swap(false) {
+			s.do(s.beginCheckpoint)
+		}
 	}
 	if s.opts.Manual { // everything at its place in time
 		finish()

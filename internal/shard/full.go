@@ -5,8 +5,11 @@ import (
 	"fmt"
 	"syscall"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/message"
 )
 
 // refusal is why the newest messages could not be stored.
@@ -68,9 +71,40 @@ func (s *Shard) mayUseReserve(b *Batch) bool {
 	}
 	r := entry.NewReader(b.Commands)
 	if c, ok := r.Next(); ok && c.Kind == entry.KindDropLog {
-		return s.node.Leading() // else there was no room even for that
+		return s.node.Leading() && s.log.EnsureRoom(int64(b.size())+commitlog.HeaderSize) == nil
 	}
 	return s.log.EnsureRoom(int64(b.size())+s.reserve()/4) == nil
+}
+
+// dropWithoutRoom makes retention's word true although the log has no room for it, as programs without the reserve have left it, and says whether a batch
+// was that. The only replica needs nobody's consent, and the start of its log says afterwards what the entry would have: see followStart.
+func (s *Shard) dropWithoutRoom(b *Batch, cause error) bool {
+	if len(s.opts.Voters) > 1 || len(b.Msgs) > 0 || !vfs.IsNoSpaceError(cause) && !errors.Is(cause, syscall.EDQUOT) {
+		return false
+	}
+	var d entry.DropLog
+	r := entry.NewReader(b.Commands)
+	if c, ok := r.Next(); !ok || c.Kind != entry.KindDropLog || d.ParseBody(c.Body) != nil || d.Before <= s.log.Start() {
+		return false
+	}
+	_, more := r.Next()
+	return !more && s.giveUp(d.Before) == nil
+}
+
+// followStart tells the views of segments that are gone, if no entry and no checkpoint has.
+func (s *Shard) followStart() error {
+	if s.opts.Queues.Start() >= s.log.Start() {
+		return nil
+	}
+	return s.giveUp(s.log.Start())
+}
+
+// giveUp has the views give up the log before a position, without an entry. REQUIRES: the caller holds the tail.
+func (s *Shard) giveUp(before message.Position) error {
+	s.state.Lock()
+	defer s.state.Unlock()
+	_, _, err := s.foldCommands(At{Position: s.Applied(), Index: s.checkpoint.index}, entry.Append(nil, &entry.DropLog{Before: before}))
+	return err
 }
 
 // lead makes the only voter the leader. That takes a little room in the log: without any it serves reads, and is asked to lead again with each tick.

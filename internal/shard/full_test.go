@@ -77,3 +77,62 @@ func TestFullDiskLeavesRoomForRetention(t *testing.T) {
 	require.NoError(t, r.failed)
 	require.NoError(t, r.Close())
 }
+
+// Programs that kept no room for retention have left logs in which not even a leader's first entry fits.
+func TestRetentionMakesRoomInALogThatIsFullToItsLastByte(t *testing.T) {
+	onSmallDisk := func(mem vfs.FS) setup {
+		return setup{segment: 64 << 10, fs: errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind != errorfs.OpCreate || !strings.HasSuffix(op.Path, ".log") {
+				return nil
+			}
+			if names, _ := mem.List("shard/log"); strings.Count(strings.Join(names, " "), ".log") >= 3 {
+				return &noSpace{}
+			}
+			return nil
+		}))}
+	}
+	set := onSmallDisk(vfs.NewMem())
+	r := mustOpen(t, set)
+	r.command(t, putTopic("T", 1))
+	half := mustStore(t, r, message.TopicHalf, "PGROUP\x01P\x02")
+	untilFull(t, r, func(int) *shard.Batch {
+		b := &shard.Batch{}
+		require.True(t, r.add(b, "T", 0, strings.Repeat("m", 1000)))
+		return b
+	})
+	untilFull(t, r, func(int) *shard.Batch { return one(&entry.DropLog{}) })
+	killed := crashed(t, set.fs)
+	require.NoError(t, r.Close())
+
+	for name, fs := range map[string]vfs.FS{"stopped": crashed(t, set.fs), "killed": killed} {
+		t.Run(name, func(t *testing.T) {
+			r := mustOpen(t, onSmallDisk(fs))
+			require.False(t, r.Leads())
+			second := r.Log().Segments()[1].Start
+			r.command(t, &entry.DropLog{Before: second})
+			r.CheckpointNow()
+			require.Equal(t, second, r.Log().Start())
+			afterCrash := mustOpen(t, onSmallDisk(crashed(t, fs)))
+			r.Tick()
+			for _, r := range []*replica{r, afterCrash} {
+				require.Equal(t, second, r.queues.Start())
+				_, err := r.ReadKept(nil, half.Position)
+				require.NoError(t, err)
+				require.NoError(t, goOn(r))
+				require.NoError(t, r.Close())
+			}
+		})
+	}
+}
+
+// mustStore stores a message with properties in a topic, which it makes if there is none.
+func mustStore(t *testing.T, r *replica, topic, properties string) entry.Place {
+	t.Helper()
+	if r.queues.Topic([]byte(topic)) == nil {
+		r.command(t, putTopic(topic, 1))
+	}
+	b := &shard.Batch{}
+	require.True(t, r.addRecord(b, 0, &message.Record{Topic: []byte(topic), Body: []byte("body"), Properties: []byte(properties)}))
+	require.NoError(t, r.submit(b).Err)
+	return entry.Place{Position: b.Position(0), Size: b.Msgs[0].Size}
+}

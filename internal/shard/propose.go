@@ -32,7 +32,9 @@ func (s *Shard) admit(batches []*Batch) []*Batch {
 			kept = append(kept, b)
 			continue
 		}
-		b.Err = s.noteFull(err, size)
+		if full := s.noteFull(err, size); !s.dropWithoutRoom(b, err) {
+			b.Err = full
+		}
 		b.Done(b)
 	}
 	return kept

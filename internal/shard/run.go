@@ -47,11 +47,7 @@ func (s *Shard) Run(ctx context.Context) error {
 				continue
 			}
 			last = s.opts.Now()
-			s.do(func() {
-				if s.applied.Load() > int64(s.checkpoint.started) {
-					s.beginCheckpoint()
-				}
-			})
+			s.do(s.beginCheckpoint)
 		}
 	}
 }

@@ -239,6 +239,9 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 		return rec, err
 	}
 	if len(o.Voters) == 1 { // nobody to wait for
+		if err := s.followStart(); err != nil {
+			return rec, err
+		}
 		return rec, s.lead()
 	}
 	return rec, nil

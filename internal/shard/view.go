@@ -56,6 +56,8 @@ type QueueView interface {
 	RecordView
 	// Target is a queue as FoldRecord would find it, or nil.
 	Target(topic []byte, queueID int32) Target
+	// Start is the position before which retention gave up the log.
+	Start() message.Position
 	// Lost says that messages are missing at this place of the log: queues go on where the next ones say, once for each loss.
 	Lost()
 	// Refold has the index made anew from messages in the log, although the view knows topics and queues already, as they were when the log had come to a

@@ -24,6 +24,9 @@ func (v *View) Reset() {
 	v.dirty, v.named, v.dropped, v.removals, v.trimmed, v.broken = nil, nil, nil, nil, nil, nil
 }
 
+// Start implements shard.QueueView.
+func (v *View) Start() message.Position { return v.start }
+
 // Refold implements shard.QueueView.
 func (v *View) Refold() {
 	v.Lost()
