@@ -7,7 +7,7 @@
 // term and the vote live outside the log, in a small file of two alternating
 // checksummed slots.
 //
-// The main type is [Node]. It has no goroutine and no lock: whoever holds the
+// The main type is [Node]. It has no goroutine: whoever holds the
 // shard's tail drives it.
 //
 //	leader:   Reserve/Seal frames in the log → Propose → Pump → (written, synced, sent, committed) → Apply
@@ -15,6 +15,9 @@
 //
 // Pump handles everything that is ready: entries are written and synced before
 // messages leave, and committed entries are handed to the shard in order.
+//
+// The clock ticks while Pump waits for the disk, but no message leaves, heartbeats neither. So a leader whose sync takes less than the election timeout
+// stays one, and one whose disk hangs steps down and is replaced: with heartbeats it would keep a shard that it can store nothing in.
 //
 // Positions are equal on all replicas: the frames are the leader's bytes, and the
 // padding between them follows a rule.

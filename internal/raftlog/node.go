@@ -165,7 +165,7 @@ func (n *Node) Step(m Message) error {
 }
 
 // Propose offers a frame that has been sealed with Term and NextIndex and written
-// to the log. On an error the frame is not part of the log: the caller rolls back.
+// to the log. On an error the frame is not part of the log: the caller rolls back. Pump has to follow before the next Step.
 func (n *Node) Propose(pos message.Position, size int) error {
 	if !n.Leading() {
 		return ErrNotLeader
@@ -246,7 +246,6 @@ func (n *Node) role(s *raft.SoftState) {
 	n.leader = s.RaftState == raft.StateLeader
 	if n.leader != was {
 		n.leadFrom = 0
-		n.staged = n.staged[:0]
 	}
 }
 
@@ -287,12 +286,12 @@ func (n *Node) append(e *raftpb.Entry) error {
 	if want := n.st.last() + 1; e.GetIndex() != want {
 		return fmt.Errorf("raft appends entry %d where %d is next", e.GetIndex(), want)
 	}
+	if len(n.staged) > 0 { // also if a tick has ended the leadership since it was proposed
+		n.st.add(n.staged[0])
+		n.staged = append(n.staged[:0], n.staged[1:]...)
+		return nil
+	}
 	if n.leader && e.GetTerm() == n.term {
-		if len(e.GetData()) > 0 {
-			n.st.add(n.staged[0])
-			n.staged = append(n.staged[:0], n.staged[1:]...)
-			return nil
-		}
 		n.leadFrom = e.GetIndex()
 		return n.appendEmpty(e)
 	}
