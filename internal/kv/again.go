@@ -76,5 +76,8 @@ func (r Reader) EachReleased(f func(pos message.Position)) error {
 // Unkeep removes a kept record from a copy, and ForgetReleased the note in the store that it was copied from.
 func (b *Batch) Unkeep(pos message.Position) { b.Delete(keyOfKept(pos)) }
 
+// UnkeepFrom removes the kept records from a position on from a copy.
+func (b *Batch) UnkeepFrom(pos message.Position) { b.DeleteRange(keyOfKept(pos), PrefixEnd(keptKey)) }
+
 // ForgetReleased removes the note that a kept record was released.
 func (b *Batch) ForgetReleased(pos message.Position) { b.Delete(keyOfReleased(pos)) }

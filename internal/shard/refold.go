@@ -318,6 +318,22 @@ func (r *refold) settle() {
 	r.settled = true
 }
 
+// truncate is settle for a log that is too short: the views forget the records that are remembered behind the end of the log.
+func (r *refold) truncate() {
+	s := r.s
+	s.opts.Log.Warn("the log has lost its end: the messages that were there are gone, also delayed, half and popped ones. Settings and offsets stay, "+
+		"and queues go on behind the offsets that they had given", "log_ends_at", int64(s.Applied()), "ended_at", int64(r.until))
+	r.until = s.Applied()
+	r.settle()
+	s.state.Lock()
+	defer s.state.Unlock()
+	for _, v := range s.views() {
+		if v, ok := v.(Truncater); ok {
+			v.Truncate(r.until)
+		}
+	}
+}
+
 // save puts what the views have into the store, so that memory does not grow with the log. None of it counts before the end.
 func (r *refold) save(at kv.Applied) error {
 	s := r.s
@@ -342,7 +358,10 @@ func (r *refold) save(at kv.Applied) error {
 // end writes the checkpoint that makes the store count.
 func (r *refold) end() error {
 	s := r.s
-	if !r.settled {
+	short := r.until > s.Applied()
+	if short {
+		r.truncate()
+	} else if !r.settled {
 		r.settle()
 	}
 	r.over = true
@@ -350,6 +369,11 @@ func (r *refold) end() error {
 	if at.Index > 0 {
 		if err := r.save(at); err != nil {
 			return err
+		}
+		if short {
+			if err := s.copyLasting(r.from); err != nil { // else a later start might believe what it says of those positions
+				return fmt.Errorf("renew the second copy of settings and offsets: %w", err)
+			}
 		}
 		err := s.writeCheckpoint(at, []func(*kv.Batch){func(b *kv.Batch) { b.SetUnfinished(false) }})
 		if err != nil {

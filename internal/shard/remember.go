@@ -79,6 +79,10 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 		return err
 	}
 	c := copier{s: s, to: m, batch: m.NewBatch()}
+	if m.Applied().Position > at.Position { // the log has lost its end, and may have got back its beginning
+		copied = min(copied, before)
+		c.batch.UnkeepFrom(copied)
+	}
 	if err := from.EachKept(copied, before, c.keep); err != nil || c.err != nil {
 		return errors.Join(err, c.err)
 	}

@@ -98,6 +98,13 @@ type Restorer interface {
 	Lasting() []string
 }
 
+// Truncater is a view whose lasting keys have positions in them.
+type Truncater interface {
+	Restorer
+	// Truncate forgets what lay in the log from a position on: the log has lost it, and other entries will be written there.
+	Truncate(end message.Position)
+}
+
 // Recaller is a view that knows from a record that was kept what it is needed for.
 type Recaller interface {
 	Restorer

@@ -27,6 +27,9 @@ func (v *View) Reset() {
 // Start implements shard.QueueView.
 func (v *View) Start() message.Position { return v.start }
 
+// Truncate implements shard.Truncater.
+func (v *View) Truncate(end message.Position) { v.start = min(v.start, end) }
+
 // Refold implements shard.QueueView.
 func (v *View) Refold() {
 	v.Lost()
