@@ -34,7 +34,8 @@ type repairedGap struct {
 	FirstEntry uint64       `json:"first_entry"` // raft index
 	Entries    uint64       `json:"entries"`     // that are lost; 0 when everything can be put back
 	Why        string       `json:"why"`
-	Lost       []shard.Lost `json:"lost"` // messages
+	Lost       []shard.Lost `json:"lost"`  // messages
+	Saved      int          `json:"saved"` // whole messages of the entries that are lost
 }
 
 func newLogRepair() *cobra.Command {
@@ -127,7 +128,7 @@ func planRepair(line *statusLine, dir string) (*repairedLog, error) {
 	}
 	for i, g := range l.gaps {
 		l.Gaps = append(l.Gaps, repairedGap{
-			File: g.File, From: int64(g.From), To: int64(g.To), FirstEntry: g.Before.Index + 1, Entries: g.Missing(), Why: g.Why, Lost: lost[i],
+			File: g.File, From: int64(g.From), To: int64(g.To), FirstEntry: g.Before.Index + 1, Entries: g.Missing(), Why: g.Why, Lost: lost[i], Saved: len(g.Saved),
 		})
 	}
 	return l, nil
@@ -211,14 +212,14 @@ func copyPart(path string, off, n int64, name string) (made string, err error) {
 }
 
 func printRepair(cmd *cobra.Command, output format, logs []*repairedLog) error {
-	g := grid{Header: []any{"FILE", "FROM", "TO", "ENTRIES LOST", "MESSAGES LOST"}}
+	g := grid{Header: []any{"FILE", "FROM", "TO", "ENTRIES LOST", "MESSAGES LOST", "MESSAGES SAVED"}}
 	for _, l := range logs {
 		for _, one := range l.Gaps {
 			messages := "none: it can be put back"
 			if one.Entries > 0 {
 				messages = shard.DescribeLost(one.Lost)
 			}
-			g.add(one.File, one.From, one.To, one.Entries, messages)
+			g.add(one.File, one.From, one.To, one.Entries, messages, one.Saved)
 		}
 	}
 	if len(g.Rows) == 0 && output == formatTable {

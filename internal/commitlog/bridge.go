@@ -11,7 +11,7 @@ import (
 
 // Gap is a part of the log in which no valid frame lies, although entries that go on from those before it lie behind. It is closed with frames of
 // [KindEmpty], one for each entry that is missing, which take exactly its room: the log is whole again, every position behind it stays, and what the
-// disk made of the lost entries remains as the payload of these frames, but for 56 bytes of each.
+// disk made of the lost entries remains as the payload of these frames, but for 56 bytes of each. Whole messages in it still count: see [Frame.Saved].
 type Gap struct {
 	File     string           // that holds From
 	From, To message.Position // where a frame should begin, and where the next one does
@@ -19,6 +19,8 @@ type Gap struct {
 	Mended   bool             // only a bit or a byte was wrong, and is known: nothing is missing
 	Before   Header           // the entry before the gap; zero when the log begins with it
 	After    Header           // the entry at To; of one that was mended, itself
+	Payload  []byte           // of the entry that was mended
+	Saved    []Span           // the whole messages of the entries that are missing, in order
 
 	patches []patch
 }
@@ -54,18 +56,24 @@ func (g *Gap) String() string {
 type room struct {
 	pos   message.Position
 	size  int64
-	least uint64 // entries that must begin in it
+	least uint64             // entries that must begin in it
+	slots []message.Position // where they may; nil: anywhere
 }
 
 // most is how many entries fit.
-func (r room) most() uint64 { return uint64(r.size / HeaderSize) }
+func (r room) most() uint64 {
+	if r.slots != nil {
+		return uint64(len(r.slots))
+	}
+	return uint64(r.size / HeaderSize)
+}
 
 // rooms parts the gap where segments end. A segment begins with an entry, and frames that do not end with one have no gaps between them.
 func (g *Gap) rooms(segment int64) (rooms []room) {
 	for pos := g.From; pos < g.To; {
 		end := min(g.To, (pos/message.Position(segment)+1)*message.Position(segment))
-		r := room{pos: pos, size: int64(end - pos)}
-		if int64(pos)%segment == 0 || int64(end)%segment != 0 {
+		r := room{pos: pos, size: int64(end - pos), slots: g.slots(pos, end)}
+		if int64(pos)%segment == 0 || int64(end)%segment != 0 || r.slots != nil {
 			r.least = 1
 		}
 		rooms = append(rooms, r)
@@ -109,6 +117,10 @@ func (g *Gap) fill(r room, n, index uint64) (frames []Header) {
 			Kind: KindEmpty, Term: g.Before.Term, Index: index + i, Position: r.pos, Time: g.After.Time, Size: int(r.size / int64(n-i)),
 			Group: noPromise, Flags: g.After.Flags&FlagAsync | FlagLost,
 		}
+		if r.slots != nil && i+1 < n {
+			h.Size = int(r.slots[(i+1)*r.most()/n] - r.pos)
+		}
+		h.Count = uint32(len(g.savedIn(h.Position, h.end())))
 		frames = append(frames, h)
 		r.pos, r.size = h.end(), r.size-int64(h.Size)
 	}
@@ -132,6 +144,9 @@ func (g *Gap) close(segment int64, read func(b []byte, pos message.Position) err
 		b = make([]byte, h.Size)
 		if err := read(b[HeaderSize:], h.Position+HeaderSize); err != nil {
 			return nil, err
+		}
+		if h.Count > 0 {
+			g.doubtOthers(b[HeaderSize:], h.Position+HeaderSize)
 		}
 		h.put(b)
 		g.patches = append(g.patches, patch{h.Position, b[:HeaderSize:HeaderSize]})

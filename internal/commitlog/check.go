@@ -74,7 +74,7 @@ func (c *inspection) segment(s *segment) (err error) {
 		}
 		if why == "" || unsupported {
 			if f.Flags&FlagLost != 0 {
-				c.mark(Span{f.Position, f.end()})
+				c.markLost(&f)
 			}
 			off = int64(f.end() - s.start)
 			continue
@@ -141,6 +141,20 @@ func (c *inspection) bad(s *segment, from, to int64, why string) error {
 func (c *inspection) mark(s Span) {
 	c.damaged = append(c.damaged, s)
 	c.log.MarkDamaged(s)
+}
+
+// markLost marks what is not saved of a lost entry.
+func (c *inspection) markLost(f *Frame) {
+	from := f.Position
+	for s := range f.Saved() {
+		if s.From > from {
+			c.mark(Span{from, s.From})
+		}
+		from = s.To
+	}
+	if f.end() > from {
+		c.mark(Span{from, f.end()})
+	}
 }
 
 // original returns what was written to a damaged part, or nil when that is not known.

@@ -38,7 +38,7 @@
 //
 // # What it does not do
 //
-// It knows neither raft's rules (beyond: terms never fall, indexes have no gaps) nor records, decides nothing about retention, and keeps no index: a
+// It knows neither raft's rules (beyond: terms never fall, indexes have no gaps) nor records (but in damaged frames), decides nothing about retention, and keeps no index: a
 // position must be remembered by whoever wants to read there.
 //
 // # Goroutines and files
@@ -57,6 +57,7 @@
 //	scan.go, recover.go  reading segments from front to back, and recovery: what the log says
 //	pass.go, finish.go   what recovery makes of a bad place, and how it brings the disk to what it has found
 //	bridge.go, gaps.go   gaps that damage has left: finding, mending and closing them
+//	salvage.go           the whole messages in a gap
 //	relay.go             hands entries on while recovery reads further
 //	read.go, gather.go   reads of a running log
 //	check.go, patient.go, mend.go  the check in the background, and the one byte that is wrong

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"math/bits"
 
 	"github.com/metaqio/metaq/message"
@@ -152,7 +153,7 @@ func (f *finder) mend(from message.Position, before, after *Header, why string) 
 			continue
 		}
 		h := readHeader(b)
-		g := &Gap{File: f.path(from), From: from, To: h.end(), Why: why, Mended: true, Before: *before, After: h}
+		g := &Gap{File: f.path(from), From: from, To: h.end(), Why: why, Mended: true, Before: *before, After: h, Payload: b[HeaderSize:]}
 		g.patches = []patch{{from + message.Position(at), b[at : at+1]}}
 		return g, []Frame{{Header: h, Payload: b[HeaderSize:]}}, nil
 	}
@@ -182,7 +183,15 @@ func (f *finder) bridge(from message.Position, before, after *Header, why string
 	if before.Index == 0 {
 		g.begin(f.size)
 	}
+	var err error
+	if g.Saved, err = f.salvage(g); err != nil {
+		return nil, nil, err
+	}
 	frames, err := g.close(f.size, f.read)
+	if errors.Is(err, errNoBridge) && g.Saved != nil { // they are not of the entries that are missing
+		g.Saved = nil
+		frames, err = g.close(f.size, f.read)
+	}
 	if err != nil {
 		return nil, nil, err
 	}

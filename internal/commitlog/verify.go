@@ -29,7 +29,7 @@ type Report struct {
 	Segments              int
 	SegmentBytes          int64             // as the names and sizes of the files say
 	Frames                [lastKind + 1]int // by kind
-	Records               uint64            // in message frames
+	Records               uint64            // in message frames, and saved of lost ones
 	Start, Tail           message.Position  // of the first segment; behind the last good frame
 	FirstIndex, LastIndex uint64            // of the first and last good entry
 	FirstTime, LastTime   int64             // ms
@@ -244,7 +244,7 @@ func (v *verifier) good(f Frame) {
 	if v.padded = f.Kind == KindPad; v.padded {
 		return
 	}
-	if f.Kind == KindMessages {
+	if f.Kind == KindMessages || f.Flags&FlagLost != 0 {
 		v.Records += uint64(f.Count)
 	}
 	if v.FirstIndex == 0 {

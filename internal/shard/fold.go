@@ -18,7 +18,7 @@ func (s *Shard) apply(e raftlog.Entry) error {
 	switch {
 	case e.Kind != commitlog.KindMessages: // an entry of raft itself
 		if e.Kind == commitlog.KindEmpty && e.Size > commitlog.HeaderSize { // it stands for one that the disk has damaged
-			s.opts.Queues.Lost()
+			err = s.foldLost(e)
 		}
 		s.folded(e)
 	case own:

@@ -70,6 +70,7 @@ type setup struct {
 	slow       time.Duration // shard.Options.SlowSync; an hour
 	segment    int64
 	checkpoint int64
+	log        io.Writer
 	keys       bool // messages are found by their keys
 	send       func(raftlog.Message)
 	now        func() int64
@@ -90,7 +91,7 @@ func (s setup) open() (*replica, error) {
 		FS: s.fs, Dir: "shard", ID: s.id, Voters: s.voters, Durability: s.durability, SegmentBytes: s.segment, RingBytes: 1 << 20,
 		CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(), Windows: r.windows,
 		Manual: true, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
-		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(logTo, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(cmp.Or(s.log, logTo), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Failed: func(err error) { r.failed = err },
 	}
 	if s.keys {

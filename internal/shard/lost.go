@@ -67,7 +67,9 @@ type Losses struct {
 	begins bool // the log has its first entry, so that each queue begins at 0
 	gaps   [][]Lost
 	room   message.QueueOffset // more messages than the gaps had room for: what a damaged offset says may be anything
+	blank  int                 // bytes of the gaps in which no record can be told
 	record message.Record
+	saved  []commitlog.Span // the messages in the newest gap that count, as far as they are still to come
 }
 
 // follow is how far a queue has come.
@@ -109,6 +111,9 @@ func (l *Losses) queue(topic []byte, id int32) *follow {
 func (l *Losses) Entry(f *commitlog.Frame) {
 	if f.Flags&commitlog.FlagLost != 0 {
 		l.Gap()
+		for at := range f.Saved() {
+			l.saved = append(l.saved, at)
+		}
 		l.Remains(f.Payload, len(f.Payload), f.Position+commitlog.HeaderSize)
 		return
 	}
@@ -197,7 +202,7 @@ func (l *Losses) miss(q *follow, topic string, id int32, to message.QueueOffset)
 
 // Gap says that entries are missing here, and returns the number of the gap.
 func (l *Losses) Gap() int {
-	l.gaps = append(l.gaps, nil)
+	l.gaps, l.saved = append(l.gaps, nil), nil
 	return len(l.gaps) - 1
 }
 
@@ -208,11 +213,19 @@ func (l *Losses) Remains(b []byte, n int, at message.Position) {
 		size := l.remains(b[i:], at+message.Position(i))
 		if size == 0 {
 			i++
+			l.blank++
 			continue
 		}
 		q := l.queue(l.record.Topic, l.record.QueueID)
-		q.claims = append(q.claims, claim{gap: len(l.gaps) - 1, offset: l.record.QueueOffset})
 		i += size
+		if len(l.saved) == 0 || l.saved[0].From != l.record.Position {
+			q.claims = append(q.claims, claim{gap: len(l.gaps) - 1, offset: l.record.QueueOffset})
+			continue
+		}
+		if l.saved = l.saved[1:]; l.record.QueueOffset >= q.next { // else its queue passes over it
+			l.whole()
+			q.gap-- // which goes on behind it
+		}
 	}
 }
 
@@ -231,9 +244,12 @@ func (l *Losses) remains(b []byte, at message.Position) int {
 // settle tells of the queues of a topic behind whose last message a gap lies.
 func (l *Losses) settle(topic string) {
 	for id, q := range l.topics[topic] {
-		to := message.QueueOffset(0)
+		if id < 0 || id >= 1<<16 || strings.ContainsFunc(topic, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			continue // its name is what was damaged
+		}
+		to, most := message.QueueOffset(0), message.QueueOffset(len(q.claims)+l.blank/91) // no record is smaller
 		for _, c := range q.claims {
-			if q.next < 0 || c.offset < q.next+l.room {
+			if q.next < 0 || c.offset < q.next+most {
 				to = max(to, c.offset+1)
 			}
 		}
@@ -259,22 +275,48 @@ func (l *Losses) Missing() [][]Lost {
 
 // LostIn finds out which messages each gap of the log in a directory has cost. fs is vfs.Default when nil; progress is told the share that is done.
 func LostIn(fs vfs.FS, dir string, gaps []commitlog.Gap, progress func(done float64)) ([][]Lost, error) {
+	return lostFrom(0, fs, dir, gaps, progress)
+}
+
+// tellLost names the messages that the gaps have cost which the start has closed.
+func (s *Shard) tellLost(gaps []commitlog.Gap) {
+	if !slices.ContainsFunc(gaps, func(g commitlog.Gap) bool { return g.Missing() > 0 }) {
+		return
+	}
+	lost, err := lostFrom(max(0, gaps[0].From-around), s.opts.FS, s.logDir(), gaps, func(float64) {})
+	if err != nil {
+		s.opts.Log.Warn("what is around a damaged part of the log could not be read", "position", int64(gaps[0].From), "error", err)
+		return
+	}
+	for i, g := range gaps {
+		if g.Missing() > 0 {
+			s.opts.Log.Error("of the damaged entries, the whole messages are saved", "position", int64(g.From), "saved", len(g.Saved), "lost", DescribeLost(lost[i]))
+		}
+	}
+}
+
+// lostFrom is LostIn by what the log says from a position on.
+func lostFrom(from message.Position, fs vfs.FS, dir string, gaps []commitlog.Gap, progress func(done float64)) ([][]Lost, error) {
 	if len(gaps) == 0 {
 		return nil, nil
 	}
 	var losses *Losses
-	numbers := make([]int, len(gaps)) // among all that the log has ever lost
+	numbers := slices.Repeat([]int{-1}, len(gaps)) // among all that the log has ever lost
 	next, end := 0, gaps[len(gaps)-1].To
-	err := commitlog.Walk(dir, fs, 0, func(_ string, f commitlog.Frame) error {
+	err := commitlog.Walk(dir, fs, from, func(_ string, f commitlog.Frame) error {
 		if losses == nil {
 			losses = NewLosses(min(f.Position, gaps[0].From))
 		}
 		for ; next < len(gaps) && gaps[next].To <= f.Position; next++ {
 			g := &gaps[next]
-			if numbers[next] = -1; g.Missing() == 0 {
+			if g.Mended {
+				losses.Entry(&commitlog.Frame{Header: g.After, Payload: g.Payload})
+			}
+			if g.Missing() == 0 {
 				continue
 			}
 			numbers[next] = losses.Gap()
+			losses.saved = g.Saved
 			if err := g.Remains(dir, fs, losses.Remains); err != nil {
 				return err
 			}

@@ -152,6 +152,33 @@ func (s *Shard) foldLog(e raftlog.Entry) error {
 	return nil
 }
 
+// foldLost folds the messages that were saved of an entry that the disk has damaged.
+func (s *Shard) foldLost(e raftlog.Entry) error {
+	f := e.Frame
+	if f == nil {
+		frame, err := s.log.FrameAt(e.Position)
+		if err != nil {
+			return err
+		}
+		f = &frame
+	}
+	s.state.Lock()
+	defer s.state.Unlock()
+	s.opts.Queues.Lost()
+	payload := f.Position + commitlog.HeaderSize
+	for at, r := range f.Saved() { // each as if it had a frame of its own
+		one := &commitlog.Frame{
+			Header:  commitlog.Header{Kind: commitlog.KindMessages, Count: 1, Index: f.Index, Time: r.StoreTime, Position: at.From - commitlog.HeaderSize},
+			Payload: f.Payload[at.From-payload : at.To-payload],
+		}
+		if err := s.foldSeen(one, s.look(one).(*seen)); err != nil {
+			return err
+		}
+	}
+	s.folded(e)
+	return nil
+}
+
 // foldBehind folds the records of a frame behind one that cannot be read, and returns the commands. If that does not even say its size, there is no telling
 // where the next one begins: the rest of the entry is lost.
 func (s *Shard) foldBehind(f commitlog.Frame, n *seen) (commands []byte, err error) {

@@ -238,6 +238,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	if rec, err = s.recover(); err != nil {
 		return rec, err
 	}
+	s.tellLost(rec.Gaps)
 	if len(o.Voters) == 1 { // nobody to wait for
 		if err := s.followStart(); err != nil {
 			return rec, err

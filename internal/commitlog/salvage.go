@@ -1,0 +1,216 @@
+package commitlog
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"iter"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Of a damaged entry the whole messages are saved, where they lie. Only a record's body has a checksum of its own; the rest of it is believed when the
+// entry's damage is seen somewhere else, and cannot have reached the record from there. docs/formats/log.md has the rules.
+
+const (
+	leastRecord = 91 // bytes
+	// doubtAt is the byte of a record with the top bit of its body's CRC, which is never set. With it, a record is not saved and can still be named.
+	doubtAt, doubt = 8, 0x80
+)
+
+// remnant is a record in damaged bytes.
+type remnant struct {
+	message.Record
+	size int
+}
+
+func (r *remnant) span() Span { return Span{r.Position, r.Position + message.Position(r.size)} }
+
+// garbled says whether its names are no text.
+func (r *remnant) garbled() bool {
+	return slices.ContainsFunc([][]byte{r.Topic, r.Properties}, func(b []byte) bool { return !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 })
+}
+
+// comesAgain says whether it is the copy of a half or delayed message. The command that ended the original is lost, so there would be two.
+func (r *remnant) comesAgain() bool {
+	topic, _ := message.Property(r.Properties, message.PropertyRealTopic)
+	return r.PreparedOffset != 0 || bytes.Equal(topic, r.Topic)
+}
+
+// remnants are the records in b, which lies at a position, that can be read and are at their place.
+func remnants(b []byte, pos message.Position) (found []remnant) {
+	for i := 0; i+leastRecord <= len(b); i++ {
+		if message.Position(binary.BigEndian.Uint64(b[i+message.RecordPositionAt:])) != pos+message.Position(i) {
+			continue
+		}
+		var r message.Record
+		if n, err := r.Parse(b[i:]); err == nil {
+			found = append(found, remnant{r, n})
+			i += n - 1
+		}
+	}
+	return found
+}
+
+// Saved gives the messages that were saved in a frame with [FlagLost], in order: where each lies, and its record.
+func (f *Frame) Saved() iter.Seq2[Span, *message.Record] {
+	return func(yield func(Span, *message.Record) bool) {
+		if f.Flags&FlagLost == 0 || f.Count == 0 {
+			return
+		}
+		for _, r := range remnants(f.Payload, f.Position+HeaderSize) {
+			if r.CheckBody() == nil && !yield(r.span(), &r.Record) {
+				return
+			}
+		}
+	}
+}
+
+// salvage returns where the whole messages of a gap lie.
+func (f *finder) salvage(g *Gap) (saved []Span, err error) {
+	var whole []remnant
+	for _, r := range g.rooms(f.size) {
+		if f.at(r.pos) == nil {
+			continue
+		}
+		b := make([]byte, r.size)
+		if err := f.read(b, r.pos); err != nil {
+			return nil, err
+		}
+		for pos := r.pos; len(b) > HeaderSize; {
+			n := untilHeader(b, pos)
+			whole = append(whole, wholeIn(b[:n], pos)...)
+			b, pos = b[n:], pos+message.Position(n)
+		}
+	}
+	if ok, err := f.inOrder(whole, g.To); !ok || err != nil {
+		return nil, err
+	}
+	for _, r := range whole {
+		saved = append(saved, r.span())
+	}
+	return saved, nil
+}
+
+// untilHeader is how much of b, where a frame began at a position, comes before the next header that can still be told.
+func untilHeader(b []byte, pos message.Position) int {
+	for i := HeaderSize; i+HeaderSize <= len(b); i++ {
+		if bytes.HasPrefix(b[i+atMagic:], frameMark) && readHeader(b[i:]).Position == pos+message.Position(i) {
+			return i
+		}
+	}
+	return len(b)
+}
+
+// wholeIn returns the whole records of a damaged frame at a position, and of frames behind it whose headers are gone.
+func wholeIn(b []byte, pos message.Position) (whole []remnant) {
+	h, why := checkHeader(b, pos, int64(len(b)))
+	if why == "" && h.Kind != KindMessages && h.Count == 0 {
+		return nil
+	}
+	all := remnants(b[HeaderSize:], pos+HeaderSize)
+	seen, garbled, next := why != "", 0, pos+HeaderSize // seen: damage, so far
+	for i, r := range all {
+		mistimed := why == "" && r.Position < h.end() && r.StoreTime != h.Time // one of the two is wrong
+		confirmed := i > 0 && all[i-1].StoreTime == r.StoreTime || i+1 < len(all) && all[i+1].StoreTime == r.StoreTime
+		seen = seen || mistimed || r.Position != next
+		next = r.span().To
+		_, noRecord := message.RecordSize(b[next-pos:])
+		switch {
+		case r.CheckBody() != nil || mistimed && !confirmed:
+			seen = true
+		case r.garbled():
+			garbled++
+		case r.comesAgain():
+		case noRecord == nil, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
+			whole = append(whole, r)
+		}
+	}
+	// Where several are garbled, that may be how a producer writes them.
+	if seen || garbled == 1 || len(all) != int(h.Count) || len(b) >= h.Size+HeaderSize {
+		return whole
+	}
+	return nil
+}
+
+// errDecided ends a walk.
+var errDecided = errors.New("enough was read")
+
+// inOrder says whether the offsets of records fit to each other, and to the next message of each queue in the log from a position on. One that is too large
+// would hide whole messages behind it.
+func (f *finder) inOrder(records []remnant, from message.Position) (ok bool, err error) {
+	type queue struct {
+		topic string
+		id    int32
+	}
+	last := map[queue]*remnant{}
+	ok = true
+	meet := func(r *remnant) queue {
+		q := queue{string(r.Topic), r.QueueID}
+		if before := last[q]; before != nil {
+			step := int64(r.QueueOffset - before.QueueOffset)
+			ok = ok && step > 0 && step <= 1+int64(r.Position-before.span().To)/leastRecord
+		}
+		return q
+	}
+	for i := range records {
+		last[meet(&records[i])] = &records[i]
+	}
+	var v verifier
+	for _, s := range f.segs {
+		if s.end() <= from || !ok || len(last) == 0 {
+			continue
+		}
+		err := v.walk(s, from, func(_ string, g Frame) error {
+			if g.Kind == KindMessages {
+				for _, r := range remnants(g.Payload, g.Position+HeaderSize) {
+					delete(last, meet(&r))
+				}
+			}
+			if !ok || len(last) == 0 {
+				return errDecided
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errDecided) {
+			return false, err
+		}
+	}
+	return ok, nil
+}
+
+// savedIn are the saved messages that begin in [from, to).
+func (g *Gap) savedIn(from, to message.Position) []Span {
+	order := func(s Span, pos message.Position) int { return int(s.From - pos) }
+	i, _ := slices.BinarySearchFunc(g.Saved, from, order)
+	k, _ := slices.BinarySearchFunc(g.Saved, to, order)
+	return g.Saved[i:k]
+}
+
+// slots are places in [from, to) where headers destroy no saved message; nil when there is no such message.
+func (g *Gap) slots(from, to message.Position) (slots []message.Position) {
+	saved := g.savedIn(from, to)
+	if len(saved) == 0 {
+		return nil
+	}
+	for _, s := range append(slices.Clip(saved), Span{to, to}) {
+		for ; from+HeaderSize <= s.From; from += HeaderSize {
+			slots = append(slots, from)
+		}
+		from = s.To
+	}
+	return slots
+}
+
+// doubtOthers marks the records in the payload of a frame that [Frame.Saved] must not give.
+func (g *Gap) doubtOthers(payload []byte, pos message.Position) {
+	for _, r := range remnants(payload, pos) {
+		if len(g.savedIn(r.Position, r.Position+1)) == 0 && r.CheckBody() == nil {
+			b := payload[r.Position+doubtAt-pos:][:1]
+			b[0] |= doubt
+			g.patches = append(g.patches, patch{r.Position + doubtAt, b})
+		}
+	}
+}
