@@ -18,6 +18,7 @@ type checkpoint struct {
 	index, term uint64           // of the last folded entry
 	started     message.Position // of the last checkpoint that was begun
 	busy        atomic.Bool      // one is being written
+	skipped     atomic.Bool      // one was not written: a later one would lack its changes
 	again       atomic.Bool      // another one was asked for meanwhile
 	at          atomic.Int64     // position of the last one that is on the disk
 	writing     sync.WaitGroup
@@ -30,7 +31,7 @@ type checkpoint struct {
 // beginCheckpoint takes down what the views say has changed and writes it in the
 // background. REQUIRES: the caller holds the tail.
 func (s *Shard) beginCheckpoint() {
-	if s.checkpoint.busy.Load() || s.tail.failed {
+	if s.checkpoint.busy.Load() || s.checkpoint.skipped.Load() || s.tail.failed {
 		return
 	}
 	at := kv.Applied{Position: s.Applied(), Index: s.checkpoint.index, Term: s.checkpoint.term}
@@ -120,6 +121,7 @@ func (s *Shard) reserveBytes() int64 { return min(s.opts.SegmentBytes/8, 64<<20)
 // checkpointFailed judges an error of a checkpoint. Only at the end a full disk is one; what the checkpoint would have
 // saved is folding at the next start.
 func (s *Shard) checkpointFailed(err error) {
+	s.checkpoint.skipped.Store(true)
 	if errors.Is(err, kv.ErrFull) {
 		s.opts.Log.Warn("last checkpoint not written, the next start folds from the one before", "dir", s.opts.Dir, "error", err)
 		return

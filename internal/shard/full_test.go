@@ -136,3 +136,23 @@ func mustStore(t *testing.T, r *replica, topic, properties string) entry.Place {
 	require.NoError(t, r.submit(b).Err)
 	return entry.Place{Position: b.Position(0), Size: b.Msgs[0].Size}
 }
+
+// noFreeByte is a disk that says so.
+type noFreeByte struct{ vfs.FS }
+
+func (noFreeByte) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{TotalBytes: 1 << 20, UsedBytes: 1 << 20}, nil
+}
+
+func TestSegmentsThatNobodyNeedsGoWithoutAFreeByte(t *testing.T) {
+	set := setup{fs: vfs.NewMem(), segment: 64 << 10}
+	dropping(t, set)
+	require.NoError(t, set.fs.Remove("shard/views/reserve"))
+	set.fs = noFreeByte{set.fs}
+	r := mustOpen(t, set)
+	defer r.Close()
+	second := r.Log().Segments()[1].Start
+	r.command(t, &entry.DropLog{Before: second})
+	r.CheckpointNow()
+	require.Equal(t, second, r.Log().Start())
+}

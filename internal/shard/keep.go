@@ -111,7 +111,7 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 	before := n.until(min(keepStep, room))
 	if before == n.starts[0] {
 		if n.bytes[0] > room {
-			s.opts.Log.Warn("old segments stay for now: there is no room for what is still needed of them", "bytes", n.bytes[0], "room", max(room, 0))
+			s.opts.Log.Warn("old segments stay for now: there is no room for what is still needed of them", "bytes", n.bytes[0], "room", room)
 			return before, nil
 		}
 		before = n.starts[1]
@@ -151,7 +151,7 @@ func (s *Shard) roomToKeep() int64 {
 	if s.store.Reserved() {
 		free += s.reserveBytes()
 	}
-	return (free - keepAround) / 2
+	return max(free-keepAround, 0) / 2
 }
 
 // keeper copies records from the log into the store.
