@@ -123,7 +123,7 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 			seen = true
 		case r.garbled():
 			garbled++
-		case r.comesAgain():
+		case r.comesAgain(), uint64(r.QueueOffset) > uint64(r.Position/leastRecord): // the log never had so many
 		case noRecord == nil, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
 			whole = append(whole, r)
 		}

@@ -222,7 +222,8 @@ func (l *Losses) Remains(b []byte, n int, at message.Position) {
 			q.claims = append(q.claims, claim{gap: len(l.gaps) - 1, offset: l.record.QueueOffset})
 			continue
 		}
-		if l.saved = l.saved[1:]; l.record.QueueOffset >= q.next { // else its queue passes over it
+		l.saved = l.saved[1:]
+		if step := l.record.QueueOffset - q.next; q.next < 0 || step >= 0 && step < l.room { // else its offset says nothing of others
 			l.whole()
 			q.gap-- // which goes on behind it
 		}
