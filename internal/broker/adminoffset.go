@@ -73,6 +73,9 @@ func (b *Broker) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int,
 			continue
 		}
 		if items := b.committed(r.From, topic); len(items) > 0 {
+			if err := b.maySubscribe(r.To, topic); err != nil {
+				return 0, err
+			}
 			b.notes.drop(r.To, topic)
 			commands = append(commands, b.resetMembers(r.To, topic, items, r.Actor)...)
 			commands = append(commands, &entry.ResetOffsets{Group: r.To, Topic: topic, Items: items, Pending: online, Actor: r.Actor})

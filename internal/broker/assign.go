@@ -103,6 +103,9 @@ func (b *Broker) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 	if _, ok := b.Group(m.Group); !ok {
 		return refuse(GroupNotFound, "subscription group[%s] not exist", m.Group)
 	}
+	if err := b.maySetMode(m.Group, m.Topic); err != nil {
+		return err
+	}
 	return b.do(ctx, m)
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -62,7 +63,11 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		return CommitKnown, nil
 	}
 	o, q := committed{g.Name, d.topic.Name, r.QueueID}, d.queues.Queues[r.QueueID]
-	if m := p.b.memberOf(g, r.Client); m != "" {
+	m := p.b.memberOf(g, r.Client)
+	if err := p.b.checkSubscription(cmp.Or(m, o.group), o.topic); err != nil {
+		return CommitKnown, err
+	}
+	if m != "" {
 		r.Offset = p.b.before.credible(o, q, r.Client, r.Offset, p.b.offsets.Of([]byte(m), r.Topic).At(o.queue))
 		return p.commitOwn(r, m), nil
 	}

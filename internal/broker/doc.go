@@ -20,7 +20,7 @@
 // transactions, popped messages whose time is over, progress of broadcast members, retention, compaction, use of the disk), the pool's, one for each reply on its way. Members of a group that changes often are told by a timer (changes.go).
 //
 // Files: broker.go (assembly), clock.go (time that does not jump), age.go (how old messages are, for who gives them up), unread.go (records that cannot be read now),
-// names.go (limits of topics and groups), config.go, errors.go, system.go (topics that are
+// names.go (limits of topics and groups), subscriptions.go (of their pairs), config.go, errors.go, system.go (topics that are
 // always there), pass.go, send.go, park.go (delayed messages), pull.go, match.go
 // (pulls that filter), read.go, clients.go, changes.go (members are told), locks.go, owners.go (locks in the log), format.go, offsets.go, commit.go, cursors.go (who reads a queue), place.go (resets reach pulls),
 // subgroups.go, share.go, popshare.go and conflicts.go (members that differ), before.go (offsets that are given again after a power cut), topics.go, groups.go, sendback.go, reply.go, timer.go, query.go,

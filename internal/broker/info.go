@@ -285,6 +285,9 @@ func (b *Broker) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.Queue
 	if err := b.checkReset(r.Group); err != nil {
 		return nil, err
 	}
+	if err := b.maySubscribe(r.Group, r.Topic); err != nil {
+		return nil, err
+	}
 	first, last := int32(0), t.ReadQueues-1
 	if r.QueueID >= 0 {
 		first, last = r.QueueID, r.QueueID

@@ -45,8 +45,9 @@ type meters struct {
 	ticked  int64                    // ms, the last tick
 }
 
-// tally finds what counts for a key.
-func (m *meters) tally(set, key string) *tally {
+// tally finds what counts for a key. Each subscription may have one for gets and one for send-backs; further ones are not kept.
+func (b *Broker) tally(set, key string) *tally {
+	m := &b.meters
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	k := meterKey{set, key}
@@ -56,7 +57,9 @@ func (m *meters) tally(set, key string) *tally {
 			m.tallies = map[meterKey]*tally{}
 		}
 		t = &tally{}
-		m.tallies[k] = t
+		if len(m.tallies) < 2*b.conf.Load().MaxSubscriptions {
+			m.tallies[k] = t
+		}
 	}
 	return t
 }
@@ -291,7 +294,7 @@ func (p *Pass) countGot(count, bytes int) {
 			if p.gots == nil || len(p.gots) >= maxGot {
 				p.gots = map[[2]string]*got{}
 			}
-			g = &got{topic, group, p.b.meters.tally(StatGroupGets, statKey(k[0], k[1]))}
+			g = &got{topic, group, p.b.tally(StatGroupGets, statKey(k[0], k[1]))}
 			p.gots[k] = g
 		}
 		p.got = g
@@ -301,5 +304,5 @@ func (p *Pass) countGot(count, bytes int) {
 
 // CountGot counts messages that were given to a group beside the passes.
 func (b *Broker) CountGot(topic, group string, count, bytes int) {
-	b.meters.tally(StatGroupGets, statKey(collective(topic), collective(group))).add(count, bytes)
+	b.tally(StatGroupGets, statKey(collective(topic), collective(group))).add(count, bytes)
 }

@@ -115,3 +115,16 @@ func TestExpiredSegmentsAreDroppedByOrder(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, dropped, "it was dropped already")
 }
+
+func TestPairsBeyondTheLimitAreNotMetered(t *testing.T) {
+	b := benchBroker(t)
+	conf := *b.Config()
+	conf.MaxSubscriptions = 1
+	b.Configure(conf)
+	for _, group := range []string{"A", "B", "C", "D", "A"} {
+		b.CountGot("T", group, 1, 10)
+	}
+	require.Len(t, b.meters.tallies, 2)
+	got, _ := b.reading(StatGroupGets, "T@A")
+	require.Equal(t, int64(2), got.Count)
+}

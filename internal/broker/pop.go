@@ -151,6 +151,9 @@ func (p *Pass) Pop(r *PopRequest) (*Popped, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkPopper(q.group.Name, q.dest.topic.Name); err != nil {
+		return nil, err
+	}
 	q.by = p.b.poppers.find(r.Group, r.Topic)
 	return p.pop(&q)
 }
@@ -425,7 +428,7 @@ func (p *Pass) PopTopic(group, topic []byte, kind PopKind) []byte {
 	if kind == PopTopic || kind >= popKinds || bytes.HasPrefix(topic, []byte(message.RetryPrefix)) {
 		return topic
 	}
-	if p.b.groups.Get(group) == nil || p.b.topics.Get(topic) == nil { // nobody has popped them, and names that don't exist are not kept
+	if g, t := p.b.groups.Get(group), p.b.topics.Get(topic); g == nil || t == nil || p.checkPopper(g.Name, t.Name) != nil { // nobody has popped them, so nothing is kept
 		return topic
 	}
 	return p.b.poppers.find(group, topic).names[kind]

@@ -121,6 +121,8 @@ func (w *popper) landed(kind PopKind, id int32, counts, order bool) {
 
 // poppers finds them by group and topic.
 type poppers struct {
+	count atomic.Int64
+
 	mu sync.RWMutex // guards by
 	by map[string]map[string]*popper
 }
@@ -153,6 +155,7 @@ func (t *poppers) find(group, topic []byte) *popper {
 		t.by[g] = map[string]*popper{}
 	}
 	t.by[g][name] = w
+	t.count.Add(1)
 	return w
 }
 
@@ -171,6 +174,7 @@ func (t *poppers) tidy() {
 		for topic, w := range topics {
 			if !w.used.Swap(false) && w.idle() {
 				delete(topics, topic)
+				t.count.Add(-1)
 			}
 		}
 		if len(topics) == 0 {

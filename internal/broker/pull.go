@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/metaqio/metaq/internal/entry"
@@ -150,6 +151,11 @@ func (p *Pass) Pull(r *PullRequest) (PullResult, error) {
 	q, err := p.checkPull(r)
 	if err != nil {
 		return PullResult{}, err
+	}
+	if r.Commit >= 0 || q.member != "" {
+		if err := p.b.checkSubscription(cmp.Or(q.member, q.group.Name), q.dest.topic.Name); err != nil {
+			return PullResult{}, err
+		}
 	}
 	if res, moved := p.place(&q, r); moved {
 		return res, nil

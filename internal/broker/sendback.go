@@ -72,7 +72,7 @@ func (b *Broker) SendBack(ctx context.Context, r *SendBackRequest) error {
 		last = "true"
 	}
 	b.Stats.SendBacks.Add(1)
-	b.meters.tally(StatSendBacks, statKey(string(rec.Topic), r.Group)).add(1, len(rec.Body))
+	b.tally(StatSendBacks, statKey(string(rec.Topic), r.Group)).add(1, len(rec.Body))
 	send := b.copyOf(&rec, message.RetryTopic(r.Group))
 	send.QueueID = rand.Int32N(max(min(g.RetryQueues, retry.ReadQueues, retry.WriteQueues), 1)) // one that is consumed (C067)
 	send.Properties = retryProperties(&rec, level)

@@ -89,6 +89,7 @@ type Settings struct {
 	MaxLightQueues         int
 	MaxTopics              int
 	MaxGroups              int
+	MaxSubscriptions       int
 	MaxTimers              int
 	MaxTransactions        int
 	ColdReadBytesPerSecond int64 // 0 = no limit

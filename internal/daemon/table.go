@@ -275,6 +275,10 @@ var Table = []Setting{
 		Help:    "Maximum consumer groups. At the limit, new groups are rejected.",
 		binding: integer(func(s *Settings) *int { return &s.MaxGroups }, 1, 100_000_000),
 	}, {
+		Name: "max-subscriptions", Group: "Limits", Default: "200000", Reloadable: true,
+		Help:    "Maximum pairs of consumer group and topic with offsets. At the limit, commits and pops of new pairs are rejected.",
+		binding: integer(func(s *Settings) *int { return &s.MaxSubscriptions }, 1, 100_000_000),
+	}, {
 		Name: "max-timers", Group: "Limits", Default: "100000000", Reloadable: true,
 		Help:    "Maximum pending delayed messages. Further ones are rejected as busy; retries are exempt.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTimers }, 0, 1<<40),

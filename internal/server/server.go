@@ -271,7 +271,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.MaxPullBytes, c.MaxPullMessages, c.MaxWaiters = s.MaxPullBytes, s.MaxPullMessages, s.MaxWaiters
 	c.MaxTimer, c.MaxTimers, c.MaxTransactions = s.MaxDelay, s.MaxTimers, s.MaxTransactions
 	c.MaxPopped, c.MaxDedup, c.MaxLights = s.MaxPopped, s.MaxDedupMessages, s.MaxLightQueues
-	c.MaxTopics, c.MaxGroups = s.MaxTopics, s.MaxGroups
+	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes
 	c.ColdBytesPerSec, c.RetentionTime, c.RetentionBytes = s.ColdReadBytesPerSecond, s.RetentionTime, s.RetentionBytes

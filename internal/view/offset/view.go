@@ -90,6 +90,7 @@ type key struct{ group, topic string }
 // View is the table of offsets of all groups.
 type View struct {
 	groups map[string]map[string]*Table // group → topic → offsets
+	tables int                          // so many
 	dirty  map[key]struct{}
 	gone   map[key]struct{}
 	resets uint64           // that bind, folded so far
@@ -106,6 +107,9 @@ func (v *View) Of(group, topic []byte) *Table { return v.groups[string(group)][s
 
 // Named is Of for names that are strings.
 func (v *View) Named(group, topic string) *Table { return v.groups[group][topic] }
+
+// Len is the number of pairs of group and topic that have offsets.
+func (v *View) Len() int { return v.tables }
 
 // TopicsOf lists the topics in which a group has offsets.
 func (v *View) TopicsOf(group string) []string { return slices.Sorted(maps.Keys(v.groups[group])) }
@@ -222,6 +226,7 @@ func (v *View) table(group, topic string) *Table {
 	if t == nil {
 		t = &Table{}
 		topics[topic] = t
+		v.tables++
 	}
 	if !t.dirty {
 		t.dirty = true
@@ -236,6 +241,7 @@ func (v *View) remove(k key) {
 		return
 	}
 	delete(topics, k.topic)
+	v.tables--
 	if len(topics) == 0 {
 		delete(v.groups, k.group)
 	}

@@ -16,6 +16,9 @@ func (v *View) Mode(group, topic string) (m Mode, ok bool) {
 	return m, ok
 }
 
+// ModeCount is for how many pairs of group and topic something was set.
+func (v *View) ModeCount() int { return len(v.modes) }
+
 // Modes calls f with everything that was set.
 func (v *View) Modes(f func(group, topic string, m Mode)) {
 	for k, m := range v.modes {
