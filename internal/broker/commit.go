@@ -90,7 +90,7 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	}
 	role := p.b.clients.role(client, o.group)
 	early := r.Client == nil && p.b.resumed[o.group] && time.Since(p.b.started) < startGrace
-	if !sure || early && role.split != nil {
+	if !sure || role.split != nil && (early || r.Client == nil && g.leftFrom(r.From.Addr())) { // it would count for the wrong subgroup
 		return CommitUnknown
 	}
 	p.arrange(g, o, role.split)

@@ -61,13 +61,13 @@ func (b *Broker) Conflicts(group string) (list []Conflict) {
 			"): each of them gets every message, and so does one of the others; give them a group of their own"})
 	}
 	if len(subgroups) > 1 {
-		list = append(list, differences(group, subgroups))
+		list = append(list, differences(group, subgroups, b.locks.held(group)))
 	}
 	return list
 }
 
-// differences is the conflict of a split group.
-func differences(group string, subgroups map[string][]Member) Conflict {
+// differences is the conflict of a split group; ordered says that it locks queues.
+func differences(group string, subgroups map[string][]Member, ordered bool) Conflict {
 	var who []string
 	kind, topics := ConflictFilters, map[string]int{}
 	for _, members := range subgroups {
@@ -85,6 +85,9 @@ func differences(group string, subgroups map[string][]Member) Conflict {
 	}
 	slices.Sort(who)
 	what := fmt.Sprintf("each message goes to one member that subscribes it, and is passed over if none has been connected for %v", subgroupAbsence)
+	if ordered {
+		what += "; in a locked queue it waits until such a member has the lock"
+	}
 	if len(subgroups) > maxSubgroups {
 		what = fmt.Sprintf("only %d different subscriptions are served in full, and the others miss messages", maxSubgroups)
 	}

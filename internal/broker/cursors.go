@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -133,6 +134,11 @@ func (r *reading) cursor(client *Client) *pullCursor {
 		}
 	}
 	return nil
+}
+
+// leftFrom says whether a member at an address has lost its connection: it commits over a new one before it sends a heartbeat.
+func (r *reading) leftFrom(addr netip.Addr) bool {
+	return slices.ContainsFunc(r.cursors, func(c *pullCursor) bool { return c.client.gone.Load() && c.client.Peer.Addr().Addr() == addr })
 }
 
 // join is the cursor of a member. One that is new is the reader.

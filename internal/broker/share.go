@@ -200,6 +200,7 @@ func (q *pull) claim(off message.QueueOffset, props []byte) verdict {
 
 // follow has the offset of a split group follow its slowest subgroup, and gives those an offset of their own that have none. REQUIRES: the lock of r.
 func (p *Pass) follow(r *reading, o committed) {
+	p.carry(r, o)
 	whole := p.table(o.group, o)
 	slowest, resetting := NoCorrection, false
 	for _, h := range r.shares {
@@ -235,4 +236,27 @@ func (r *reading) begun(own *share) message.QueueOffset {
 		}
 	}
 	return offset.None
+}
+
+// carry takes subgroups along with the one that has the lock of a queue, where that consumes all they want: they cannot pull to pass over it themselves.
+func (p *Pass) carry(r *reading, o committed) {
+	if len(r.cursors) == 0 || !p.b.locks.holds(o, r.cursors[0].client) || message.IsRetryTopic(o.topic) {
+		return
+	}
+	holder := r.share(r.cursors[0].name)
+	if holder == nil || p.table(holder.name, o).Pending(o.queue) {
+		return
+	}
+	all := holder.consumer.Of([]byte(o.topic))
+	for _, h := range r.shares {
+		covered := all.filter.All() || all.same(h.consumer.Of([]byte(o.topic)))
+		if !covered || h.done < holder.from || h.done >= holder.done {
+			continue
+		}
+		if t := p.table(h.name, o); t.Pending(o.queue) {
+			p.settle(h.name, o.topic, o.queue, t.At(o.queue))
+		}
+		h.commit(holder.done)
+		p.forward(h.name, o, holder.done)
+	}
 }

@@ -172,3 +172,30 @@ func TestSubgroupsHaveALimit(t *testing.T) {
 	require.Len(t, last.partners(), 65)
 	require.Contains(t, r.b.Conflicts("G")[0].Text, "only 64 different subscriptions")
 }
+
+func TestWhatTheHolderOfALockConsumesIsDoneForAllWhoWantIt(t *testing.T) {
+	r, one, two := twoMembers(t)
+	one.commit("G", "T", 0, 0)
+	two.join("c2", "G", "T", "U")
+	one.lock("G", "c1", "T", 0)
+	one.gets("T", 0)
+	one.commit("G", "T", 0, 7)
+	r.restart()
+	two = r.client(t)
+	two.requireCommitted("G", "T", 0, 7)
+	two.join("c2", "G", "T", "U")
+	two.requireCommitted("G", "T", 0, 7)
+}
+
+func TestAMemberThatConnectsAgainCommitsNothingForAnotherSubscription(t *testing.T) {
+	r := start(t, rigOptions{})
+	quick, slow := r.subscriber("c1", "a"), r.subscriber("c2", "b")
+	quick.makeTopic("T", 1)
+	quick.tagged("b", "a")
+	slow.commit("G", "T", 0, 0)
+	quick.gets("T", 0)
+	quick.close()
+	eventually(t, func() bool { return len(r.b.Members("G")) == 1 }, "it is gone")
+	require.Contains(t, r.client(t).commit("G", "T", 0, 2).Remark, "no heartbeat")
+	slow.requireCommitted("G", "T", 0, 0)
+}
