@@ -36,9 +36,10 @@ func killed(t *testing.T) vfs.FS {
 	randomWork(t, fs, rand.New(rand.NewPCG(1, 1)))
 	b, _, err := openQuietly(fs)
 	require.NoError(t, err)
-	for i := range 200 {
+	for i := range 501 { // enough, however few the random work has left
 		r := benchSend()
-		r.Topic, r.QueueID, r.Body = []byte("T0"), int32(i%3), fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", i))
+		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01last-%d\x02", i) // the topic may store each key once
+		r.Topic, r.QueueID, r.Body = []byte("T0"), int32(i%3), fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", i%200))
 		_, _, err := b.ColdSend(t.Context(), &r)
 		require.NoError(t, err)
 	}
