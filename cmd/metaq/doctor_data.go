@@ -20,6 +20,9 @@ func checkConfiguration(f *findings, flags *settingsFlags) daemon.Settings {
 	for _, note := range report.Notes {
 		f.ok("configuration", note)
 	}
+	for _, warning := range report.Warnings {
+		f.add(stateWarn, "configuration", warning, "")
+	}
 	if problems, ok := errors.AsType[*daemon.ProblemsError](err); ok {
 		for _, p := range problems.Problems {
 			f.add(stateFail, "settings", p, "")

@@ -127,6 +127,9 @@ func newServer() *cobra.Command {
 		for _, note := range report.Notes {
 			log.Info("configuration", "note", note)
 		}
+		for _, warning := range report.Warnings {
+			log.Warn("configuration", "warning", warning)
+		}
 		reload := daemon.NewReload(settings, flags.load, log)
 		reload.Subscribe(func(s daemon.Settings) { level.Set(s.LogLevel) })
 		ctx, stop := daemon.Signals(context.WithoutCancel(cmd.Context()), daemon.SignalOptions{Reload: reload.Do, Log: log})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -66,6 +68,7 @@ func parseAdvertise(v string) (Advertise, error) {
 		if !named {
 			listener, target = "", part
 		}
+		listener, target = strings.TrimSpace(listener), strings.TrimSpace(target)
 		if named && !slices.Contains(Listeners, listener) {
 			return nil, fmt.Errorf("%q: there is no listener %q; they are %s", part, listener, strings.Join(Listeners, ", "))
 		}
@@ -74,6 +77,9 @@ func parseAdvertise(v string) (Advertise, error) {
 		}
 		if err := checkTarget(target, named); err != nil {
 			return nil, fmt.Errorf("%q: %w", part, err)
+		}
+		if err := checkHost(target); err != nil {
+			return nil, err
 		}
 		rules[listener] = target
 	}
@@ -97,6 +103,22 @@ func checkTarget(target string, portAllowed bool) error {
 	}
 	if host == "" || strings.ContainsAny(host, " /;=") {
 		return fmt.Errorf("%q is not a host", host)
+	}
+	return nil
+}
+
+var (
+	hostName   = regexp.MustCompile(`^[\w.-]+$`)
+	dottedQuad = regexp.MustCompile(`^(\d+|[xX]+)(\.(\d+|[xX]+)){3,}$`) // also 10.0.0.256 and 192.168.x.x
+)
+
+// checkHost refuses a host, with or without a port, that no client could look up.
+func checkHost(host string) error {
+	if h, _, err := net.SplitHostPort(host); err == nil {
+		host = h
+	}
+	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err != nil && (!hostName.MatchString(host) || dottedQuad.MatchString(host)) {
+		return fmt.Errorf("%q is not an IP address or a host name", host)
 	}
 	return nil
 }
@@ -125,7 +147,7 @@ func (l DelayLevels) String() string {
 func delayLevels(field func(*Settings) *DelayLevels) binding {
 	return bind("delays", field, func(v string) (levels DelayLevels, err error) {
 		unit := map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h': time.Hour, 'd': 24 * time.Hour}
-		for part := range strings.FieldsSeq(v) {
+		for _, part := range listItems(v) {
 			n, err := strconv.Atoi(part[:len(part)-1])
 			u, ok := unit[part[len(part)-1]]
 			if err != nil || !ok || n < 1 || n > 1_000_000 {
@@ -134,7 +156,7 @@ func delayLevels(field func(*Settings) *DelayLevels) binding {
 			levels = append(levels, time.Duration(n)*u)
 		}
 		if len(levels) == 0 {
-			return nil, fmt.Errorf("has no level")
+			return nil, fmt.Errorf("has no level; expected are delays such as 1s 5s 10m")
 		}
 		return levels, nil
 	}, DelayLevels.String)

@@ -29,7 +29,7 @@ func (l *loader) fit(s *Settings) {
 	if largestMessage(s.RingBytes) >= int64(s.MaxMessageBytes) || s.RingBytes < 4*int64(s.MaxMessageBytes) { // Validate tells the latter
 		return
 	}
-	if l.origins["max-message-bytes"] == "" {
+	if _, set := l.given["max-message-bytes"]; !set {
 		s.MaxMessageBytes = int(largestMessage(s.RingBytes))
 		l.notes = append(l.notes, fmt.Sprintf("max-message-bytes: %s, for ring-bytes is %s; set it to have the ring grow with it", FormatSize(int64(s.MaxMessageBytes)), FormatSize(s.RingBytes)))
 		return

@@ -1,7 +1,9 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,7 +26,7 @@ type foreign struct {
 	to      string                       // mapped: the setting
 	convert func(string) (string, error) // mapped: its value; "" leaves the setting alone
 	reason  string                       // unneeded, guarded: completes "… is not needed, because" or "… is refused, because"
-	accept  func(string) bool            // guarded: values that are harmless
+	accept  harmless                     // guarded: values that are harmless
 }
 
 // to maps a key onto a setting with the same values.
@@ -37,14 +39,18 @@ func toConverted(key, setting string, convert func(string) (string, error)) fore
 	return foreign{key: key, verdict: mapped, to: setting, convert: convert}
 }
 
-// toWithUnit maps a bare number onto a duration.
+// toWithUnit maps a bare number onto a duration. A value that names its unit stays as it is.
 func toWithUnit(key, setting string, unit time.Duration) foreign {
 	return toConverted(key, setting, func(v string) (string, error) {
 		n, err := strconv.ParseInt(v, 10, 64)
-		if err != nil || n < 0 || n > int64(1<<62/unit) {
-			return "", fmt.Errorf("%q is not a whole number", v)
+		if err == nil && n >= 0 && n <= int64(1<<62/unit) {
+			return formatDuration(time.Duration(n) * unit), nil
 		}
-		return formatDuration(time.Duration(n) * unit), nil
+		if _, err := parseDuration(v); err != nil {
+			names := map[time.Duration]string{time.Millisecond: "milliseconds", time.Second: "seconds", time.Hour: "hours"}
+			return "", fmt.Errorf("%q is not a whole number of %s, or a number with ms, s, m, h or d", v, names[unit])
+		}
+		return v, nil
 	})
 }
 
@@ -58,7 +64,7 @@ func not(reason string, keys ...string) []foreign {
 }
 
 // unless refuses keys, all for one reason, unless the value is harmless.
-func unless(accept func(string) bool, reason string, keys ...string) []foreign {
+func unless(accept harmless, reason string, keys ...string) []foreign {
 	list := make([]foreign, len(keys))
 	for i, k := range keys {
 		list[i] = foreign{key: k, verdict: guarded, reason: reason, accept: accept}
@@ -66,11 +72,16 @@ func unless(accept func(string) bool, reason string, keys ...string) []foreign {
 	return list
 }
 
-func oneOf(values ...string) func(string) bool {
-	return func(v string) bool {
-		return slices.ContainsFunc(values, func(a string) bool { return strings.EqualFold(a, v) })
-	}
+// harmless are the values of a guarded key that promise nothing.
+type harmless []string
+
+func oneOf(values ...string) harmless { return values }
+
+func (h harmless) has(v string) bool {
+	return slices.ContainsFunc(h, func(a string) bool { return strings.EqualFold(a, v) })
 }
+
+func (h harmless) String() string { return cmp.Or(strings.Join(h, " or "), "no value") }
 
 // Values that promise nothing.
 var (
@@ -101,6 +112,9 @@ func cleanForcibly(v string) (string, error) {
 
 // brokerIP maps the address that an Apache broker registers onto a rule for its two ports.
 func brokerIP(v string) (string, error) {
+	if _, _, err := net.SplitHostPort(v); err == nil || strings.Contains(v, ",") {
+		return "", fmt.Errorf("%q is not one IP address or host name without a port; the port is listenPort", v)
+	}
 	if err := checkTarget(v, false); err != nil {
 		return "", err
 	}
@@ -118,6 +132,23 @@ var foreignKeys = func() map[string]foreign {
 	}
 	return m
 }()
+
+// respell gives the present spelling of a key: early releases of RocketMQ wrote "maped".
+func respell(key string) string { return strings.Replace(key, "mapedFileSize", "mappedFileSize", 1) }
+
+// lookupForeign finds a key of broker.conf, or of namesrv.conf.
+func lookupForeign(key string, namesrv bool) (foreign, bool) {
+	if f, ok := namesrvOnly[key]; ok && namesrv {
+		return f, true
+	}
+	if f, ok := foreignKeys[respell(key)]; ok {
+		return f, true
+	}
+	if slices.Contains(internalKeys, key) {
+		return foreign{key: key, verdict: unneeded, reason: "it tunes Apache's implementation, and has no effect here"}, true
+	}
+	return foreign{}, false
+}
 
 // namesrvOnly replaces rows of the broker's file when the file is a namesrv.conf.
 var namesrvOnly = map[string]foreign{"listenPort": to("listenPort", "nameserver-port")}

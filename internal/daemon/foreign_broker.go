@@ -15,6 +15,7 @@ const (
 	becauseTimers   = "timers are a view of the log that is always on, and delivers when a message is due"
 	becauseTxn      = "decisions about transactions are entries of the log; there is no second topic for them"
 	becausePop      = "popped messages are a view of the log without such parts"
+	becauseServed   = "consumers would get the messages all the same"
 	becauseStatic   = "it changes no behaviour that clients rely on"
 )
 
@@ -100,6 +101,8 @@ var brokerConf = slices.Concat(
 		"consumerFallbehindThreshold"),
 
 	// Capabilities with switches.
+	unless(isFalse, becauseServed, "rejectPullConsumerEnable", "timerStopDequeue"),
+	unless(oneOf("true"), becauseServed, "litePullMessageEnable"),
 	not("SQL92 filters are always on, and what a pull with one may cost is bounded", "enablePropertyFilter"),
 	not("retried messages have matched the filter already", "filterSupportRetry"),
 	not("conditions are evaluated when messages are pulled; nothing is computed before, or kept", "enableCalcFilterBitMap",
@@ -114,7 +117,7 @@ var brokerConf = slices.Concat(
 	not("server-side assignment is always on, and setConsumeMode selects pop", "serverLoadBalancerEnable", "defaultMessageRequestMode"),
 	not("max-popped is always on", "enablePopMessageThreshold"),
 	not("a topic is compacted when its attribute cleanup.policy says so", "enableCompaction"),
-	not("these topics always exist", "traceTopicEnable", "msgTraceTopicName", "clusterTopicEnable", "brokerTopicEnable"),
+	not("these topics always exist", "traceTopicEnable", "autoTraceBrokerEnable", "msgTraceTopicName", "clusterTopicEnable", "brokerTopicEnable"),
 	not("queries give 64 messages at most, those by unique key 32", "maxMsgsNumBatch", "defaultQueryMaxNum"),
 
 	// Inside the process.

@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 )
 
 const (
@@ -94,10 +96,10 @@ func parseBool(v string) (bool, error) {
 
 func integer(field func(*Settings) *int, low, high int) binding {
 	return bind("number", field, func(v string) (int, error) {
-		n, err := strconv.Atoi(strings.TrimSuffix(v, "%"))
+		n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(v, "%")))
 		switch {
 		case err != nil:
-			return 0, fmt.Errorf("%q is not a whole number", v)
+			return 0, fmt.Errorf("%q is not a whole number between %d and %d", v, low, high)
 		case n < low || n > high:
 			return 0, fmt.Errorf("%d is not between %d and %d", n, low, high)
 		}
@@ -154,15 +156,23 @@ func address(field func(*Settings) *string) binding {
 
 func addresses(field func(*Settings) *[]string) binding {
 	return bind("addresses", field, func(v string) (list []string, err error) {
-		for _, part := range strings.FieldsFunc(v, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
+		for _, part := range listItems(v) {
 			host, port, err := net.SplitHostPort(part)
 			if err != nil || host == "" || !validPort(port) {
 				return nil, fmt.Errorf("%q is not host:port", part)
+			}
+			if err := checkHost(part); err != nil {
+				return nil, err
 			}
 			list = append(list, part)
 		}
 		return list, nil
 	}, func(list []string) string { return strings.Join(list, ";") })
+}
+
+// listItems splits a list at commas, semicolons and white space.
+func listItems(v string) []string {
+	return strings.FieldsFunc(v, func(r rune) bool { return r == ';' || r == ',' || unicode.IsSpace(r) })
 }
 
 func validPort(p string) bool {
@@ -196,16 +206,23 @@ func duration(field func(*Settings) *time.Duration, low, high time.Duration) bin
 	}, formatDuration).between(formatDuration(low), formatDuration(high))
 }
 
-// parseDuration is time.ParseDuration with days.
+// spelledUnit matches a number with a unit as people write it. A capital M alone could be months, and is left out.
+var spelledUnit = regexp.MustCompile(`^([\d.]+)\s*(?:(m)|(?i:(ms)|(s)(?:ecs?|econds?)?|(m)in(?:ute)?s?|(h)(?:rs?|ours?)?|(d)(?:ays?)?))$`)
+
+// parseDuration is time.ParseDuration with days, and with units in words: 7d, 48 hours.
 func parseDuration(v string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(v, "d"); ok {
+	short := v
+	if m := spelledUnit.FindStringSubmatch(v); m != nil {
+		short = strings.ToLower(strings.Join(m[1:], ""))
+	}
+	if days, ok := strings.CutSuffix(short, "d"); ok {
 		if n, err := strconv.Atoi(days); err == nil && n >= 0 && n <= 36500 {
 			return time.Duration(n) * 24 * time.Hour, nil
 		}
 	}
-	d, err := time.ParseDuration(v)
+	d, err := time.ParseDuration(short)
 	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration: a number with ms, s, m, h or d", v)
+		return 0, fmt.Errorf("%q is not a duration: a number with ms, s, m or h, or a whole number with d", v)
 	}
 	return d, nil
 }

@@ -20,7 +20,7 @@ func CheckLive(changes map[string]string, now Settings) error {
 
 func (l *loader) live(key, value string, now *Settings) {
 	notes := len(l.notes)
-	setting, converted, ok := l.resolve(key, value, false, key)
+	setting, converted, ok := l.resolve(pair{key: key, value: value, origin: key}, false)
 	if !ok {
 		l.problems = append(l.problems, l.notes[notes:]...) // what is not needed would have no effect
 		return

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -19,8 +18,9 @@ type Sources struct {
 
 // A Report tells how settings came about.
 type Report struct {
-	Origins map[string]string // setting -> "broker.conf: maxMessageSize", "METAQ_BIND", "--set"; defaults are not in it
-	Notes   []string          // what was read and sets nothing: RocketMQ keys that are not needed, variables that are no settings
+	Origins  map[string]string // setting -> "broker.conf: maxMessageSize", "METAQ_BIND", "--set"; defaults are not in it
+	Notes    []string          // what was read and sets nothing: RocketMQ keys that are not needed, variables that are no settings
+	Warnings []string          // what is allowed but probably a mistake
 }
 
 // A ProblemsError lists everything that is wrong with a configuration.
@@ -31,7 +31,8 @@ func (e *ProblemsError) Error() string { return strings.Join(e.Problems, "\n") }
 // loader collects values and problems of all sources.
 type loader struct {
 	values   *koanf.Koanf
-	origins  map[string]string
+	given    map[string]pair // by setting: the pair that won
+	warnings []string
 	notes    []string
 	problems []string
 }
@@ -41,7 +42,7 @@ const separator = "/"
 
 // Load reads all sources and returns the settings. An error is a *ProblemsError with one line for each thing that is wrong.
 func Load(src Sources) (Settings, Report, error) {
-	l := &loader{values: koanf.New(separator), origins: map[string]string{}}
+	l := &loader{values: koanf.New(separator), given: map[string]pair{}}
 	defaults := layer{}
 	for _, t := range Table {
 		defaults[t.Name] = t.Default
@@ -57,8 +58,16 @@ func Load(src Sources) (Settings, Report, error) {
 	s := l.settings()
 	s.derive()
 	l.fit(&s)
-	report := Report{Origins: l.origins, Notes: l.notes}
-	l.problems = append(l.problems, s.Validate()...)
+	for _, broken := range s.Validate() {
+		l.problems = append(l.problems, l.reword(broken))
+	}
+	if len(l.problems) == 0 {
+		l.checkAdvertised(s)
+	}
+	report := Report{Origins: map[string]string{}, Notes: l.notes, Warnings: l.warnings}
+	for setting, p := range l.given {
+		report.Origins[setting] = p.origin
+	}
 	if len(l.problems) > 0 {
 		return Settings{}, report, &ProblemsError{Problems: l.problems}
 	}
@@ -88,35 +97,46 @@ func (l *loader) problem(origin, format string, args ...any) {
 // between settings can be checked all the same.
 func (l *loader) settings() (s Settings) {
 	for _, t := range Table {
-		if err := t.set(&s, l.values.String(t.Name)); err != nil {
-			l.problem(l.origins[t.Name], "%v", err)
+		p := l.given[t.Name]
+		if err := t.set(&s, l.values.String(t.Name)); err != nil || p.flaw != nil {
+			l.refuse(p, err)
 			_ = t.set(&s, t.Default) // Defaults checks that this works
 		}
 	}
 	return s
 }
 
-// source adds the pairs of one source. origin makes the place of a key in messages.
-func (l *loader) source(pairs map[string]string, namesrv bool, origin func(key string) string) {
+// named adds the values of a source that is no file. origin makes the place of a key in messages.
+func (l *loader) named(values map[string]string, origin func(key string) string) {
+	pairs := make(map[string]pair, len(values))
+	for key, value := range values {
+		pairs[key] = pair{key: key, value: value, origin: origin(key)}
+	}
+	l.source(pairs, false)
+}
+
+// source adds the pairs of one source.
+func (l *loader) source(pairs map[string]pair, namesrv bool) {
 	out, from := layer{}, map[string]string{}
 	for _, key := range orderedKeys(pairs) {
-		setting, value, ok := l.resolve(key, pairs[key], namesrv, origin(key))
+		p := pairs[key]
+		setting, value, ok := l.resolve(p, namesrv)
 		if !ok {
 			continue
 		}
 		_, own := byName[key]
 		if before, twice := from[setting]; twice && own && out[setting] != value {
-			l.problem(origin(key), "%s sets the same to another value; keep one of them", before)
+			l.problem(p.place(), "%s sets the same to another value; keep one of them", before)
 			continue
 		}
 		out[setting], from[setting] = value, key
-		l.origins[setting] = origin(key)
+		l.given[setting] = p
 	}
 	l.put(out)
 }
 
 // orderedKeys sorts RocketMQ keys by their place in the tables (a later one wins over an earlier one), then our own names.
-func orderedKeys(pairs map[string]string) (keys []string) {
+func orderedKeys(pairs map[string]pair) (keys []string) {
 	for _, f := range slices.Concat(brokerConf, namesrvConf) {
 		if _, ok := pairs[f.key]; ok {
 			keys = append(keys, f.key)
@@ -133,52 +153,40 @@ func orderedKeys(pairs map[string]string) (keys []string) {
 }
 
 // resolve turns a key of a user, ours or RocketMQ's, into a setting and its value.
-func (l *loader) resolve(key, value string, namesrv bool, origin string) (setting, converted string, ok bool) {
-	if _, own := byName[key]; own {
-		return key, value, true
+func (l *loader) resolve(p pair, namesrv bool) (setting, converted string, ok bool) {
+	if _, own := byName[p.key]; own {
+		return p.key, p.value, true
 	}
-	f, known := foreignKeys[key]
-	if other, replaced := namesrvOnly[key]; namesrv && replaced {
-		f, known = other, true
-	}
-	if !known {
-		if near := Nearest(key); near != "" {
-			l.problem(origin, "there is no setting %q; did you mean %q?", key, near)
-		} else {
-			l.problem(origin, "there is no setting %q; docs/settings.md lists them all", key)
+	f, known := lookupForeign(p.key, namesrv)
+	switch {
+	case !known:
+		advice := "docs/settings.md lists them all"
+		if near := Nearest(p.key); near != "" {
+			advice = fmt.Sprintf("did you mean %q?", near)
 		}
-		return "", "", false
-	}
-	switch f.verdict {
-	case unneeded:
-		l.notes = append(l.notes, fmt.Sprintf("%s: not needed, because %s", origin, f.reason))
-		return "", "", false
-	case guarded:
-		if !f.accept(value) {
-			l.problem(origin, "%s=%s is refused, because %s", key, value, f.reason)
+		l.problem(p.place(), "there is no setting %q%s; %s", p.key, lookalike(p.key), advice)
+	case f.verdict == unneeded:
+		l.notes = append(l.notes, fmt.Sprintf("%s: not needed, because %s", p.place(), f.reason))
+	case f.verdict == guarded:
+		if !f.accept.has(p.value) {
+			l.refuse(p, fmt.Errorf("%s=%s is refused, because %s; expected is %s", p.key, p.value, f.reason, f.accept))
 		}
-		return "", "", false
+	default:
+		converted, err := f.convert(p.value)
+		if err != nil {
+			l.refuse(p, err)
+			return "", "", false
+		}
+		if p.value == "" && p.file != "" {
+			l.notes = append(l.notes, p.place()+": is empty, and sets nothing")
+		}
+		return f.to, converted, converted != ""
 	}
-	converted, err := f.convert(value)
-	if err != nil {
-		l.problem(origin, "%v", err)
-		return "", "", false
-	}
-	return f.to, converted, converted != ""
-}
-
-func (l *loader) file(path string) {
-	pairs, err := readFile(path)
-	if err != nil {
-		l.problem(path, "%v", err)
-		return
-	}
-	namesrv := strings.Contains(strings.ToLower(filepath.Base(path)), "namesrv")
-	l.source(pairs, namesrv, func(key string) string { return path + ": " + key })
+	return "", "", false
 }
 
 func (l *loader) flags(flags map[string]string) {
-	l.source(flags, false, func(key string) string { return "--" + key })
+	l.named(flags, func(key string) string { return "--" + key })
 }
 
 func (l *loader) assignments(list []string) {
@@ -191,5 +199,5 @@ func (l *loader) assignments(list []string) {
 		}
 		pairs[strings.TrimSpace(key)] = strings.TrimSpace(value)
 	}
-	l.source(pairs, false, func(key string) string { return "--set " + key })
+	l.named(pairs, func(key string) string { return "--set " + key })
 }

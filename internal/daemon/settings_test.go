@@ -388,12 +388,17 @@ func FuzzLoadFile(f *testing.F) {
 		if yaml {
 			parse = parseYAML
 		}
-		pairs, err := parse([]byte(content))
+		content, err := decodeText([]byte(content))
 		if err != nil {
 			return
 		}
-		for _, row := range Table {
-			if v, ok := pairs[row.Name]; ok {
+		pairs, err := parse(content)
+		if err != nil {
+			return
+		}
+		for _, p := range pairs {
+			if row, ok := byName[p.key]; ok {
+				v := p.value
 				s := Defaults()
 				if row.set(&s, v) == nil {
 					require.NoError(t, row.set(&s, row.Value(s)), "%s=%q", row.Name, v)

@@ -1,105 +1,12 @@
 package daemon
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
-
-	"github.com/magiconair/properties"
-	"go.yaml.in/yaml/v3"
 )
 
 // EnvPrefix begins the names of our environment variables.
 const EnvPrefix = "METAQ_"
-
-// maxConfigBytes bounds what is read as a configuration file.
-const maxConfigBytes = mib
-
-// readFile reads a configuration file as flat pairs of text.
-func readFile(path string) (map[string]string, error) {
-	info, err := os.Stat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("there is no such configuration file")
-	case err != nil:
-		return nil, fmt.Errorf("read configuration: %w", err)
-	case info.Size() > maxConfigBytes:
-		return nil, fmt.Errorf("has %d bytes, which no configuration file has", info.Size())
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read configuration: %w", err)
-	}
-	switch strings.ToLower(filepath.Ext(path)) {
-	case ".yaml", ".yml":
-		return parseYAML(b)
-	case ".conf", ".properties":
-		return parseProperties(b)
-	}
-	return nil, errors.New("is of an unknown kind: name it .yaml, or .conf or .properties for RocketMQ's format")
-}
-
-func parseProperties(b []byte) (map[string]string, error) {
-	p, err := (&properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}).LoadBytes(b)
-	if err != nil {
-		return nil, fmt.Errorf("parse properties: %w", err)
-	}
-	pairs := p.Map()
-	for k, v := range pairs {
-		pairs[k] = strings.TrimSpace(v) // RocketMQ trims too; an invisible blank at a line's end is no value
-	}
-	return pairs, nil
-}
-
-func parseYAML(b []byte) (map[string]string, error) {
-	var nodes map[string]yaml.Node
-	if err := yaml.Unmarshal(b, &nodes); err != nil {
-		return nil, fmt.Errorf("parse YAML: %w", err)
-	}
-	pairs := make(map[string]string, len(nodes))
-	for key, n := range nodes {
-		value, err := yamlText(&n)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %s: %w", n.Line, key, err)
-		}
-		pairs[key] = value
-	}
-	return pairs, nil
-}
-
-// yamlText writes a value as it would stand on the command line: lists with commas, rules as name=value.
-func yamlText(n *yaml.Node) (string, error) {
-	switch n.Kind {
-	case yaml.ScalarNode:
-		if n.Tag == "!!null" {
-			return "", nil
-		}
-		return n.Value, nil
-	case yaml.SequenceNode:
-		parts := make([]string, len(n.Content))
-		for i, c := range n.Content {
-			if c.Kind != yaml.ScalarNode {
-				return "", errors.New("is a list of something else than plain values")
-			}
-			parts[i] = c.Value
-		}
-		return strings.Join(parts, ","), nil
-	case yaml.MappingNode:
-		var parts []string
-		for i := 0; i+1 < len(n.Content); i += 2 {
-			if n.Content[i+1].Kind != yaml.ScalarNode {
-				return "", errors.New("is nested; settings are flat")
-			}
-			parts = append(parts, n.Content[i].Value+"="+n.Content[i+1].Value)
-		}
-		return strings.Join(parts, ","), nil
-	}
-	return "", errors.New("is not a plain value")
-}
 
 // serviceLink matches what Kubernetes adds to the environment for a service that happens to be called metaq….
 var serviceLink = regexp.MustCompile(`_SERVICE_(HOST|PORT)(_\w+)?$|_PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?$`)
@@ -136,7 +43,7 @@ func (l *loader) environment(environ []string) {
 		}
 		pairs[name] = value
 	}
-	l.source(pairs, false, func(key string) string {
+	l.named(pairs, func(key string) string {
 		return EnvPrefix + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 	})
 }
