@@ -40,8 +40,8 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 			c.content, windows, "\ufeff" + windows, strings.ReplaceAll(c.content, "\n", "\r"), strings.TrimSpace(c.content),
 			inUTF16(binary.LittleEndian, "\ufeff"+windows), inUTF16(binary.BigEndian, "\ufeff"+windows),
 			inUTF16(binary.LittleEndian, c.content), inUTF16(binary.BigEndian, c.content),
-			strings.ReplaceAll(c.content, "note", "\xc5\xe4\xd6\xc3 caf\xe9 \xc2\x85x \x95\\"),
-			strings.ReplaceAll(c.content, " ", "\u00a0"), "```text\n" + c.content + "```\n",
+			strings.ReplaceAll(c.content, "note", "\xc5\xe4\xd6\xc3 caf\xe9 \x00 \xc2\x85x \x95\\"),
+			strings.ReplaceAll(c.content, " ", "\u00a0"), "```text\n" + c.content + "```\n", "\x1b[1;32m" + c.content + "\x1b[0m",
 		} {
 			requireMeans(t, c.name, saved, c.means)
 		}
@@ -111,7 +111,7 @@ func TestProblemsAreToldInTheWordsOfTheFile(t *testing.T) {
 			{"\nabortFile=C:\\users", "line 2: parse properties"},
 			{"====a:1====\n====b:1====", "line 2: this is output of mqadmin for several servers"},
 			{"BROKER  SETTING  VALUE\n", "line 1: this is a table of metaq cluster config"},
-			{"brokerId=0\n" + inUTF16(binary.LittleEndian, "brokerId=0"), "line 2: has a zero byte"},
+			{"brokerId=0\n" + inUTF16(binary.LittleEndian, "brokerId=0"), "line 2: has zero bytes"},
 			{inUTF16(binary.LittleEndian, "#\n") + "listenPort=7000\n", "line 2: the file begins as UTF-16 but does not end so"},
 		},
 		"metaq.yaml": {

@@ -14,8 +14,10 @@ import (
 var (
 	lineEnds = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	// What comes along when text is copied from a web page, or when files are joined.
-	oddSpaces = strings.NewReplacer("\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "")
-	codeFence = regexp.MustCompile("(?m)^ *```\\w* *$")
+	oddSpaces  = strings.NewReplacer("\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "")
+	codeFence  = regexp.MustCompile("(?m)^ *```\\w* *$")
+	colourCode = regexp.MustCompile(`\x1b\[[\d;]*[mK]`)
+	zeroBytes  = regexp.MustCompile(`\x00.?\x00`) // one alone may be a slip in a comment
 	// beforeValue matches indentation, key and separator.
 	beforeValue = regexp.MustCompile(`(?m)^[\w.\t\p{Zs}\p{Cf}-]*[:=]?[\t\p{Zs}\p{Cf}]*`)
 )
@@ -35,9 +37,9 @@ func decodeText(b []byte) (string, error) {
 			return "", fmt.Errorf("line %d: the file begins as UTF-16 but does not end so: check its end, and save it as UTF-8", lastLine(content))
 		}
 	}
-	content = lineEnds.Replace(content)
-	if before, _, found := strings.Cut(content, "\x00"); found {
-		return "", fmt.Errorf("line %d: has a zero byte, so the file is binary, UTF-32 or partly UTF-16: save it as plain text in UTF-8", lastLine(before))
+	content = colourCode.ReplaceAllString(lineEnds.Replace(content), "")
+	if at := zeroBytes.FindStringIndex(content); at != nil {
+		return "", fmt.Errorf("line %d: has zero bytes, so the file is binary, UTF-32 or partly UTF-16: save it as plain text in UTF-8", lastLine(content[:at[0]]))
 	}
 	content = strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && !strings.ContainsRune("\t\n\f", r) {
