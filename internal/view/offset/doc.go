@@ -2,7 +2,7 @@
 //
 // It folds CommitOffsets, which never take an offset back, and ResetOffsets,
 // which set it to any value and name who asked for it. A reset may bind: until
-// the group's next pull of the queue was told of it, commits are void.
+// the group has followed it, commits are void.
 //
 // A commit that nobody waits for may be stored a little later. It is announced, so
 // that who asks for the offset meanwhile gets it; folding knows nothing of that.
