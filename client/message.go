@@ -177,7 +177,7 @@ type Delivery struct {
 	born     int64 // ms
 	stored   int64
 	raw      []byte // what is stored in place of Body, if that was compressed or kept apart, once it is open
-	state    uint32 // atomic: handled, or being so
+	state    uint32 //nolint:modernize // atomic: handled, or being so. With atomic.Uint32, vet would fail programs that copy a Delivery.
 	lease    *lease // of a Receiver
 }
 

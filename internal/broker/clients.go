@@ -292,13 +292,6 @@ func (t *clients) requester(id string) (newest *Client) {
 	return newest
 }
 
-// online says whether anybody of a group is connected.
-func (t *clients) online(group string) bool {
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return len(t.groups[group]) > 0
-}
-
 // expired lists clients that have been silent for too long.
 func (t *clients) expired(before time.Time) (out []*Client) {
 	t.mu.RLock()

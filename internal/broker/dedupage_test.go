@@ -67,8 +67,8 @@ func TestAgesOfAnEarlierRunInADedupWindow(t *testing.T) {
 	a := newAging(someday, 10)
 	a.wall += 100 * hour
 	a.run(time.Minute)
-	require.EqualValues(t, 6*minute, a.ages.inWindow(1, someday-5*minute))
-	require.EqualValues(t, minute, a.ages.inWindow(1, someday+50*hour), "a stamp of a clock that was ahead")
+	require.Equal(t, 6*minute, a.ages.inWindow(1, someday-5*minute))
+	require.Equal(t, minute, a.ages.inWindow(1, someday+50*hour), "a stamp of a clock that was ahead")
 }
 
 func TestMarksStayFewAndPrecise(t *testing.T) {
