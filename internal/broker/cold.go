@@ -124,7 +124,7 @@ func (p *Pass) lookCold(r *PullRequest) (l coldLook, err error) {
 	p.b.shard.RLock()
 	defer p.b.shard.RUnlock()
 	p.batch, p.conf = &shard.Batch{}, p.b.conf.Load()
-	if l.pull, err = p.checkPull(r); err != nil {
+	if err = p.checkPull(&l.pull, r); err != nil {
 		return l, err
 	}
 	q := &l.pull

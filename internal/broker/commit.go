@@ -226,8 +226,12 @@ func Actor(c *Client, from netip.AddrPort) string {
 func (t *clients) at(group string, topic []byte, addr netip.Addr, reader func(name string) *pullCursor) (found *Client, sure bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
+	members := t.groups[group]
+	if len(members) == 0 {
+		return nil, true
+	}
 	s, name := t.splits[group], ""
-	for c := range t.groups[group] {
+	for c := range members {
 		n, own := c.consumers[group], group
 		if s.has(n.subgroup) {
 			own = n.subgroup

@@ -85,11 +85,14 @@ func (c *chosen) fits(e *queue.Entry) bool {
 
 // takeFirst chooses of the first n entries those that have room in the answer, and returns how many were looked at.
 func (c *chosen) takeFirst(n int) (looked int) {
-	for c.n < n && c.fits(&c.found[c.n]) && !c.lost(&c.found[c.n]) {
-		c.bytes += int(c.found[c.n].Size)
-		c.n++
+	if !c.damaged { // as a rule all stay where they are
+		bytes, limit := 0, c.pass.conf.MaxPullBytes
+		for found := c.found[:n]; looked < len(found) && found[looked].Size != 0 && bytes+int(found[looked].Size) <= limit; looked++ {
+			bytes += int(found[looked].Size)
+		}
+		c.n, c.bytes = looked, bytes
 	}
-	for looked = c.n; looked < n; looked++ {
+	for ; looked < n; looked++ {
 		if !c.lost(&c.found[looked]) && !c.take(looked) {
 			break
 		}
@@ -141,9 +144,14 @@ func (c *chosen) candidates(run []int, from int) (n, next int) {
 	if c.pull.queue.Compacted() {
 		start = 0 // what is left of it is kept
 	}
-	for next = from; next < len(c.found); next++ {
-		e := &c.found[next]
-		if e.Position < start || !c.pull.filter.MatchTag(e.Tag) && c.pull.rivals == nil || c.lost(e) {
+	found, byTag := c.found, c.pull.rivals == nil
+	tag, matches := int32(0), !byTag || c.pull.filter.MatchTag(0) // neighbours often have the same
+	for next = from; next < len(found); next++ {
+		e := &found[next]
+		if byTag && e.Tag != tag {
+			tag, matches = e.Tag, c.pull.filter.MatchTag(e.Tag)
+		}
+		if !matches || e.Position < start || c.lost(e) {
 			continue
 		}
 		if n == len(run) || n > 0 && bytes+int(e.Size) > runBytes {
@@ -169,19 +177,26 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 	if err != nil {
 		return run[0], err
 	}
-	rest := p.scratch
+	rest, q := p.scratch, c.pull
+	split, weight := q.share != nil || q.rivals != nil, q.filter.Weight()
 	for _, i := range run {
 		var r message.Record
-		size, err := r.Parse(rest)
+		size, err := r.ParseIndexed(rest)
 		if err != nil {
 			return i, fmt.Errorf("record at %d: %w", c.found[i].Position, err)
 		}
 		rest = rest[size:]
-		v := c.pull.decide(c.found[i].Offset, r.Properties)
-		if c.pull.held = v == hold; v == hold || v == deliver && !c.take(i) {
+		wanted := q.filter.MatchProperties(r.Properties)
+		if split {
+			v := q.decide(c.found[i].Offset, r.Properties, wanted)
+			if q.held, wanted = v == hold, v == deliver; q.held {
+				return i, nil
+			}
+		}
+		if wanted && !c.take(i) {
 			return i, nil
 		}
-		c.left -= recordWork + size + c.pull.filter.Weight()*len(r.Properties)
+		c.left -= recordWork + size + weight*len(r.Properties)
 		if c.left <= 0 {
 			return i + 1, nil
 		}

@@ -16,9 +16,17 @@ type pendingCommit struct {
 	known        *offset.Table // what is known of the group's offsets in the topic
 }
 
+// named finds the offsets that are kept under a name; a request needs the same ones several times.
+func (p *Pass) named(name, topic string) *offset.Table {
+	if of := (pair{name, topic}); p.lastTable == nil || p.lastPair != of {
+		p.lastPair, p.lastTable = of, p.b.offsets.Named(name, topic)
+	}
+	return p.lastTable
+}
+
 // table has the offset that counts for a group or a subgroup: one that has none of its own is where its group is.
 func (p *Pass) table(name string, o committed) *offset.Table {
-	t := p.b.offsets.Named(name, o.topic)
+	t := p.named(name, o.topic)
 	if name != o.group && t.At(o.queue) == offset.None {
 		return p.b.offsets.Named(o.group, o.topic)
 	}
@@ -27,7 +35,7 @@ func (p *Pass) table(name string, o committed) *offset.Table {
 
 // forward notes an offset of a group or a subgroup for the pass's batch. It takes none back.
 func (p *Pass) forward(name string, o committed, off message.QueueOffset) {
-	p.note(pendingCommit{name, o.topic, entry.QueueAt{Queue: o.queue, Offset: off}, p.b.offsets.Named(name, o.topic)})
+	p.note(pendingCommit{name, o.topic, entry.QueueAt{Queue: o.queue, Offset: off}, p.named(name, o.topic)})
 }
 
 // note keeps an offset for the batch, the largest for each queue.
@@ -53,7 +61,8 @@ func (p *Pass) flushCommits() {
 			c.known.Announce(c.at.Queue, c.at.Offset)
 		}
 		p.items[0] = c.at
-		p.batch.Command(&entry.CommitOffsets{Group: c.group, Topic: c.topic, Items: p.items[:]})
+		p.commitCommand = entry.CommitOffsets{Group: c.group, Topic: c.topic, Items: p.items[:]}
+		p.batch.Command(&p.commitCommand)
 	}
 	clear(p.commits)
 	p.commits = p.commits[:0]

@@ -16,10 +16,10 @@ type parking struct {
 	sender txn.Sender // of a half message
 }
 
-func (p parking) on() bool { return p.in != nil }
+func (p *parking) on() bool { return p.in != nil }
 
 // appendProperty appends the property that says what the message with a unique key waits for.
-func (p parking) appendProperty(dst []byte, props int, key []byte) []byte {
+func (p *parking) appendProperty(dst []byte, props int, key []byte) []byte {
 	if p.half {
 		if p.sender != 0 {
 			dst = appendNumber(dst, props, txn.PropertySender, int64(p.sender))

@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/group"
 	"github.com/metaqio/metaq/internal/view/key"
+	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/internal/view/topic"
 	"github.com/metaqio/metaq/message"
@@ -23,6 +24,9 @@ type Pass struct {
 	known   map[string]*destination
 	knownAt int64
 	last    *destination
+	// The offsets that were looked up last; void when the views are given back.
+	lastPair  pair
+	lastTable *offset.Table
 
 	entries []queue.Entry // picked by the last Pull
 	// What it picked them of, and for whom; for the meters.
@@ -55,6 +59,8 @@ type Pass struct {
 	sparePops  []*Popped
 	acks       []pendingAck // of this pass
 	ackCommand entry.AckPops
+
+	commitCommand entry.CommitOffsets
 }
 
 // destination is a topic as a send or a pull needs it.
@@ -89,7 +95,7 @@ func (p *Pass) Begin(batch *shard.Batch) {
 	if p.b.unheard.Load() && p.b.unheard.Swap(false) {
 		p.b.offsets.Forget()
 	}
-	p.batch, p.conf, p.scanned = batch, p.b.conf.Load(), 0
+	p.batch, p.conf, p.scanned, p.lastTable = batch, p.b.conf.Load(), 0, nil
 	batch.Epoch = p.b.windows.Epoch()
 	if at, gone := p.b.topics.Changes(), p.b.queues.LightsGone(); at != p.knownAt || gone != p.lightsGone {
 		clear(p.known)

@@ -77,60 +77,60 @@ type pull struct {
 	rivals []*filter.Filter // of a pop, see popshare.go
 
 	// What place has found.
-	denied  bool // another client has the lock of the queue
 	reading *reading
 	cursor  *pullCursor // may be nil
 	share   *share      // nil: no other subgroup has to be minded
+	denied  bool        // another client has the lock of the queue
 	held    bool        // it waits for one
 	locked  bool        // it has the lock of the queue; only known with a share
 }
 
-// checkPull checks a request in the order of the protocol.
-func (p *Pass) checkPull(r *PullRequest) (pull, error) {
-	var q pull
+// checkPull checks a request in the order of the protocol, and sets q.
+func (p *Pass) checkPull(q *pull, r *PullRequest) error {
+	*q = pull{}
 	if p.conf.Permission&permRead == 0 {
-		return q, refuse(NoPermission, "the broker[%s] pulling message is forbidden", p.conf.Name)
+		return refuse(NoPermission, "the broker[%s] pulling message is forbidden", p.conf.Name)
 	}
 	if q.group = p.b.groupOf(r.Group); q.group == nil {
 		if !p.mayCreateGroup(string(r.Group)) {
-			return q, refuse(GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+			return refuse(GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
 		}
 		if !p.b.shard.ReadOnly() {
-			return q, ErrNewGroup
+			return ErrNewGroup
 		}
 		q.group = &group.Group{Group: entry.DefaultGroup(string(r.Group))} // a later pull makes it
 	}
 	if !q.group.ConsumeEnable {
-		return q, refuse(NoPermission, "subscription group no permission, %s", r.Group)
+		return refuse(NoPermission, "subscription group no permission, %s", r.Group)
 	}
 	if q.dest = p.find(r.Topic); q.dest == nil && message.IsLight(r.Topic) {
-		return q, ErrNewGroup // it is made for whoever waits for its first message
+		return ErrNewGroup // it is made for whoever waits for its first message
 	}
 	if q.dest == nil {
-		return q, refuse(TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+		return refuse(TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
 	if !q.dest.topic.Readable() {
-		return q, refuse(NoPermission, "the topic[%s] pulling message is forbidden", r.Topic)
+		return refuse(NoPermission, "the topic[%s] pulling message is forbidden", r.Topic)
 	}
 	if r.QueueID < 0 || r.QueueID >= q.dest.topic.ReadQueues {
-		return q, refuse(InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.topic.ReadQueues)
+		return refuse(InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.topic.ReadQueues)
 	}
 	q.queue = q.dest.queues.Queues[r.QueueID]
 	q.client, q.role, q.member = r.Client, p.b.clients.role(r.Client, q.group.Name), p.b.memberOf(q.group, r.Client)
 	if r.Offset == offset.None { // the client could not find out where its group is
-		r.Offset = p.offsets(&q).At(r.QueueID)
+		r.Offset = p.offsets(q).At(r.QueueID)
 	}
 	q.offset = r.Offset
 	q.max = min(max(int(r.Max), 1), p.conf.MaxPullMessages)
 	q.reader = p.b.before.find(q.key(), r.Client)
 	var err error
 	if q.filter, q.stale, err = p.subscription(r, q.group); err != nil {
-		return q, err
+		return err
 	}
 	if q.group.Forbids(r.Topic) {
-		return q, refuse(NoPermission, "the consumer group[%s] is forbidden for topic[%s]", r.Group, r.Topic)
+		return refuse(NoPermission, "the consumer group[%s] is forbidden for topic[%s]", r.Group, r.Topic)
 	}
-	return q, p.forMember(&q, r.Client)
+	return p.forMember(q, r.Client)
 }
 
 // subscription finds what the pull filters by.
@@ -148,8 +148,8 @@ func (p *Pass) subscription(r *PullRequest, g *group.Group) (f filter.Filter, st
 // records. ErrNewGroup: make the group and pull again; another ErrCold: call
 // ColdPull. An empty result may be waited for, see Park.
 func (p *Pass) Pull(r *PullRequest) (PullResult, error) {
-	q, err := p.checkPull(r)
-	if err != nil {
+	q := &p.looked
+	if err := p.checkPull(q, r); err != nil {
 		return PullResult{}, err
 	}
 	if r.Commit >= 0 || q.member != "" {
@@ -157,11 +157,10 @@ func (p *Pass) Pull(r *PullRequest) (PullResult, error) {
 			return PullResult{}, err
 		}
 	}
-	if res, moved := p.place(&q, r); moved {
+	if res, moved := p.place(q, r); moved {
 		return res, nil
 	}
-	p.looked = q
-	return p.look(&p.looked)
+	return p.look(q)
 }
 
 // bounds is a result without messages.

@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"errors"
-
 	"github.com/metaqio/metaq/message"
 )
 
@@ -64,21 +62,23 @@ func (r *SendRequest) isCopy(d *destination) bool {
 	return r.internal || r.dead != "" || message.IsRetryTopic(d.topic.Name)
 }
 
-// add encodes one message into the batch.
-func (p *Pass) add(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
-	if r.internal {
-		if size, limit := r.size(), p.b.shard.MaxBatch(); size > limit { // else those that are stored with it would fail too
-			return Sent{}, refuse(MessageIllegal, "the message needs %d bytes, and the limit has become %d since it was stored (ring-bytes / 8): "+
-				"it is kept, and goes on after a start with a larger ring-bytes", size, limit)
-		}
+// checkCopy refuses a message of the broker's own that fits into no batch any more: those that are stored with it would fail too.
+func (p *Pass) checkCopy(r *SendRequest) error {
+	if size, limit := r.size(), p.b.shard.MaxBatch(); size > limit {
+		return refuse(MessageIllegal, "the message needs %d bytes, and the limit has become %d since it was stored (ring-bytes / 8): "+
+			"it is kept, and goes on after a start with a larger ring-bytes", size, limit)
 	}
-	sent, err := p.encode(r, d, queueID, info, park)
-	if err == nil || !errors.Is(err, errNoRoom) {
-		return sent, err
+	return nil
+}
+
+// addLean is add for a message whose properties are too full, without the informative ones; it may be errNoRoom.
+func (p *Pass) addLean(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
+	if r.lean {
+		return Sent{}, errNoRoom
 	}
 	r.Properties, r.lean = lean(r.Properties), true
 	*info = scan(r.Properties)
-	return p.encode(r, d, queueID, info, park)
+	return p.add(r, d, queueID, info, park)
 }
 
 // size is more than a copy takes of a batch, in bytes.

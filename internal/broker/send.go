@@ -240,12 +240,13 @@ func checkFlags(r *SendRequest) error {
 	return nil
 }
 
-// encode encodes one message into the batch; it may be errNoRoom.
-func (p *Pass) encode(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
-	rec := message.Record{
-		Topic: d.name, Body: r.Body, QueueID: queueID, Flag: r.Flag, SysFlag: p.sysFlag(r, d), ReconsumeTimes: r.Reconsumed,
-		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost, PreparedOffset: int64(r.prepared),
-	}
+// add encodes one message into the batch; it may be errNoRoom.
+func (p *Pass) add(r *SendRequest, d *destination, queueID int32, info *scanned, park parking) (Sent, error) {
+	var rec message.Record // a literal would be built elsewhere and copied
+	rec.Topic, rec.Body, rec.QueueID, rec.Flag, rec.SysFlag = d.name, r.Body, queueID, r.Flag, p.sysFlag(r, d)
+	rec.BornTime, rec.ReconsumeTimes, rec.PreparedOffset = r.BornTime, r.Reconsumed, int64(r.prepared)
+	rec.BornHost = r.BornHost
+	rec.StoreHost = r.StoreHost
 	target := d
 	if park.on() {
 		target = park.in
@@ -255,7 +256,9 @@ func (p *Pass) encode(r *SendRequest, d *destination, queueID int32, info *scann
 		return Sent{}, refuse(InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", rec.QueueID, target.name, len(target.queues.Queues))
 	}
 	lights, err := p.lightsOf(&r.Properties, info, d, r.internal)
-	if err == nil && !r.isCopy(d) {
+	if err == nil && r.internal {
+		err = p.checkCopy(r)
+	} else if err == nil && !r.isCopy(d) {
 		err = checkProperties(r.Properties, info, len(lights))
 	}
 	if err != nil {
@@ -277,7 +280,7 @@ func (p *Pass) encode(r *SendRequest, d *destination, queueID int32, info *scann
 		dst = park.appendProperty(dst, props, dst[keyAt:keyAt+keyLen])
 	}
 	if len(dst)-props > message.MaxProperties {
-		return Sent{}, errNoRoom
+		return p.addLean(r, d, queueID, info, park)
 	}
 	if dst, err = message.EndRecord(dst, start, props); err != nil {
 		return Sent{}, err

@@ -153,10 +153,10 @@ const (
 	hold // it stops in front of it
 )
 
-// decide says what a pull does with the message at an offset.
-func (q *pull) decide(off message.QueueOffset, props []byte) verdict {
+// decide says what a pull of a split group does with the message at an offset, which its filter wants or not.
+func (q *pull) decide(off message.QueueOffset, props []byte, wanted bool) verdict {
 	switch {
-	case !q.filter.MatchProperties(props):
+	case !wanted:
 		if q.leaves(props) {
 			return hold
 		}

@@ -71,7 +71,7 @@ func (p *Pass) Park(r *PullRequest, q PullResult, reply any) (*Waiting, bool) {
 		return nil, false
 	}
 	w := &Waiting{
-		Reply: reply, pull: p.looked, group: string(r.Group), client: r.Client, began: int64(r.Offset),
+		Reply: reply, pull: p.looked, group: p.looked.group.Name, client: r.Client, began: int64(r.Offset),
 		deadline: time.Now().Add(r.Suspend),
 	}
 	w.pull.offset = q.Next

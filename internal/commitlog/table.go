@@ -77,6 +77,16 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
+// FirstIndex is that of the oldest entry; 0 when there is none. Any goroutine.
+func (l *Log) FirstIndex() uint64 {
+	for _, s := range l.segments() {
+		if first := s.firstIndex.Load(); first != 0 {
+			return first
+		}
+	}
+	return 0
+}
+
 // Drop removes the segments that lie wholly below a position, the oldest first, but never the one that takes the writes. It returns how many
 // went. Readers that are under way keep what they read. Any goroutine.
 func (l *Log) Drop(before message.Position) (n int, err error) {

@@ -102,11 +102,16 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 }
 
 func newEntry(index uint64, d desc) *raftpb.Entry {
-	e := &raftpb.Entry{Term: &d.term, Index: &index}
+	e := &struct { // one allocation for the entry and all that it points to
+		entry       raftpb.Entry
+		term, index uint64
+		data        [descriptorSize]byte
+	}{term: d.term, index: index}
+	e.entry.Term, e.entry.Index = &e.term, &e.index
 	if d.kind == commitlog.KindMessages {
-		e.Data = appendDescriptor(nil, d.pos, int(d.size))
+		e.entry.Data = appendDescriptor(e.data[:0], d.pos, int(d.size))
 	}
-	return e
+	return &e.entry
 }
 
 // older reads descriptors of the entries [lo, hi) from the segments.
@@ -171,19 +176,14 @@ func (s *storage) LastIndex() (uint64, error) { return s.last(), nil }
 // know the term of the entry before it; so when the log does not begin at its
 // beginning any more, the oldest entry that a segment holds is that one.
 func (s *storage) FirstIndex() (uint64, error) {
-	for _, seg := range s.log.Segments() {
-		switch first := seg.FirstIndex; {
-		case first == 0:
-			continue
-		case first >= s.first:
-			return s.first, nil
-		case first > 1:
-			return first + 1, nil
-		default:
-			return first, nil
-		}
+	switch first := s.log.FirstIndex(); {
+	case first == 0, first >= s.first:
+		return s.first, nil
+	case first > 1:
+		return first + 1, nil
+	default:
+		return first, nil
 	}
-	return s.first, nil
 }
 
 // Snapshot implements raft.Storage. A replica that needs one gets a checkpoint by
