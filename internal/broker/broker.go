@@ -147,6 +147,15 @@ type Broker struct {
 
 // Open opens a broker on its data.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
+	b, rec, err := assemble(o)
+	if errors.Is(err, shard.ErrReopen) {
+		return assemble(o)
+	}
+	return b, rec, err
+}
+
+// assemble makes the views, and opens the shard with them.
+func assemble(o Options) (*Broker, commitlog.Recovery, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}

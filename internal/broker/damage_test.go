@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/kv"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -228,4 +230,33 @@ func noteEach(lost map[shard.Lost]bool, gaps ...[]shard.Lost) {
 			}
 		}
 	}
+}
+
+// A store may open and load, and lack keys that only the fold of the log's rest misses.
+func TestViewsThatLackAPartOfTheIndexAreFoldedAgain(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	for round := range 2 {
+		b, _, err := openQuietly(fs)
+		require.NoError(t, err)
+		require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+		b.sendN(t, "T", 3)
+		if round == 1 {
+			fs = fs.CrashClone(vfs.CrashCloneCfg{})
+		}
+		require.NoError(t, b.Close())
+	}
+	s, err := kv.Open(fs, "shard/views", slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	batch, index := s.NewBatch(), []byte("qi")
+	batch.DeleteRange(index, kv.PrefixEnd(index))
+	require.NoError(t, errors.Join(s.Commit(batch, s.Applied()), s.Flush(), s.Close()))
+
+	b, _, err := openQuietly(fs)
+	require.NoError(t, err)
+	defer b.Close()
+	got, err := stored(t, b, map[string]bool{"T": true})
+	require.NoError(t, err)
+	require.Len(t, got, 6)
+	_, err = fs.Stat("shard/views.damaged")
+	require.NoError(t, err)
 }

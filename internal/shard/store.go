@@ -27,6 +27,9 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 	if err == nil {
 		at := s.store.Applied()
 		rec, err = s.openNode(at, s.apply)
+		if errors.Is(err, kv.ErrDamaged) {
+			return rec, s.distrust(err)
+		}
 		if err = s.explainShort(at, err); !errors.Is(err, errUnfit) {
 			return rec, err
 		}
@@ -36,6 +39,21 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 		return rec, err
 	}
 	return s.foldAgain(err)
+}
+
+// ErrReopen says that the store turned out to be damaged when the views had folded a part of the log already. An Open with new views makes it anew.
+var ErrReopen = errors.New("the views are folded again by the next start")
+
+// distrust marks the store as one to be made anew.
+func (s *Shard) distrust(why error) error {
+	s.opts.Log.Warn("the views do not agree with the log", "error", why)
+	b := s.store.NewBatch()
+	b.SetUnfinished(true)
+	err := s.store.CommitKept(b, 0)
+	if err == nil {
+		err = s.store.Flush()
+	}
+	return errors.Join(fmt.Errorf("%w: %w", ErrReopen, why), err)
 }
 
 // loadViews opens the store and has the views read it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/kv"
 	"github.com/metaqio/metaq/internal/waiters"
 	"github.com/metaqio/metaq/message"
 )
@@ -135,7 +136,7 @@ func (q *Queue) grow(no int64) error {
 		if q.Min() >= q.end { // what was there is gone, and need not be in the store: see startAt
 			clear(c[found:])
 		} else if want := int(q.end % chunkEntries); found < want {
-			return fmt.Errorf("index of %s queue %d: chunk %d has %d entries instead of %d", q.topic.Name, q.id, no, found, want)
+			return fmt.Errorf("%w: index of %s queue %d: chunk %d has %d entries instead of %d", kv.ErrDamaged, q.topic.Name, q.id, no, found, want)
 		}
 	}
 	q.mem = append(q.mem, c)
