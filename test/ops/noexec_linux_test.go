@@ -15,7 +15,7 @@ func TestAKernelThatForbidsExecutableMemoryFiles(t *testing.T) {
 	const setting = "/proc/sys/vm/memfd_noexec"
 	ours, err := os.ReadFile(setting)
 	if err != nil {
-		t.Skip("kernels before 6.3 cannot forbid them: ", err)
+		missing(t, "Linux 6.3 or newer, which can forbid executable memory files: "+err.Error())
 	}
 	strictly := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("sh", append([]string{"-c", `test $$ = 1 && echo 2 > "$0" && exec "$@"`, setting}, args...)...)

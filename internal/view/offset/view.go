@@ -24,12 +24,14 @@ type Table struct {
 
 // At is the offset committed for a queue, or None. It knows of commits that were announced.
 func (t *Table) At(queue int32) message.QueueOffset {
-	at := t.folded(queue)
-	if at == None {
+	if t == nil || uint(queue) >= uint(len(t.offsets)) {
 		return None
 	}
-	coming := message.QueueOffset(atomic.LoadInt64(&t.coming[queue]))
-	if coming < 0 {
+	at, coming := t.offsets[queue], message.QueueOffset(atomic.LoadInt64(&t.coming[queue]))
+	switch {
+	case coming == 0 || at == None:
+		return at
+	case coming < 0:
 		return -coming - 1
 	}
 	return max(at, coming-1)
