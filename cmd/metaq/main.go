@@ -15,9 +15,6 @@ const (
 	exitUsage  = 2
 )
 
-// version is set by the linker (see the Makefile).
-var version = "unknown"
-
 func main() {
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }

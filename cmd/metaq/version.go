@@ -3,11 +3,31 @@ package main
 import (
 	"fmt"
 	"runtime"
+	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/internal/daemon"
 )
+
+// version is set by the linker (see the Makefile), or else is what the go command has noted in the binary.
+var version string
+
+func init() {
+	if version == "" {
+		info, _ := debug.ReadBuildInfo()
+		version = moduleVersion(info)
+	}
+}
+
+// moduleVersion is the version that go install was asked for, or that go build took from git, without the v.
+func moduleVersion(info *debug.BuildInfo) string {
+	if info == nil || info.Main.Replace != nil || !strings.HasPrefix(info.Main.Version, "v") {
+		return "unknown"
+	}
+	return info.Main.Version[1:]
+}
 
 func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
