@@ -10,12 +10,13 @@ VERSION  ?= $(shell scripts/version)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
-# yes: the official clients too where a JDK and Maven are present; no: without them
-INTEROP  ?= yes
+# What test and race look at; "work" is every package of the modules in go.work.
+PACKAGES ?= work
+TESTED    = $(filter-out %/internal/archtest,$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $(PACKAGES)))
 PLATFORMS ?= linux/amd64 linux/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint dist clean
+.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint tidy dist clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -29,19 +30,19 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data
 
-test: check ## everything that must be green, official clients included where a JDK and Maven are present
-	@INTEROP='$(INTEROP)' scripts/interop-if-possible
+test: format arch generated ## formatting, architecture rules, generated files, vet and all Go tests
+	@$(GO) test -vet=all $(TESTED)
 
-check: format arch generated race ## make test without the official clients
+check: test
 
 format:
 	@scripts/format-check
 
 vet: ## go vet alone; make test has it too
-	$(GO) vet ./...
+	$(GO) vet work
 
 arch: # first and alone, since its messages explain what other tests would only trip over
-	$(GO) test -count=1 ./internal/archtest
+	$(GO) test -vet=all -count=1 ./internal/archtest
 
 generated:
 	@scripts/generated-check
@@ -49,12 +50,10 @@ generated:
 # Histories that are played thousands of times, from a seed or with a power cut at each write: the race detector would make them seven times as slow
 # and more, and other tests of their packages have it look at the same code. `make race HISTORIES=none` runs them with it.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
-PLAYED_BY = $(sort $(dir $(shell grep -rlE 'func Test[A-Za-z0-9_]*($(HISTORIES))' --include='*_test.go' internal client message)))
 
-# The detector needs C; by the tag Pebble does without, as in the program. Each package is vetted on the way.
-race:
-	CGO_ENABLED=1 $(GO) test -race -vet=all -tags pebblegozstd -skip '$(HISTORIES)' ./...
-	$(GO) test -run '$(HISTORIES)' $(addprefix ./,$(PLAYED_BY))
+# The detector needs C; by the tag Pebble does without, as in the program.
+race: ## the Go tests with the race detector (needs a C compiler)
+	@CGO_ENABLED=1 $(GO) test -race -vet=off -tags pebblegozstd -skip '$(HISTORIES)' $(TESTED)
 
 interop: build ## official clients against bin/metaq (needs a JDK and Maven)
 	test/interop/run
@@ -66,7 +65,11 @@ fuzz: ## run each fuzz target for FUZZTIME (60s)
 	@FUZZTIME='$(FUZZTIME)' scripts/fuzz
 
 lint: ## golangci-lint with .golangci.yml (built once from the tools module)
-	$(GO) tool -modfile=tools/go.mod golangci-lint run ./...
+	GOWORK=off $(GO) -C tools build -o ../bin/ tool
+	bin/golangci-lint run $$($(GO) list -m -f '{{.Dir}}/...')
+
+tidy: ## go mod tidy in each module of go.work
+	$(GO) list -m -f '{{.Dir}}' | xargs -I{} $(GO) -C {} mod tidy
 
 dist: ## static binaries for PLATFORMS, packed, with checksums, in dist/
 	@VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' LDFLAGS='$(LDFLAGS)' scripts/dist

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/require"
 )
 
@@ -34,8 +33,6 @@ func example() Record {
 	}
 }
 
-var compareAddr = cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })
-
 func TestRecordExample(t *testing.T) {
 	want := unhex(t, exampleHex)
 	r := example()
@@ -46,7 +43,7 @@ func TestRecordExample(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, len(want), n)
 	require.NoError(t, got.CheckBody())
-	require.Empty(t, cmp.Diff(r, got, compareAddr))
+	require.Equal(t, r, got)
 
 	got.Body[0]++ // aliases a clone of want
 	require.ErrorIs(t, got.CheckBody(), ErrMalformed)
@@ -127,7 +124,7 @@ func TestRecordVersions(t *testing.T) {
 		var got Record
 		_, err := got.Parse(b)
 		require.NoError(t, err)
-		require.Empty(t, cmp.Diff(r, got, compareAddr))
+		require.Equal(t, r, got)
 	}
 }
 
@@ -213,9 +210,7 @@ func FuzzRecordParse(f *testing.F) {
 		}
 		r.BodyCRC = again.BodyCRC // a body is not checked by Parse
 		r.SysFlag = r.SysFlag&^hostMask | again.SysFlag&hostMask
-		if d := cmp.Diff(r, again, compareAddr); d != "" {
-			t.Fatal(d)
-		}
+		require.Equal(t, r, again)
 	})
 }
 

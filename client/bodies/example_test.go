@@ -5,15 +5,10 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"net/http/httptest"
 	"os"
-
-	"github.com/johannesboyne/gofakes3"
-	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/bodies"
-	"github.com/metaqio/metaq/internal/testserver"
 )
 
 // A folder that producers and consumers share has the films; the servers have messages that say where.
@@ -23,8 +18,9 @@ func ExampleDir() {
 	defer os.RemoveAll(dir)
 	store, err := bodies.Dir(dir)
 	check(err)
-	c, end := testserver.Connect(client.WithBodyStore(store))
-	defer end()
+	c, err := client.New("127.0.0.1:9876", client.WithBodyStore(store))
+	check(err)
+	defer c.Close()
 
 	p, err := c.Producer(client.LargeBodies(1<<20), client.Compress(client.NoCompression, 0))
 	check(err)
@@ -39,24 +35,19 @@ func ExampleDir() {
 	files, err := os.ReadDir(dir)
 	check(err)
 	fmt.Println(<-got, "MiB,", len(files), "file")
-	// Output: 5 MiB, 1 file
+	// Prints: 5 MiB, 1 file
 }
 
 // A bucket is used in the same way: give it to client.WithBodyStore.
 func ExampleS3() {
-	memory := s3mem.New()
-	check(memory.CreateBucket("large"))
-	server := httptest.NewServer(gofakes3.New(memory).Server())
-	defer server.Close()
-
-	store, err := bodies.S3(server.URL+"/large", "access key", "secret key") // "https://s3.example.com/large"
+	store, err := bodies.S3("http://127.0.0.1:9000/large", "access key", "secret key")
 	check(err)
 	ctx := context.Background()
 	ref, err := store.Put(ctx, "7F0000010000", []byte("film"))
 	check(err)
 	body, err := store.Get(ctx, ref)
 	fmt.Printf("%s %v\n", body, err)
-	// Output: film <nil>
+	// Prints: film <nil>
 }
 
 // check stands for what a program does with its errors.

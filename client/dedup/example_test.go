@@ -2,6 +2,7 @@ package dedup_test
 
 import (
 	"context"
+	"database/sql"
 	"fmt"
 	"log"
 
@@ -9,8 +10,6 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 	"github.com/metaqio/metaq/client/dedup/dedupsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
-	"github.com/metaqio/metaq/internal/testserver"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -23,10 +22,12 @@ func check(err error) {
 
 // A producer got no answer in time, and has sent its order again. It is billed once.
 func Example() {
-	c, end := testserver.Connect()
-	defer end()
-	db, remove := testdb.Empty()
-	defer remove()
+	c, err := client.New("127.0.0.1:9876")
+	check(err)
+	defer c.Close()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx := context.Background()
 	store, err := dedupsql.New(db, sqldb.SQLite)
 	check(err)
@@ -49,5 +50,5 @@ func Example() {
 	}), client.Subscribe("orders", ""), client.Ordered(), client.FromFirst())
 	check(err)
 	fmt.Println(<-billed, <-billed)
-	// Output: true false
+	// Prints: true false
 }

@@ -5,27 +5,26 @@ import (
 	"fmt"
 	"log"
 
-	sdktrace "go.opentelemetry.io/otel/sdk/trace"
-	"go.opentelemetry.io/otel/sdk/trace/tracetest"
+	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/oteltrace"
-	"github.com/metaqio/metaq/internal/testserver"
 )
 
-// What a consumer does with a message belongs to the trace of the request that has sent it.
+// What a consumer does with a message belongs to the trace of the request that has sent it. The spans go to the provider
+// that the application has given to otel.SetTracerProvider.
 func Example() {
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(tracetest.NewSpanRecorder())) // yours has an exporter
-	c, end := testserver.Connect(client.WithObserver(oteltrace.New(oteltrace.WithProvider(provider))))
-	defer end()
+	c, err := client.New("127.0.0.1:9876", client.WithObserver(oteltrace.New()))
+	check(err)
+	defer c.Close()
 
-	ctx, request := provider.Tracer("shop").Start(context.Background(), "POST /orders")
+	header := propagation.MapCarrier{"traceparent": "00-0123456789abcdef0123456789abcdef-0123456789abcdef-01"} // of an HTTP request
+	ctx := propagation.TraceContext{}.Extract(context.Background(), header)
 	p, err := c.Producer()
 	check(err)
 	_, err = p.Send(ctx, &client.Message{Topic: "orders", Body: []byte("a book")})
 	check(err)
-	request.End()
 
 	got := make(chan trace.TraceID)
 	_, err = c.Consumer("billing", func(ctx context.Context, _ *client.Delivery) error {
@@ -33,8 +32,8 @@ func Example() {
 		return nil
 	}, client.Subscribe("orders", ""), client.FromFirst())
 	check(err)
-	fmt.Println(<-got == request.SpanContext().TraceID())
-	// Output: true
+	fmt.Println(<-got)
+	// Prints: 0123456789abcdef0123456789abcdef
 }
 
 func check(err error) {

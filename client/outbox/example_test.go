@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"time"
@@ -39,7 +40,7 @@ func Example() {
 	store, err := outboxfile.Open(filepath.Join(dir, "outbox"))
 	check(err)
 	defer store.Close()
-	box, err := outbox.New(p, store, outbox.WithLogger(quiet))
+	box, err := outbox.New(p, store, outbox.WithLogger(slog.New(slog.DiscardHandler)))
 	check(err)
 
 	server.RefuseConnections(true)

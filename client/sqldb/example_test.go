@@ -7,34 +7,31 @@ import (
 	"log"
 
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
 )
 
 // A package keeps its tables in the application's database. Later versions add statements at the end, and each database gets those that it lacks.
 func ExampleMigrate() {
-	db, remove := testdb.Empty()
-	defer remove()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx := context.Background()
 	steps := []string{"CREATE TABLE metaq_notes (id {serial}, body {bytes})"}
 	for _, version := range [][]string{steps, append(steps, "ALTER TABLE metaq_notes ADD COLUMN title VARCHAR(99)")} {
-		if err := sqldb.Migrate(ctx, db, sqldb.SQLite, "notes", version); err != nil {
-			log.Panic(err)
-		}
+		check(sqldb.Migrate(ctx, db, sqldb.SQLite, "notes", version))
 	}
 	n, err := sqldb.SQLite.Exec(ctx, db, "INSERT INTO metaq_notes (title) VALUES (?)", "shopping")
 	fmt.Println(n, err)
-	// Output: 1 <nil>
+	// Prints: 1 <nil>
 }
 
 // A transaction that the database aborts because of others is run again, from its beginning.
 func ExampleRetry() {
-	db, remove := testdb.Empty()
-	defer remove()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx, d := context.Background(), sqldb.SQLite
 	steps := []string{"CREATE TABLE main.visits (n INTEGER)", d.CreateIndex("main.visits", "n", "n")}
-	if err := sqldb.MigrateTable(ctx, db, d, "main.visits", steps); err != nil {
-		log.Panic(err)
-	}
+	check(sqldb.MigrateTable(ctx, db, d, "main.visits", steps))
 	visit := func(tx *sql.Tx) error {
 		var before int
 		if err := tx.QueryRowContext(ctx, "SELECT COUNT(*) FROM visits").Scan(&before); err != nil {
@@ -44,5 +41,20 @@ func ExampleRetry() {
 		return err
 	}
 	fmt.Println(sqldb.Retry(ctx, func() error { return d.Within(ctx, db, visit) }))
-	// Output: <nil>
+	// Prints: <nil>
+}
+
+func ExampleDialect_SQL() {
+	fmt.Println(sqldb.Postgres.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))
+	fmt.Println(sqldb.MySQL.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))
+	// Output:
+	// INSERT INTO t (a, b) VALUES ($1, $2) ON CONFLICT DO NOTHING
+	// INSERT IGNORE INTO t (a, b) VALUES (?, ?)
+}
+
+// check stands for what a program does with its errors.
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
 }

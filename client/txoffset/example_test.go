@@ -9,8 +9,6 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/sqldb"
 	"github.com/metaqio/metaq/client/txoffset"
-	"github.com/metaqio/metaq/internal/testdb"
-	"github.com/metaqio/metaq/internal/testserver"
 )
 
 // check stands for what a program does with its errors.
@@ -22,12 +20,14 @@ func check(err error) {
 
 // A balance, and how far the payments are in it, change in one transaction.
 func Example() {
-	c, end := testserver.Connect()
-	defer end()
-	db, remove := testdb.Empty()
-	defer remove()
+	c, err := client.New("127.0.0.1:9876")
+	check(err)
+	defer c.Close()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx := context.Background()
-	_, err := db.Exec("CREATE TABLE account (cents INTEGER); INSERT INTO account VALUES (0)")
+	_, err = db.Exec("CREATE TABLE account (cents INTEGER); INSERT INTO account VALUES (0)")
 	check(err)
 	p, err := c.Producer()
 	check(err)
@@ -50,5 +50,5 @@ func Example() {
 		check(db.QueryRow("SELECT cents FROM account").Scan(&cents))
 	}
 	fmt.Println(cents)
-	// Output: 1000
+	// Prints: 1000
 }

@@ -27,7 +27,7 @@ type pkg struct {
 var listed []pkg
 
 func TestMain(m *testing.M) {
-	out, err := goList("./...")
+	out, err := goList("work")
 	if err != nil {
 		os.Stderr.WriteString("go list: " + err.Error() + "\n")
 		os.Exit(1)

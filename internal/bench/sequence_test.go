@@ -1,22 +1,23 @@
 package bench
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"pgregory.net/rapid"
 )
 
 func TestSequencesAgainstASet(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		from := rapid.Uint64Range(0, 200).Draw(t, "from")
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		from := random.Uint64N(201)
 		var s sequences
 		s.begin(from)
 		seen := map[uint64]bool{}
 		last, high := from, from
-		for range rapid.IntRange(1, 300).Draw(t, "steps") {
-			n := rapid.Uint64Range(last-min(last, 3), last+4).Draw(t, "n")
+		for range 1 + random.IntN(300) {
+			n := last + 4 - random.Uint64N(5+min(last, 3))
 			got := s.add(n)
 			switch {
 			case n < from:
@@ -34,7 +35,7 @@ func TestSequencesAgainstASet(t *testing.T) {
 			last, high = n+1, max(high, n+1)
 		}
 		require.Equal(t, high-from-uint64(len(seen)), s.missing())
-	})
+	}
 }
 
 func TestSequencesForgetWhatIsComplete(t *testing.T) {

@@ -23,7 +23,7 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/outbox/outboxsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 // A shop sells: each sale is a row of its database, and in the same transaction a message in its outbox. A ledger has an entry for each sale,

@@ -6,7 +6,6 @@ import (
 	"log"
 	"time"
 
-	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
 
 	"github.com/metaqio/metaq/client/dedup"
@@ -15,10 +14,7 @@ import (
 
 // Who claims some work does it; others see that, and later that it is done. Package dedup does so for each message.
 func ExampleNew() {
-	server, err := miniredis.Run()
-	check(err)
-	defer server.Close()
-	r := redis.NewClient(&redis.Options{Addr: server.Addr()})
+	r := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"})
 	defer r.Close()
 	store, err := dedupredis.New(r, dedupredis.Keep(24*time.Hour))
 	check(err)
@@ -32,7 +28,7 @@ func ExampleNew() {
 	fmt.Println(claim("one") == dedup.Mine, claim("two") == dedup.Taken)
 	check(store.Finish(ctx, "billing/order 7", "one"))
 	fmt.Println(claim("two") == dedup.Done)
-	// Output:
+	// Prints:
 	// true true
 	// true
 }

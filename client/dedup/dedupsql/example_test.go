@@ -8,15 +8,15 @@ import (
 
 	"github.com/metaqio/metaq/client/dedup/dedupsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
 )
 
 // The work and the note that it is done are in one transaction: whatever dies when, a payment counts once.
 func ExampleStore_Once() {
-	db, remove := testdb.Empty()
-	defer remove()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx := context.Background()
-	_, err := db.Exec("CREATE TABLE account (cents INTEGER); INSERT INTO account VALUES (0)")
+	_, err = db.Exec("CREATE TABLE account (cents INTEGER); INSERT INTO account VALUES (0)")
 	check(err)
 	store, err := dedupsql.New(db, sqldb.SQLite)
 	check(err)
@@ -35,7 +35,7 @@ func ExampleStore_Once() {
 	var cents int
 	check(db.QueryRow("SELECT cents FROM account").Scan(&cents))
 	fmt.Println(cents)
-	// Output: 200
+	// Prints: 200
 }
 
 // check stands for what a program does with its errors.

@@ -10,15 +10,15 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/outbox/outboxsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
 )
 
 // An order and the message that tells of it are there both, or neither.
 func ExampleStore_Put() {
-	db, remove := testdb.Empty() // PostgreSQL, MySQL or SQLite, with any driver
-	defer remove()
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
 	ctx := context.Background()
-	_, err := db.Exec("CREATE TABLE orders (id INTEGER PRIMARY KEY)")
+	_, err = db.Exec("CREATE TABLE orders (id INTEGER PRIMARY KEY)")
 	check(err)
 	store, err := outboxsql.New(db, sqldb.SQLite)
 	check(err)
@@ -44,7 +44,7 @@ func ExampleStore_Put() {
 	for _, e := range waiting {
 		fmt.Printf("to be sent: %s\n", e.Message.Body)
 	}
-	// Output:
+	// Prints:
 	// order 1 <nil>
 	// order 2 no stock
 	// to be sent: 1

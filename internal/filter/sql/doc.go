@@ -32,4 +32,4 @@
 // Goroutines: none; an Expression may be used by any number. Files: none.
 package sql
 
-//go:generate go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o zz_generated_parser.go grammar.y
+//go:generate env GOWORK=off go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o zz_generated_parser.go grammar.y

@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/sqldb"
 	"github.com/metaqio/metaq/client/txoffset"
-	"github.com/metaqio/metaq/internal/testdb"
 	"github.com/metaqio/metaq/metaqtest"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 	"github.com/metaqio/metaq/client/dedup/dedupsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 func migrated(t *testing.T, db *sql.DB, d sqldb.Dialect, opts ...dedupsql.Option) *dedupsql.Store {

@@ -20,8 +20,8 @@ import (
 	"github.com/metaqio/metaq/client/outbox/outboxfile"
 	"github.com/metaqio/metaq/client/outbox/outboxsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
 	"github.com/metaqio/metaq/metaqtest"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"sync"
@@ -144,22 +143,6 @@ func SQLite(path string, pragmas ...string) (*sql.DB, error) {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
-}
-
-// Empty is an empty SQLite database for an example, which has no *testing.T. remove closes and removes it.
-func Empty() (db *sql.DB, remove func()) {
-	dir, err := os.MkdirTemp("", "metaq-example-")
-	if err == nil {
-		db, err = SQLite(filepath.Join(dir, "example.db"))
-	}
-	if err != nil {
-		panic(err)
-	}
-	return db, func() {
-		if err := errors.Join(db.Close(), os.RemoveAll(dir)); err != nil {
-			panic(err)
-		}
-	}
 }
 
 func must(t *testing.T, err error) {

@@ -1,4 +1,4 @@
-package dedupredis_test
+package outbox_test
 
 import (
 	"testing"

@@ -2,7 +2,6 @@ package sqldb_test
 
 import (
 	"database/sql"
-	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -11,18 +10,10 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-func ExampleDialect_SQL() {
-	fmt.Println(sqldb.Postgres.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))
-	fmt.Println(sqldb.MySQL.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))
-	// Output:
-	// INSERT INTO t (a, b) VALUES ($1, $2) ON CONFLICT DO NOTHING
-	// INSERT IGNORE INTO t (a, b) VALUES (?, ?)
-}
 
 func TestMigrateByManyAtOnce(t *testing.T) {
 	testdb.EachIsolation(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {

@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/outbox/outboxsql"
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 func migrated(t *testing.T, db *sql.DB, d sqldb.Dialect, opts ...outboxsql.Option) *outboxsql.Store {

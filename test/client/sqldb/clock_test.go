@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/sqldb"
-	"github.com/metaqio/metaq/internal/testdb"
+	"github.com/metaqio/metaq/test/testdb"
 )
 
 // The servers of scripts/with-databases are in a zone in which it was 02:30 twice on 25 October 2026.
