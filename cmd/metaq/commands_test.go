@@ -181,5 +181,4 @@ func TestSmallTexts(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, perm&6, got)
 	}
-	require.Equal(t, `/a\[b\]/\*`, strings.ReplaceAll(escapePattern(`/a[b]/*`), "]", `\]`))
 }

@@ -5,7 +5,7 @@
 // results go to stdout as a table or JSON (--output), everything else to stderr, colours and progress only to a terminal.
 //
 // topic*.go, group*.go, message*.go, offset*.go, txn*.go and cluster*.go talk to a server (remote.go has their flags, package admin what they do), bench*.go
-// load one (package bench), log*.go read the disk of a server and outbox*.go that of an application. confirm.go asks before something is destroyed, progress.go is the line on a terminal.
+// load one (package bench), doctor.go and log*.go read the disk of a server (package doctor) and outbox*.go that of an application. confirm.go asks before something is destroyed, progress.go is the line on a terminal.
 //
 // server.go turns the command line into settings and the process's shell (internal/daemon); package server puts a node together and runs it.
 //

@@ -3,37 +3,9 @@ package main
 import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/doctor"
 )
-
-// A state is the result of one check.
-type state string
-
-const (
-	stateOK   state = "ok"
-	stateWarn state = "warn"
-	stateFail state = "fail"
-)
-
-// A finding is what one check says.
-type finding struct {
-	Area  string `json:"area"` // machine, configuration or data
-	Check string `json:"check"`
-	State state  `json:"state"`
-	Found string `json:"found"`
-	Do    string `json:"do,omitempty"` // what to do about it
-}
-
-// findings collects what the checks of one area say.
-type findings struct {
-	area string
-	list []finding
-}
-
-func (f *findings) ok(check, found string) { f.add(stateOK, check, found, "") }
-
-func (f *findings) add(s state, check, found, do string) {
-	f.list = append(f.list, finding{Area: f.area, Check: check, State: s, Found: found, Do: do})
-}
 
 func newDoctor() *cobra.Command {
 	cmd := &cobra.Command{
@@ -52,12 +24,12 @@ func newDoctor() *cobra.Command {
 		if len(args) == 1 {
 			dir = args[0]
 		}
-		list := examine(flags, dir)
+		list := doctor.Examine(flags.sources(), dir)
 		if err := printFindings(cmd, *output, list); err != nil {
 			return err
 		}
 		for _, f := range list {
-			if f.State == stateFail {
+			if f.State == doctor.Fail {
 				return &reportedError{"a check failed"}
 			}
 		}
@@ -66,23 +38,9 @@ func newDoctor() *cobra.Command {
 	return cmd
 }
 
-// examine runs all checks. dir replaces the data folder of the configuration.
-func examine(flags *settingsFlags, dir string) []finding {
-	configuration := &findings{area: "configuration"}
-	settings := checkConfiguration(configuration, flags)
-	if dir != "" {
-		settings.Data = dir
-	}
-	machine := &findings{area: "machine"}
-	checkMachine(machine, settings)
-	data := &findings{area: "data"}
-	checkData(data, settings)
-	return append(append(machine.list, configuration.list...), data.list...)
-}
-
-func printFindings(cmd *cobra.Command, f format, list []finding) error {
+func printFindings(cmd *cobra.Command, f format, list []doctor.Finding) error {
 	w := cmd.OutOrStdout()
-	paint := map[state]text.Color{stateOK: text.FgGreen, stateWarn: text.FgYellow, stateFail: text.FgRed}
+	paint := map[doctor.State]text.Color{doctor.OK: text.FgGreen, doctor.Warn: text.FgYellow, doctor.Fail: text.FgRed}
 	g := grid{Header: []any{"", "check", "found"}}
 	for _, l := range list {
 		g.add(colour(w, paint[l.State], string(l.State)), l.Check, l.Found)

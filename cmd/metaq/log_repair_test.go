@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
@@ -113,7 +114,7 @@ func TestADamagedLogIsRepaired(t *testing.T) {
 	require.Equal(t, exitFailed, code, "nothing was changed")
 	require.Contains(t, stdout, "orders queue 0 offset 7")
 
-	var done []repairedLog
+	var done []doctor.Repair
 	code, stdout, stderr = metaq("log", "repair", dir, "--yes", "--output", "json")
 	require.Equal(t, exitDone, code, stderr)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &done))

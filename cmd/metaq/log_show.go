@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -42,7 +43,7 @@ func newLogShow() *cobra.Command {
 		if f.from < 0 || f.limit < 0 {
 			return usagef("--from and --limit must not be negative")
 		}
-		dirs, err := logDirs(args[0])
+		dirs, err := doctor.Logs(args[0])
 		if err != nil {
 			return err
 		}

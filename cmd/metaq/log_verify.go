@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -50,7 +51,7 @@ func newLogVerify() *cobra.Command {
 	output := outputFlag(cmd)
 	contents := cmd.Flags().Bool("contents", false, "also read each record and command, and check the bodies' own checksums")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		dirs, err := logDirs(args[0])
+		dirs, err := doctor.Logs(args[0])
 		if err != nil {
 			return err
 		}
@@ -102,7 +103,7 @@ func verifyLog(cmd *cobra.Command, dir string, contents bool) (verifiedLog, erro
 		for _, g := range plan.Gaps {
 			l.Lost = append(l.Lost, g.Lost...)
 		}
-		l.lost = plan.lost()
+		l.lost = plan.Lost()
 	}
 	return l, l.verifyContents(contents, line)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/doctor"
 )
 
 // metaq runs a command line.
@@ -151,12 +152,12 @@ func awaitReadyOrEnd(path string, done <-chan error) (ready map[string]any, err 
 }
 
 // diagnose runs the doctor and returns its findings by check.
-func diagnose(t *testing.T, args ...string) (code int, found map[string]finding) {
+func diagnose(t *testing.T, args ...string) (code int, found map[string]doctor.Finding) {
 	t.Helper()
 	code, stdout, _ := metaq(append([]string{"doctor", "--output", "json"}, args...)...)
-	var list []finding
+	var list []doctor.Finding
 	require.NoError(t, json.Unmarshal([]byte(stdout), &list), stdout)
-	found = map[string]finding{}
+	found = map[string]doctor.Finding{}
 	for _, f := range list {
 		found[f.Area+" "+f.Check] = f
 	}
@@ -167,9 +168,9 @@ func TestDoctorOnAFreshFolder(t *testing.T) {
 	dir := t.TempDir()
 	code, found := diagnose(t, filepath.Join(dir, "data"), "--set", "disk-stop-use=100", "--set", "disk-max-use=100")
 	require.Equal(t, exitDone, code, found)
-	require.Equal(t, stateOK, found["data folder"].State)
+	require.Equal(t, doctor.OK, found["data folder"].State)
 	require.Contains(t, found["data folder"].Found, "does not exist yet")
-	require.Equal(t, stateOK, found["configuration settings"].State)
+	require.Equal(t, doctor.OK, found["configuration settings"].State)
 	require.Contains(t, found, "machine kernel")
 	require.Contains(t, found, "machine open files")
 	require.Contains(t, found, "machine disk")
@@ -191,7 +192,7 @@ func TestDoctorOnAUsedFolder(t *testing.T) {
 	segment("00000000000000000000", 100, time.Hour)
 	segment("00000000000000000100", 100, time.Hour)
 	_, found := diagnose(t, dir)
-	require.Equal(t, stateOK, found["data log broker-a"].State)
+	require.Equal(t, doctor.OK, found["data log broker-a"].State)
 	require.Contains(t, found["data log broker-a"].Found, "2 segments")
 	require.Contains(t, found["data lock"].Found, "held by process")
 	require.Contains(t, found["data format"].Found, data.Node.ID)
@@ -200,7 +201,7 @@ func TestDoctorOnAUsedFolder(t *testing.T) {
 	segment("00000000000000000300", 100, -time.Hour)
 	code, found := diagnose(t, dir)
 	require.Equal(t, exitFailed, code)
-	require.Equal(t, stateFail, found["data log broker-a"].State)
+	require.Equal(t, doctor.Fail, found["data log broker-a"].State)
 	require.Contains(t, found["data lock"].Found, "free")
 }
 
@@ -209,19 +210,12 @@ func TestDoctorTellsWhatIsWrong(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "node"), []byte(`{"id":"x","format":9,"needs":"3.0.0"}`), 0o600))
 	code, found := diagnose(t, dir, "--bind", "0.0.0.0")
 	require.Equal(t, exitFailed, code)
-	require.Equal(t, stateFail, found["configuration settings"].State)
+	require.Equal(t, doctor.Fail, found["configuration settings"].State)
 	require.Equal(t, "install metaq 3.0.0 or newer", found["data format"].Do)
 
 	_, stdout, _ := metaq("doctor", dir)
 	require.Contains(t, stdout, "→ install metaq 3.0.0 or newer")
 	require.NotContains(t, stdout, "\x1b[", "no colours where no terminal is")
-
-	f := &findings{}
-	checkClock(f, oldest.Add(-time.Second))
-	require.Equal(t, stateFail, f.list[0].State)
-	f = &findings{}
-	checkOpenFiles(f, 1<<40)
-	require.Equal(t, stateWarn, f.list[0].State)
 }
 
 func TestDoctorFindsDamage(t *testing.T) {
@@ -230,13 +224,13 @@ func TestDoctorFindsDamage(t *testing.T) {
 	l.ok("message send --topic orders --body message --count 30")
 	l.stop()
 	shard, names := filepath.Join(l.data, "broker-a"), filepath.Join(l.data, "nameserver")
-	ask := func() map[string]finding {
+	ask := func() map[string]doctor.Finding {
 		_, found := diagnose(t, l.data, "--set", "disk-stop-use=100", "--set", "disk-max-use=100")
 		return found
 	}
 	found := ask()
 	for _, check := range []string{"log broker-a", "log bytes broker-a", "views broker-a", "newest message"} {
-		require.Equal(t, stateOK, found["data "+check].State, "%s: %v", check, found)
+		require.Equal(t, doctor.OK, found["data "+check].State, "%s: %v", check, found)
 	}
 	require.NotContains(t, found, "data term broker-a")
 
@@ -254,13 +248,13 @@ func TestDoctorFindsDamage(t *testing.T) {
 		require.NoError(t, os.WriteFile(table, b, 0o600))
 	}
 	found = ask()
-	require.Equal(t, stateFail, found["data log bytes broker-a"].State)
+	require.Equal(t, doctor.Fail, found["data log bytes broker-a"].State)
 	require.Contains(t, found["data log bytes broker-a"].Found, "lost: orders queue 0 offset 0")
 	require.Contains(t, found["data log bytes broker-a"].Do, "metaq log repair "+shard+" --dry-run")
-	require.Equal(t, stateWarn, found["data term broker-a"].State)
+	require.Equal(t, doctor.Warn, found["data term broker-a"].State)
 	require.Contains(t, found["data term broker-a"].Do, "nothing is lost")
-	require.Equal(t, stateWarn, found["data views broker-a"].State, found["data views broker-a"])
+	require.Equal(t, doctor.Warn, found["data views broker-a"].State, found["data views broker-a"])
 	require.Contains(t, found["data views broker-a"].Do, "folds the views from it again")
-	require.Equal(t, stateFail, found["data name server"].State)
+	require.Equal(t, doctor.Fail, found["data name server"].State)
 	require.Contains(t, found["data name server"].Found, "line 1")
 }

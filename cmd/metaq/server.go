@@ -68,6 +68,10 @@ func flagHelp(t daemon.Setting) string {
 
 // load reads the configuration from all sources.
 func (f *settingsFlags) load() (daemon.Settings, daemon.Report, error) {
+	return daemon.Load(f.sources())
+}
+
+func (f *settingsFlags) sources() daemon.Sources {
 	given := map[string]string{}
 	for _, name := range serverFlags {
 		if flag := f.flags.Lookup(name); flag.Changed {
@@ -77,7 +81,7 @@ func (f *settingsFlags) load() (daemon.Settings, daemon.Report, error) {
 	f.mu.Lock()
 	set := f.set
 	f.mu.Unlock()
-	return daemon.Load(daemon.Sources{Files: f.files, Environ: os.Environ(), Flags: given, Assignments: set})
+	return daemon.Sources{Files: f.files, Environ: os.Environ(), Flags: given, Assignments: set}
 }
 
 // override changes settings of the running server, by their RocketMQ names or ours, all or none, until it ends. What would

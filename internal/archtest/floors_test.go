@@ -32,7 +32,7 @@ var floors = []room{
 	{path: "internal/eventloop", floor: 1},
 	{path: "internal/filter/sql", floor: 1},
 	{path: "internal/waiters", floor: 1},
-	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server"},
+	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/doctor"},
 
 	{path: "internal/remoting", floor: 2},
 	{path: "internal/raftlog", floor: 2},
@@ -62,6 +62,7 @@ var floors = []room{
 	{path: "internal/grpcdoor", floor: 6},
 
 	{path: "internal/server", floor: 7},
+	{path: "internal/doctor", floor: 7, onlyBy: "cmd"},
 
 	{path: ".", floor: 8},
 	{path: "metaqtest", floor: 8},

@@ -38,7 +38,7 @@ func TestFloorsRule(t *testing.T) {
 		{"generator climbs", "internal/kv:|internal/protocol/gen: internal/kv", "imports point down only"},
 		{"daemon by cmd", "internal/daemon:|cmd/metaq: internal/daemon", ""},
 		{"daemon by the node", "internal/daemon:|internal/server: internal/daemon", ""},
-		{"daemon by the broker", "internal/daemon:|internal/broker: internal/daemon", "which only cmd, internal/server may import"},
+		{"daemon by the broker", "internal/daemon:|internal/broker: internal/daemon", "which only cmd, internal/server, internal/doctor may import"},
 		{"cmd is not a library", "cmd/metaq:|test/cluster: cmd/metaq", "which only nobody may import"},
 		{"client and the log", "internal/commitlog:|client: internal/commitlog", "of ours it may import only"},
 	} {

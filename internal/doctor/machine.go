@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"bytes"
@@ -25,7 +25,7 @@ func checkMachine(f *findings, s daemon.Settings) {
 	checkClock(f, time.Now())
 	checkHugePages(f)
 	if limit, err := daemon.LimitMemory(); err != nil {
-		f.add(stateWarn, "memory", err.Error(), "set GOMEMLIMIT yourself")
+		f.add(Warn, "memory", err.Error(), "set GOMEMLIMIT yourself")
 	} else if limit > 0 {
 		f.ok("memory", fmt.Sprintf("the container's limit leaves %s for the heap", daemon.FormatSize(limit>>20<<20)))
 	}
@@ -34,14 +34,14 @@ func checkMachine(f *findings, s daemon.Settings) {
 func checkKernel(f *findings) {
 	var u unix.Utsname
 	if err := unix.Uname(&u); err != nil {
-		f.add(stateWarn, "kernel", err.Error(), "")
+		f.add(Warn, "kernel", err.Error(), "")
 		return
 	}
 	release := string(bytes.TrimRight(u.Release[:], "\x00"))
 	found := fmt.Sprintf("%s %s, %d processors", runtime.GOOS, release, runtime.NumCPU())
 	if major, _, _ := strings.Cut(release, "."); runtime.GOOS == "linux" {
 		if n, err := strconv.Atoi(major); err == nil && n < 4 {
-			f.add(stateWarn, "kernel", found, "use Linux 4.18 or newer; older ones are not tested")
+			f.add(Warn, "kernel", found, "use Linux 4.18 or newer; older ones are not tested")
 			return
 		}
 	}
@@ -52,13 +52,13 @@ func checkKernel(f *findings) {
 func checkOpenFiles(f *findings, connections int) {
 	var r unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &r); err != nil {
-		f.add(stateWarn, "open files", err.Error(), "")
+		f.add(Warn, "open files", err.Error(), "")
 		return
 	}
 	const besides = 512 // segments, the views' store, listeners
 	found := fmt.Sprintf("up to %d", r.Max)
 	if connections > 0 && r.Max < uint64(connections)+besides {
-		f.add(stateWarn, "open files", found, fmt.Sprintf("raise the limit (ulimit -Hn, LimitNOFILE=) above %d, or lower max-connections (%d)",
+		f.add(Warn, "open files", found, fmt.Sprintf("raise the limit (ulimit -Hn, LimitNOFILE=) above %d, or lower max-connections (%d)",
 			connections+besides, connections))
 		return
 	}
@@ -69,30 +69,30 @@ func checkOpenFiles(f *findings, connections int) {
 func checkDisk(f *findings, s daemon.Settings) {
 	dir, err := existingParent(s.Data)
 	if err != nil {
-		f.add(stateWarn, "disk", err.Error(), "")
+		f.add(Warn, "disk", err.Error(), "")
 		return
 	}
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		f.add(stateWarn, "disk", fmt.Sprintf("%s: %v", dir, err), "")
+		f.add(Warn, "disk", fmt.Sprintf("%s: %v", dir, err), "")
 		return
 	}
 	blocks, free := int64(st.Blocks), int64(st.Bavail)
 	if blocks == 0 {
-		f.add(stateWarn, "disk", dir+": the size of its disk is unknown", "")
+		f.add(Warn, "disk", dir+": the size of its disk is unknown", "")
 		return
 	}
 	use := int(100 - 100*free/blocks)
 	found := fmt.Sprintf("%s: %s free, %d %% in use", dir, gib(free*int64(st.Bsize)), use)
 	switch {
 	case s.DiskStopUse > 0 && use > s.DiskStopUse:
-		f.add(stateFail, "disk", found, fmt.Sprintf("free some space: sends are refused above %d %% (disk-stop-use)", s.DiskStopUse))
+		f.add(Fail, "disk", found, fmt.Sprintf("free some space: sends are refused above %d %% (disk-stop-use)", s.DiskStopUse))
 	case s.DiskMaxUse > 0 && use > s.DiskMaxUse:
-		f.add(stateWarn, "disk", found, fmt.Sprintf("free some space: old segments are dropped early above %d %% (disk-max-use)", s.DiskMaxUse))
+		f.add(Warn, "disk", found, fmt.Sprintf("free some space: old segments are dropped early above %d %% (disk-max-use)", s.DiskMaxUse))
 	case free*int64(st.Bsize) < 2*s.SegmentBytes:
-		f.add(stateWarn, "disk", found, "there is no room for two segments (segment-bytes)")
+		f.add(Warn, "disk", found, "there is no room for two segments (segment-bytes)")
 	case st.Files > 0 && st.Ffree < 1000:
-		f.add(stateWarn, "disk", fmt.Sprintf("%s, but it takes only %d more files", found, st.Ffree), "remove files that nobody needs: a server makes new ones all the time")
+		f.add(Warn, "disk", fmt.Sprintf("%s, but it takes only %d more files", found, st.Ffree), "remove files that nobody needs: a server makes new ones all the time")
 	default:
 		f.ok("disk", found)
 	}
@@ -124,11 +124,11 @@ var oldest = time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
 func checkClock(f *findings, now time.Time) {
 	found := now.Format(time.RFC3339)
 	if now.Before(oldest) {
-		f.add(stateFail, "clock", found, "the clock is wrong: set it, or messages get wrong times")
+		f.add(Fail, "clock", found, "the clock is wrong: set it, or messages get wrong times")
 		return
 	}
 	if synced, known := clockSynchronized(); known && !synced {
-		f.add(stateWarn, "clock", found+", not kept in step by the kernel", "run chronyd or systemd-timesyncd, unless the host does it")
+		f.add(Warn, "clock", found+", not kept in step by the kernel", "run chronyd or systemd-timesyncd, unless the host does it")
 		return
 	}
 	f.ok("clock", found)
@@ -142,7 +142,7 @@ func checkHugePages(f *findings) {
 	}
 	mode := strings.TrimSpace(string(b))
 	if strings.Contains(mode, "[always]") {
-		f.add(stateWarn, "huge pages", mode, "madvise gives steadier latency: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled")
+		f.add(Warn, "huge pages", mode, "madvise gives steadier latency: echo madvise > /sys/kernel/mm/transparent_hugepage/enabled")
 		return
 	}
 	f.ok("huge pages", mode)

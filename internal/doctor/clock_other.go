@@ -1,6 +1,6 @@
 //go:build !linux
 
-package main
+package doctor
 
 // clockSynchronized is unknown here.
 func clockSynchronized() (synced, known bool) { return false, false }

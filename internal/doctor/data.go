@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"errors"
@@ -15,22 +15,22 @@ import (
 )
 
 // checkConfiguration loads the configuration as a server would, and goes on with the defaults when it is wrong.
-func checkConfiguration(f *findings, flags *settingsFlags) daemon.Settings {
-	s, report, err := flags.load()
+func checkConfiguration(f *findings, sources daemon.Sources) daemon.Settings {
+	s, report, err := daemon.Load(sources)
 	for _, note := range report.Notes {
 		f.ok("configuration", note)
 	}
 	for _, warning := range report.Warnings {
-		f.add(stateWarn, "configuration", warning, "")
+		f.add(Warn, "configuration", warning, "")
 	}
 	if problems, ok := errors.AsType[*daemon.ProblemsError](err); ok {
 		for _, p := range problems.Problems {
-			f.add(stateFail, "settings", p, "")
+			f.add(Fail, "settings", p, "")
 		}
 		return daemon.Defaults()
 	}
 	if err != nil {
-		f.add(stateFail, "settings", err.Error(), "")
+		f.add(Fail, "settings", err.Error(), "")
 		return daemon.Defaults()
 	}
 	f.ok("settings", fmt.Sprintf("fine; %d of %d are set", len(report.Origins), len(daemon.Table)))
@@ -49,10 +49,10 @@ func checkData(f *findings, s daemon.Settings) {
 		f.ok("folder", dir+" does not exist yet; the first start makes it")
 		return
 	case err != nil:
-		f.add(stateFail, "folder", err.Error(), "give a folder that this user can read, with --data")
+		f.add(Fail, "folder", err.Error(), "give a folder that this user can read, with --data")
 		return
 	case !info.IsDir():
-		f.add(stateFail, "folder", dir+" is not a folder", "give a folder with --data")
+		f.add(Fail, "folder", dir+" is not a folder", "give a folder with --data")
 		return
 	}
 	checkWritable(f, dir)
@@ -60,7 +60,7 @@ func checkData(f *findings, s daemon.Settings) {
 	pid, held, err := daemon.HolderOf(dir)
 	switch {
 	case err != nil:
-		f.add(stateWarn, "lock", err.Error(), "")
+		f.add(Warn, "lock", err.Error(), "")
 	case held:
 		f.ok("lock", fmt.Sprintf("held by process %d: a server is running", pid))
 	default:
@@ -69,7 +69,7 @@ func checkData(f *findings, s daemon.Settings) {
 	checkNames(f, filepath.Join(dir, "nameserver"))
 	logs, err := filepath.Glob(filepath.Join(escapePattern(dir), "*", "log"))
 	if err != nil {
-		f.add(stateWarn, "log", err.Error(), "")
+		f.add(Warn, "log", err.Error(), "")
 		return
 	}
 	for _, log := range logs {
@@ -81,12 +81,12 @@ func checkData(f *findings, s daemon.Settings) {
 func checkWritable(f *findings, dir string) {
 	err := unix.Access(dir, unix.W_OK|unix.X_OK)
 	if errors.Is(err, unix.EROFS) {
-		f.add(stateFail, "folder", dir+" is on a file system that is mounted read-only: nothing can be stored, a server serves reads only",
+		f.add(Fail, "folder", dir+" is on a file system that is mounted read-only: nothing can be stored, a server serves reads only",
 			"see why (dmesg; Linux does that after errors of the disk), and mount it for writing: mount -o remount,rw MOUNTPOINT")
 		return
 	}
 	if err != nil {
-		f.add(stateFail, "folder", fmt.Sprintf("%s cannot be written: %v", dir, err), "correct its owner or mode")
+		f.add(Fail, "folder", fmt.Sprintf("%s cannot be written: %v", dir, err), "correct its owner or mode")
 		return
 	}
 	f.ok("folder", dir+" can be written")
@@ -97,11 +97,11 @@ func checkNode(f *findings, dir string) {
 	_, newer := errors.AsType[*daemon.FormatError](err)
 	switch {
 	case newer:
-		f.add(stateFail, "format", err.Error(), "install metaq "+n.Needs+" or newer")
+		f.add(Fail, "format", err.Error(), "install metaq "+n.Needs+" or newer")
 	case errors.Is(err, fs.ErrNotExist):
 		f.ok("format", "no node file: no server has used this folder")
 	case err != nil:
-		f.add(stateFail, "format", err.Error(), "restore the file from a backup; its id names this node in a cluster")
+		f.add(Fail, "format", err.Error(), "restore the file from a backup; its id names this node in a cluster")
 	default:
 		f.ok("format", fmt.Sprintf("%d, node %s", n.Format, n.ID))
 	}
@@ -112,14 +112,14 @@ func checkSegments(f *findings, log string, now time.Time) {
 	check := "log " + filepath.Base(filepath.Dir(log))
 	list, err := logSegments(log)
 	if err != nil {
-		f.add(stateFail, check, err.Error(), "correct its owner or mode")
+		f.add(Fail, check, err.Error(), "correct its owner or mode")
 		return
 	}
 	var bytes int64
 	var newest time.Time
 	for i, one := range list {
 		if i > 0 && one.start > list[i-1].start+message.Position(list[i-1].size) {
-			f.add(stateFail, check, fmt.Sprintf("%s: bytes %d to %d are missing before %s", log, int64(list[i-1].start)+list[i-1].size, one.start, filepath.Base(one.path)),
+			f.add(Fail, check, fmt.Sprintf("%s: bytes %d to %d are missing before %s", log, int64(list[i-1].start)+list[i-1].size, one.start, filepath.Base(one.path)),
 				"restore the file from a backup, or start without the messages in it: metaq log repair "+filepath.Dir(log))
 		}
 		bytes += one.size
@@ -130,9 +130,9 @@ func checkSegments(f *findings, log string, now time.Time) {
 	found := fmt.Sprintf("%d segments, %s", len(list), gib(bytes))
 	switch {
 	case len(list) == 0:
-		f.add(stateWarn, check, log+" holds no segment", "")
+		f.add(Warn, check, log+" holds no segment", "")
 	case newest.After(now.Add(time.Minute)):
-		f.add(stateFail, check, fmt.Sprintf("%s; written %s in the future", found, newest.Sub(now).Round(time.Second)),
+		f.add(Fail, check, fmt.Sprintf("%s; written %s in the future", found, newest.Sub(now).Round(time.Second)),
 			"the clock went back: set it, or messages get times before those of older ones")
 	default:
 		f.ok(check, found)
