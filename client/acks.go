@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -41,7 +42,7 @@ func (r *Receiver) hold(ctx context.Context, ds []*Delivery) (release func()) {
 
 // ack acknowledges messages of one broker.
 func (r *Receiver) ack(ctx context.Context, ds []*Delivery) error {
-	err := r.insist(ctx, ds[0].lease, func(ctx context.Context, k *link) error { return r.ackOnce(ctx, k, ds) })
+	err := r.insist(ctx, ds[0].lease, func(ctx context.Context, k *cluster.Link) error { return r.ackOnce(ctx, k, ds) })
 	_, refused := errors.AsType[*ServerError](err)
 	switch {
 	case err == nil:
@@ -61,22 +62,22 @@ func (r *Receiver) ack(ctx context.Context, ds []*Delivery) error {
 	return errors.Join(r.ack(ctx, ds[:half]), r.ack(ctx, ds[half:]))
 }
 
-func (r *Receiver) ackOnce(ctx context.Context, k *link, ds []*Delivery) error {
+func (r *Receiver) ackOnce(ctx context.Context, k *cluster.Link, ds []*Delivery) error {
 	r.mu.Lock()
-	code, h, body := int32(protocol.ReqAckMessage), header(noHeader{}), []byte(nil)
+	code, h, body := int32(protocol.ReqAckMessage), cluster.Header(cluster.NoHeader{}), []byte(nil)
 	if len(ds) == 1 {
 		h = ds[0].lease.ackRequest()
 	} else {
 		code, body = protocol.ReqBatchAckMessage, protocol.AppendStandardJSON(nil, batchAck(ds))
 	}
 	r.mu.Unlock()
-	_, err := r.m.c.ask(ctx, k, code, h, body)
+	_, err := r.m.c.links.Ask(ctx, k, code, h, body)
 	return err
 }
 
 func (l *lease) ackRequest() *protocol.AckMessageRequest {
 	return &protocol.AckMessageRequest{
-		ConsumerGroup: []byte(l.from.r.m.group), Topic: []byte(l.topic()), QueueId: l.queue, ExtraInfo: l.receipt(), Offset: l.offset, Bname: []byte(l.from.name),
+		ConsumerGroup: []byte(l.from.r.m.group), Topic: []byte(l.topic()), QueueId: l.queue, ExtraInfo: l.receipt(), Offset: l.offset, Bname: []byte(l.from.Name),
 	}
 }
 
@@ -88,7 +89,7 @@ func batchAck(ds []*Delivery) *protocol.BatchAckRequest {
 		queue                            int32
 		start, popped, invisible, revive int64
 	}
-	req := &protocol.BatchAckRequest{BrokerName: ds[0].lease.from.name}
+	req := &protocol.BatchAckRequest{BrokerName: ds[0].lease.from.Name}
 	by := map[pop]int{}
 	for _, d := range ds {
 		l := d.lease
@@ -113,12 +114,12 @@ func batchAck(ds []*Delivery) *protocol.BatchAckRequest {
 }
 
 // insist asks a broker until it answers, as long as the message is ours.
-func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Context, *link) error) error {
+func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Context, *cluster.Link) error) error {
 	for rest := firstRest; ; rest = min(2*rest, maxRest) {
 		err := func() error {
 			ctx, cancel := context.WithTimeout(ctx, r.m.c.o.timeout)
 			defer cancel()
-			k, err := r.m.known(ctx, l.from.broker)
+			k, err := r.m.known(ctx, l.from.Broker)
 			if err != nil {
 				return err
 			}
@@ -135,8 +136,8 @@ func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Contex
 
 // hide has a message come again after another time.
 func (r *Receiver) hide(ctx context.Context, l *lease, d time.Duration) error {
-	err := r.insist(ctx, l, func(ctx context.Context, k *link) error {
-		answer, err := r.m.c.ask(ctx, k, protocol.ReqChangeMessageInvisibletime, r.hideRequest(l, d), nil)
+	err := r.insist(ctx, l, func(ctx context.Context, k *cluster.Link) error {
+		answer, err := r.m.c.links.Ask(ctx, k, protocol.ReqChangeMessageInvisibletime, r.hideRequest(l, d), nil)
 		if err != nil {
 			return err
 		}
@@ -153,7 +154,7 @@ func (r *Receiver) hideRequest(l *lease, d time.Duration) *protocol.ChangeInvisi
 	defer r.mu.Unlock()
 	return &protocol.ChangeInvisibleTimeRequest{
 		ConsumerGroup: []byte(l.from.r.m.group), Topic: []byte(l.topic()), QueueId: l.queue, ExtraInfo: l.receipt(), Offset: l.offset,
-		InvisibleTime: d.Milliseconds(), Bname: []byte(l.from.name),
+		InvisibleTime: d.Milliseconds(), Bname: []byte(l.from.Name),
 	}
 }
 
@@ -171,9 +172,9 @@ func (r *Receiver) hidden(l *lease, answer *protocol.Command, d time.Duration) e
 }
 
 // giveBack has a message come again that the application does not get. Should that fail, it comes when its time is over.
-func (r *Receiver) giveBack(k *link, d *Delivery, after time.Duration) {
+func (r *Receiver) giveBack(k *cluster.Link, d *Delivery, after time.Duration) {
 	if k != nil {
-		_ = k.Oneway(r.m.c.request(protocol.ReqChangeMessageInvisibletime, r.hideRequest(d.lease, after), nil))
+		_ = k.Oneway(r.m.c.links.Request(protocol.ReqChangeMessageInvisibletime, r.hideRequest(d.lease, after), nil))
 	}
 }
 
@@ -200,8 +201,8 @@ func (r *Receiver) keep() {
 }
 
 // due gives what has to be renewed now. What was not renewed in time is over.
-func (r *Receiver) due(now time.Time) map[*broker][]*lease {
-	due := map[*broker][]*lease{}
+func (r *Receiver) due(now time.Time) map[*cluster.Broker][]*lease {
+	due := map[*cluster.Broker][]*lease{}
 	var over []*lease
 	r.mu.Lock()
 	for l := range r.out {
@@ -212,7 +213,7 @@ func (r *Receiver) due(now time.Time) map[*broker][]*lease {
 			over = append(over, l)
 		case left < r.m.o.invisible/2 && l.until.Before(l.got.Add(r.m.o.renew)):
 			l.renewal = make(chan struct{})
-			due[l.from.broker] = append(due[l.from.broker], l)
+			due[l.from.Broker] = append(due[l.from.Broker], l)
 		}
 	}
 	r.mu.Unlock()
@@ -223,7 +224,7 @@ func (r *Receiver) due(now time.Time) map[*broker][]*lease {
 }
 
 // renew has messages stay ours.
-func (r *Receiver) renew(b *broker, due []*lease) {
+func (r *Receiver) renew(b *cluster.Broker, due []*lease) {
 	ctx, cancel := context.WithTimeout(r.m.ctx, r.m.c.o.timeout)
 	defer cancel()
 	k, err := r.m.known(ctx, b)
@@ -233,7 +234,7 @@ func (r *Receiver) renew(b *broker, due []*lease) {
 			continue
 		}
 		d := min(r.m.o.invisible, time.Until(l.got.Add(r.m.o.renew)))
-		cmd := r.m.c.request(protocol.ReqChangeMessageInvisibletime, r.hideRequest(l, max(d, 0)), nil)
+		cmd := r.m.c.links.Request(protocol.ReqChangeMessageInvisibletime, r.hideRequest(l, max(d, 0)), nil)
 		k.GoWithin(r.m.c.o.timeout, cmd, func(answer *protocol.Command, err error) { r.renewed(l, answer, err, d) })
 	}
 }
@@ -241,7 +242,7 @@ func (r *Receiver) renew(b *broker, due []*lease) {
 // renewed takes the answer to a renewal. If there was none, the next one is soon.
 func (r *Receiver) renewed(l *lease, answer *protocol.Command, err error, d time.Duration) {
 	if err == nil && answer.Code != protocol.RespSuccess {
-		err = serverError(protocol.ReqChangeMessageInvisibletime, l.from.address(), answer)
+		err = serverError(protocol.ReqChangeMessageInvisibletime, l.from.Address(), answer)
 	}
 	if err == nil {
 		err = r.hidden(l, answer, d)
@@ -252,9 +253,9 @@ func (r *Receiver) renewed(l *lease, answer *protocol.Command, err error, d time
 	r.mu.Unlock()
 	switch {
 	case errors.Is(err, ErrExpired):
-		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.unwrap(l.from.sub.Topic), "queue", l.queue, "offset", l.offset, "error", err)
+		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "queue", l.queue, "offset", l.offset, "error", err)
 		r.over(l, err)
 	case err != nil:
-		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.unwrap(l.from.sub.Topic), "offset", l.offset, "error", err)
+		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "offset", l.offset, "error", err)
 	}
 }

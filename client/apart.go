@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -52,15 +54,19 @@ const (
 	piecesAtOnce = 4       // that are on their way: each has to arrive before its time is over, on a slow line too
 )
 
+// learnFrom is from what size of a body on the brokers are asked, once each, how much they take.
+const learnFrom = 256 << 10
+
 // fitBody makes sure that the servers take the body of a parcel: one that is too large is kept apart, if the producer may do that.
 func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
 	if len(pc.body) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
 		return nil
 	}
-	limit, err := p.c.largest(ctx, pc.topic)
+	limit, err := p.c.routes.Largest(ctx, pc.topic)
 	if err != nil {
 		return err
 	}
+	limit = min(limit, compress.MaxSize)
 	if p.o.apartAt > 0 {
 		limit = min(limit, p.o.apartAt-1)
 	}
@@ -71,8 +77,8 @@ func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
 		return invalid("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
 			len(pc.body), limit)
 	}
-	if len(pc.body) > maxUnpacked {
-		return invalid("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), maxUnpacked)
+	if len(pc.body) > compress.MaxSize {
+		return invalid("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), compress.MaxSize)
 	}
 	return p.putApart(ctx, pc)
 }
@@ -81,7 +87,7 @@ func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
 func (p *Producer) putApart(ctx context.Context, pc *parcel) error {
 	if pc.sysFlag == 0 { // batches have plain members, so it may not be compressed yet
 		var err error
-		if pc.body, pc.sysFlag, err = pack(pc.body, p.o.compression); err != nil {
+		if pc.body, pc.sysFlag, err = compress.Pack(pc.body, compressions[p.o.compression]); err != nil {
 			return err
 		}
 	}
@@ -140,7 +146,7 @@ func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error
 	if err := json.Unmarshal(stored, &a); err != nil {
 		return nil, 0, fmt.Errorf("read where a body is: %w", err)
 	}
-	if a.Size < 0 || a.Size > maxUnpacked || len(a.Pieces) > 1+maxUnpacked/pieceSize {
+	if a.Size < 0 || a.Size > compress.MaxSize || len(a.Pieces) > 1+compress.MaxSize/pieceSize {
 		return nil, 0, fmt.Errorf("a body that is kept apart has %d bytes in %d pieces, more than allowed", a.Size, len(a.Pieces))
 	}
 	var body []byte
@@ -172,31 +178,31 @@ func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error
 
 // fetchPiece reads one message of [TopicBodies].
 func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, error) {
-	topic := c.o.wrap(TopicBodies)
-	if _, err := c.routes.get(ctx, topic); err != nil {
+	topic := c.o.ns.Wrap(TopicBodies)
+	if _, err := c.routes.Get(ctx, topic); err != nil {
 		return nil, goneOr(err)
 	}
-	b := c.routes.broker(at.Broker)
+	b := c.routes.Broker(at.Broker)
 	if b == nil {
 		return nil, fmt.Errorf("get a large body: %w: broker %s is not there", ErrNoQueue, at.Broker)
 	}
-	k, err := b.link(ctx, c)
+	k, err := b.Link(ctx)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.o.timeout)
 	defer cancel()
-	answer, err := k.Call(ctx, c.request(protocol.ReqPullMessage, &protocol.PullMessageRequest{
+	answer, err := k.Call(ctx, c.links.Request(protocol.ReqPullMessage, &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(admin.ConsumerGroup), Topic: []byte(topic), QueueId: at.Queue, QueueOffset: at.Offset, MaxMsgNums: 1, SysFlag: pullSubscription,
 		Subscription: []byte(protocol.SubscribeAll), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(at.Broker), Lo: true,
 	}, nil))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("get a large body from %s: %w", k.addr, err)
+		return nil, fmt.Errorf("get a large body from %s: %w", k.Addr, err)
 	case answer.Code == protocol.RespPullNotFound, answer.Code == protocol.RespPullOffsetMoved, answer.Code == protocol.RespPullRetryImmediately:
 		return nil, fmt.Errorf("%w: there is nothing at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
 	case answer.Code != protocol.RespSuccess:
-		return nil, serverError(protocol.ReqPullMessage, k.addr, answer)
+		return nil, serverError(protocol.ReqPullMessage, k.Addr, answer)
 	}
 	d, err := parseDelivery(bytes.Clone(answer.Body))
 	if err != nil {
@@ -206,4 +212,12 @@ func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, e
 		return nil, fmt.Errorf("%w: another message is at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
 	}
 	return d.Body, nil
+}
+
+// goneOr makes an error say that a body is gone, if that is what it says.
+func goneOr(err error) error {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoTopic) {
+		return errors.Join(ErrNoBody, err)
+	}
+	return err
 }

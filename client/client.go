@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -15,17 +13,16 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // Client is one application at one cluster. Producers and consumers are made from it and share its connections.
 type Client struct {
 	o      options
 	id     string
-	names  []string // name servers
-	name   atomic.Int32
-	links  links
-	routes routes
+	links  *cluster.Links
+	routes *cluster.Routes
 
 	ctx     context.Context //nolint:containedctx // the client's own life
 	cancel  context.CancelFunc
@@ -52,54 +49,28 @@ const DefaultPort = "9876"
 // semicolons. It does not connect, so it fails only for what can never work ([ErrInvalid]).
 func New(servers string, opts ...Option) (*Client, error) {
 	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, held: map[heldQueue]*lane{}, wake: make(chan struct{}, 1)}
-	for s := range strings.FieldsFuncSeq(servers, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
-		addr, err := serverAddress(s)
-		if err != nil {
-			return nil, err
-		}
-		c.names = append(c.names, addr)
+	names, err := cluster.ParseServers(servers, DefaultPort)
+	if err != nil {
+		return nil, invalid("%w", err)
 	}
-	if len(c.names) == 0 {
+	if len(names) == 0 {
 		return nil, invalid("no server is given")
 	}
 	if err := errors.Join(c.o.errs...); err != nil {
 		return nil, err
 	}
-	c.id = localAddress(c.names[0]) + "@" + c.o.name
+	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.links = links{c: c, by: map[string]*link{}}
-	c.routes = routes{c: c, by: map[string]*route{}, brokers: map[string]*broker{}, asking: map[string]*question{}}
+	c.links = cluster.NewLinks(cluster.Options{
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked},
+		Access:        c.o.access, Log: c.o.log, Refusal: serverError,
+	})
+	c.routes = cluster.NewRoutes(c.links, names, c.queuesChanged)
 	if err := c.beginTrace(); err != nil {
 		return nil, err
 	}
 	c.running.Go(c.tend)
 	return c, nil
-}
-
-// serverAddress checks an address and completes its port.
-func serverAddress(s string) (string, error) {
-	host, port, err := net.SplitHostPort(s)
-	if err != nil {
-		host, port = strings.Trim(s, "[]"), DefaultPort
-		if _, notIP := netip.ParseAddr(host); notIP != nil && strings.ContainsAny(host, ":/") {
-			return "", invalid("server %q is not host:port: %w", s, err)
-		}
-	}
-	return net.JoinHostPort(cmp.Or(host, "localhost"), port), nil
-}
-
-// localAddress is the address by which this machine reaches a server: administrators know it by that. Nothing is sent.
-func localAddress(server string) string {
-	conn, err := net.Dial("udp", server)
-	if err != nil {
-		return "127.0.0.1"
-	}
-	defer conn.Close()
-	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
-	if err != nil {
-		return "127.0.0.1"
-	}
-	return host
 }
 
 // ID is the id by which servers and administrators know this client.
@@ -114,8 +85,7 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	at := c.name.Load() // the one that answered last first
-	made, err := admin.Connect(ctx, strings.Join(slices.Concat(c.names[at:], c.names[:at]), ";"), admin.Options{
+	made, err := admin.Connect(ctx, strings.Join(c.routes.Servers(), ";"), admin.Options{
 		Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, AccessKey: c.o.access.AccessKey, SecretKey: c.o.access.SecretKey,
 	})
 	if err != nil {
@@ -164,33 +134,10 @@ func (c *Client) Close() error {
 	if admin != nil {
 		_ = admin.Close() // it has no error to give
 	}
-	c.routes.mu.Lock() // who asks after this sees that the context has ended
 	c.cancel()
-	c.routes.mu.Unlock()
-	c.links.close()
+	c.routes.Close()
 	c.running.Wait()
 	return errors.Join(errs...)
-}
-
-// askNames asks the name servers, the one that answered last first.
-func (c *Client) askNames(ctx context.Context, code int32, h header, into any) error {
-	start := c.name.Load()
-	var problems []error
-	for i := range c.names {
-		at := (int(start) + i) % len(c.names)
-		try, cancel := context.WithTimeout(ctx, c.o.timeout/time.Duration(len(c.names)))
-		err := c.callInto(try, c.names[at], code, h, nil, into)
-		cancel()
-		if err == nil || answered(err, protocol.RespTopicNotExist) {
-			c.name.Store(int32(at))
-			return err
-		}
-		if ctx.Err() != nil {
-			return c.closedOr(err)
-		}
-		problems = append(problems, err)
-	}
-	return fmt.Errorf("%w: %w", ErrNoServer, errors.Join(problems...))
 }
 
 // closedOr is [ErrClosed] for an error that came because the client is closed.
@@ -215,9 +162,9 @@ func (c *Client) tend() {
 		case <-beat.C:
 			c.beat(true)
 		case <-refresh.C:
-			for _, r := range c.routes.known() {
-				if _, err := c.routes.fresh(c.ctx, r.topic); err != nil && c.ctx.Err() == nil {
-					c.o.log.Warn("cannot ask where a topic is; it stays where it was", "topic", c.o.unwrap(r.topic), "error", err)
+			for _, topic := range c.routes.Topics() {
+				if _, err := c.routes.Fresh(c.ctx, topic); err != nil && c.ctx.Err() == nil {
+					c.o.log.Warn("cannot ask where a topic is; it stays where it was", "topic", c.o.ns.Unwrap(topic), "error", err)
 				}
 			}
 		}

@@ -24,7 +24,7 @@ func (m *member) commit(ctx context.Context) {
 			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
 		}
 	}
-	if err := m.file.write(); err != nil {
+	if err := m.file.Write(); err != nil {
 		m.c.o.log.Warn("cannot write the progress of a broadcast member; it is tried again", "error", err)
 	}
 }
@@ -87,7 +87,7 @@ func (l *lane) save(ctx context.Context, last bool) error {
 func (l *lane) store(ctx context.Context, at int64) error {
 	m := l.m
 	if m.file != nil {
-		m.file.set(l.key, at)
+		m.file.Set(l.key, at)
 	}
 	if !m.onServer() {
 		return nil
@@ -96,9 +96,9 @@ func (l *lane) store(ctx context.Context, at int64) error {
 	if err != nil {
 		return err
 	}
-	_, err = m.c.ask(ctx, k, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+	_, err = m.c.links.Ask(ctx, k, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
 		ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
-		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.name), Lo: true,
+		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.Name), Lo: true,
 	}, nil)
 	return err
 }

@@ -121,13 +121,13 @@ func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bo
 
 // Workers is how many handlers run at the same time at most: default 20.
 func Workers(n int) ConsumerOption {
-	return named("Workers", func(o *consumerOptions) { o.positive("Workers", n, &o.workers) })
+	return named("Workers", func(o *consumerOptions) { o.workers = positive(&o.errs, "Workers", n) })
 }
 
 // MaxAttempts is how often a message is handled before it is a dead letter, the first time included. Default: what the server says for the
 // group (17 times), and without end if Ordered.
 func MaxAttempts(n int) ConsumerOption {
-	return named("MaxAttempts", func(o *consumerOptions) { o.positive("MaxAttempts", min(n, math.MaxInt32), &o.attempts) })
+	return named("MaxAttempts", func(o *consumerOptions) { o.attempts = positive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
 }
 
 // Buffer bounds what is fetched ahead for each queue: default 4,096 messages, 16 MiB, and 8,192 offsets from the oldest message that is not done
@@ -135,8 +135,8 @@ func MaxAttempts(n int) ConsumerOption {
 // application may have that are neither acknowledged nor put off.
 func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	return func(o *consumerOptions) {
-		o.positive("Buffer", messages, &o.buffer)
-		o.positive("Buffer", int(min(bytes, span)), new(int))
+		o.buffer = positive(&o.errs, "Buffer", messages)
+		positive(&o.errs, "Buffer", min(bytes, span))
 		o.bufferBytes, o.span = bytes, span
 	}
 }
@@ -158,12 +158,7 @@ func BalanceByServer() ConsumerOption {
 
 // CommitEvery is how often the server hears what was consumed: default 5 s. It is also told on Close.
 func CommitEvery(d time.Duration) ConsumerOption {
-	return named("CommitEvery", func(o *consumerOptions) {
-		if d <= 0 {
-			o.errs = append(o.errs, invalid("CommitEvery: %v is not more than 0", d))
-		}
-		o.commit = d
-	})
+	return named("CommitEvery", func(o *consumerOptions) { o.commit = positive(&o.errs, "CommitEvery", d) })
 }
 
 // ManualCommit has a [Puller] commit only when [Puller.Commit] is called.
@@ -173,12 +168,7 @@ func ManualCommit() ConsumerOption {
 
 // StuckAfter is how long a handler may run before that is logged, once, with the message's id: default 15 min. It is not interrupted.
 func StuckAfter(d time.Duration) ConsumerOption {
-	return named("StuckAfter", func(o *consumerOptions) {
-		if d <= 0 {
-			o.errs = append(o.errs, invalid("StuckAfter: %v is not more than 0", d))
-		}
-		o.stuck = d
-	})
+	return named("StuckAfter", func(o *consumerOptions) { o.stuck = positive(&o.errs, "StuckAfter", d) })
 }
 
 // Grace is how long Close, and the loss of a queue, wait for handlers that run: default 30 s. After that their contexts end, and what they had in
@@ -206,21 +196,7 @@ func Invisible(d time.Duration) ConsumerOption {
 // Renew has a [Receiver] prolong that time in the background while the application works on a message, until limit after it was received: then it
 // comes again, for whoever works on it may hang.
 func Renew(limit time.Duration) ConsumerOption {
-	return named("Renew", func(o *consumerOptions) {
-		if limit <= 0 {
-			o.errs = append(o.errs, invalid("Renew: %v is not more than 0", limit))
-		}
-		o.renew = limit
-	})
-}
-
-// positive sets a number that must be more than nothing.
-func (o *consumerOptions) positive(name string, n int, into *int) {
-	if n <= 0 {
-		o.errs = append(o.errs, invalid("%s: %d is not more than 0", name, n))
-		return
-	}
-	*into = n
+	return named("Renew", func(o *consumerOptions) { o.renew = positive(&o.errs, "Renew", limit) })
 }
 
 func newConsumerOptions(opts []ConsumerOption) consumerOptions {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
@@ -38,7 +39,7 @@ func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, er
 		switch {
 		case ctx.Err() != nil || !p.again(err):
 		case p.awaits(ctx, pc, err):
-			wait := redial / 2
+			wait := cluster.Redial / 2
 			if absence == nil {
 				wait = p.patience(err, try) // another broker may be there
 			}
@@ -77,7 +78,7 @@ func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
 	case p.gate.isClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
 		return false
 	}
-	return len(p.c.routes.all()) > 0 // else the address may be wrong, which is better said at once
+	return len(p.c.routes.All()) > 0 // else the address may be wrong, which is better said at once
 }
 
 // again tells whether a message may be sent again after an error.
@@ -118,7 +119,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	if err := p.choose(ctx, pc, time.Now()); err != nil {
 		return Sent{}, err
 	}
-	k, err := pc.to.link(ctx, p.c)
+	k, err := pc.to.Link(ctx)
 	if err != nil {
 		p.trouble(pc)
 		return Sent{}, err
@@ -140,8 +141,8 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 
 // trouble notes that a broker did not answer. Where the topic is may have changed as well.
 func (p *Producer) trouble(pc *parcel) {
-	pc.to.failed(time.Now())
-	p.c.routes.soon(pc.topic)
+	pc.to.Failed(time.Now())
+	p.c.routes.Soon(pc.topic)
 }
 
 // judge reads the answer to an attempt.
@@ -150,29 +151,29 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
-		err := serverError(protocol.ReqSendMessageV2, k.addr, answer)
+		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
 		if answered(err, elsewhere...) {
 			p.trouble(pc)
 		}
 		if answered(err, noQueue) {
-			p.c.routes.doubt(pc.topic)
+			p.c.routes.Doubt(pc.topic)
 		}
 		return Sent{}, err
 	}
-	pc.to.works()
+	pc.to.Works()
 	if p.o.fastest {
-		pc.to.took(time.Since(pc.began))
+		pc.to.Took(time.Since(pc.began))
 	}
 	if pc.makes {
-		p.c.routes.soon(pc.topic)
+		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse
 	if err := h.Decode(&answer.Ext); err != nil {
-		return Sent{}, fmt.Errorf("read answer of %s: %w", k.addr, err)
+		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	return Sent{
 		ID: pc.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,
-		Queue: Queue{Topic: pc.m.Topic, Broker: pc.to.name, ID: int(h.QueueId)}, Unsafe: answer.Code != protocol.RespSuccess,
+		Queue: Queue{Topic: pc.m.Topic, Broker: pc.to.Name, ID: int(h.QueueId)}, Unsafe: answer.Code != protocol.RespSuccess,
 	}, nil
 }
 
@@ -187,8 +188,8 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 		p.finish(pc, Sent{}, fmt.Errorf("send to %s: %w", pc.m.Topic, err))
 		return
 	}
-	pc.ctx, pc.link = ctx, pc.to.conn.Load()
-	if pc.link == nil || pc.link.Err() != nil {
+	pc.ctx, pc.link = ctx, pc.to.Conn()
+	if pc.link == nil {
 		go p.rest(ctx, pc, 0)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
+	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -56,7 +57,7 @@ func (d *Delivery) open(ctx context.Context, c *Client) (err error) {
 		}
 	}
 	if flag&message.FlagCompressed != 0 {
-		if body, err = unpack(body, flag); err != nil {
+		if body, err = compress.Unpack(body, flag); err != nil {
 			return fmt.Errorf("%w: %w", ErrNoBody, err)
 		}
 	}

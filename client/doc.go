@@ -43,16 +43,15 @@
 // # Files
 //
 //	client.go, options.go, errors.go      the client
-//	links.go, brokers.go, routes.go       connections, brokers, and where topics are
 //	heartbeat.go, inspect.go              what servers are told, and what they ask
-//	message.go, delivery.go, codec.go     messages, sent and received; sign.go signs requests
+//	message.go, delivery.go               messages, sent and received
 //	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, transaction.go, request.go
 //	member.go, share.go, balance.go, lock.go    being in a group; consumer_options.go, consumer_check.go
-//	origin.go, offsets.go, commit.go, progress.go    where a queue begins, and how far it is
+//	origin.go, offsets.go, commit.go      where a queue begins, and how far it is
 //	lane.go, pull.go                      one queue
 //	consumer.go, crowd.go, orderly.go, retry.go    handlers; puller.go
 //	receiver.go, round.go, poll.go, lease.go, acks.go    messages that are ours for a while: asking for them, their receipts, and what is said of them
 //	apart.go                              bodies that are stored apart from their messages (see package bodies for stores)
-//	limits.go                             how large a body each server takes
 //	observe.go, trace.go                  telling others: observers, and RocketMQ's message traces
+//	internal/                             connections and routes (cluster), compress, namespace, progress
 package client

@@ -5,19 +5,20 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
 // What can go wrong. Errors of this package wrap one of these, or the context's error, or an error of a server ([ServerError]).
 var (
 	// ErrClosed says that the client, producer or consumer is closed.
-	ErrClosed = errors.New("closed")
+	ErrClosed = cluster.ErrClosed
 	// ErrInvalid says that a message or an option is not valid. Nothing was sent.
 	ErrInvalid = errors.New("invalid")
 	// ErrNoServer says that no name server answered.
-	ErrNoServer = errors.New("no name server answers")
+	ErrNoServer = cluster.ErrNoServer
 	// ErrNoTopic says that the topic does not exist, and that the servers do not make it by themselves.
-	ErrNoTopic = errors.New("topic does not exist")
+	ErrNoTopic = cluster.ErrNoTopic
 	// ErrNoQueue says that the topic has no queue that may be used so: no permission, or no broker with it is registered.
 	ErrNoQueue = errors.New("topic has no usable queue")
 	// ErrFull says that too much is under way (option [MaxInFlight]), and that the producer was told not to wait.

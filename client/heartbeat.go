@@ -7,19 +7,20 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // beat tells all connected brokers which groups we are in; again, or only those who do not know the present state.
 func (c *Client) beat(again bool) {
-	for _, b := range c.routes.all() {
-		if k := b.conn.Load(); k != nil && k.Err() == nil {
+	for _, b := range c.routes.All() {
+		if k := b.Conn(); k != nil {
 			if again {
-				k.greeted.Store(0)
+				k.Greeted.Store(0)
 			}
 			if err := c.greet(c.ctx, k); err != nil && c.ctx.Err() == nil {
-				c.o.log.Warn("a broker does not take our heartbeat", "broker", b.name, "error", err)
+				c.o.log.Warn("a broker does not take our heartbeat", "broker", b.Name, "error", err)
 			}
 		}
 	}
@@ -27,24 +28,24 @@ func (c *Client) beat(again bool) {
 
 // greet makes sure that the server of a connection knows our groups. Who pulls, locks, or asks for the members of a group before that is
 // refused.
-func (c *Client) greet(ctx context.Context, k *link) error {
-	if state := c.state.Load(); state == 0 || k.greeted.Load() == state {
+func (c *Client) greet(ctx context.Context, k *cluster.Link) error {
+	if state := c.state.Load(); state == 0 || k.Greeted.Load() == state {
 		return nil
 	}
 	select { // one after the other: an older heartbeat must not come last
-	case k.greeting <- struct{}{}:
-		defer func() { <-k.greeting }()
+	case k.Greeting <- struct{}{}:
+		defer func() { <-k.Greeting }()
 	case <-ctx.Done():
-		return fmt.Errorf("heartbeat to %s: %w", k.addr, ctx.Err())
+		return fmt.Errorf("heartbeat to %s: %w", k.Addr, ctx.Err())
 	}
 	state := c.state.Load()
-	if k.greeted.Load() == state {
+	if k.Greeted.Load() == state {
 		return nil
 	}
-	if _, err := c.ask(ctx, k, protocol.ReqHeartBeat, noHeader{}, protocol.AppendJSON(nil, c.groups())); err != nil {
+	if _, err := c.links.Ask(ctx, k, protocol.ReqHeartBeat, cluster.NoHeader{}, protocol.AppendJSON(nil, c.groups())); err != nil {
 		return err
 	}
-	k.greeted.Store(state)
+	k.Greeted.Store(state)
 	return nil
 }
 
@@ -54,16 +55,16 @@ func (c *Client) unregister(h *protocol.UnregisterClientRequest) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.o.timeout)
 	defer cancel()
 	var telling sync.WaitGroup
-	for _, b := range c.routes.all() {
-		if k := b.conn.Load(); k != nil && k.Err() == nil {
+	for _, b := range c.routes.All() {
+		if k := b.Conn(); k != nil {
 			telling.Go(func() {
 				select { // a heartbeat that still names the group must not come later
-				case k.greeting <- struct{}{}:
-					defer func() { <-k.greeting }()
+				case k.Greeting <- struct{}{}:
+					defer func() { <-k.Greeting }()
 				case <-ctx.Done():
 				}
-				if _, err := c.ask(ctx, k, protocol.ReqUnregisterClient, h, nil); err != nil {
-					c.o.log.Debug("a broker was not told that we leave a group; it will notice", "broker", b.name, "error", err)
+				if _, err := c.links.Ask(ctx, k, protocol.ReqUnregisterClient, h, nil); err != nil {
+					c.o.log.Debug("a broker was not told that we leave a group; it will notice", "broker", b.Name, "error", err)
 				}
 			})
 		}

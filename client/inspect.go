@@ -17,9 +17,7 @@ func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protoc
 	if len(group) == 0 {
 		group, _ = cmd.Ext.Get("group")
 	}
-	c.mu.Lock()
-	m := c.members[string(group)]
-	c.mu.Unlock()
+	m := c.member(string(group))
 	if m == nil {
 		return cmd.Reply(protocol.RespSystemError, fmt.Sprintf("the client %s does not consume as %s", c.id, group))
 	}
@@ -45,7 +43,7 @@ func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protoc
 func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	info := &protocol.ConsumerRunningInfo{Properties: map[string]string{
 		"PROP_CONSUMEORDERLY": strconv.FormatBool(m.o.ordered), "PROP_CONSUME_TYPE": string(m.kind), "PROP_THREADPOOL_CORE_SIZE": strconv.Itoa(m.o.workers),
-		"PROP_NAMESERVER_ADDR": m.c.names[m.c.name.Load()], "PROP_CLIENT_VERSION": "metaq", "PROP_CONSUMER_START_TIMESTAMP": strconv.FormatInt(m.joined.UnixMilli(), 10),
+		"PROP_NAMESERVER_ADDR": m.c.routes.Servers()[0], "PROP_CLIENT_VERSION": "metaq", "PROP_CONSUMER_START_TIMESTAMP": strconv.FormatInt(m.joined.UnixMilli(), 10),
 	}}
 	table := map[protocol.MessageQueue]queueInfo{}
 	for _, l := range m.all() {
@@ -96,7 +94,7 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	if name, ok := cmd.Ext.Get("brokerName"); ok {
 		d.Broker = string(name)
 	}
-	d.Topic = m.c.o.unwrap(d.Topic)
+	d.Topic = m.c.o.ns.Unwrap(d.Topic)
 	m.running.Go(func() {
 		start := time.Now()
 		result := protocol.ConsumeMessageDirectlyResult{AutoCommit: true, Order: m.o.ordered, ConsumeResult: "CR_SUCCESS"}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -17,7 +18,7 @@ type lane struct {
 	m     *member
 	key   protocol.MessageQueue // as the servers know it
 	queue Queue                 // as the application does
-	b     *broker
+	b     *cluster.Broker
 	sub   *protocol.SubscriptionData // nil for all
 
 	ctx    context.Context //nolint:containedctx // ends when the queue is lost
@@ -62,10 +63,10 @@ type batch struct {
 // take gives the index of the next message that nobody has begun with, or one that is too large.
 func (b *batch) take() int { return int(b.taken.Add(1) - 1) }
 
-func newLane(m *member, key protocol.MessageQueue, b *broker) *lane {
+func newLane(m *member, key protocol.MessageQueue, b *cluster.Broker) *lane {
 	l := &lane{
 		m: m, key: key, b: b, sub: m.subs[key.Topic], idle: make(chan struct{}, 1), committing: make(chan struct{}, 1), committed: -1,
-		queue: Queue{Topic: m.c.o.unwrap(key.Topic), Broker: key.BrokerName, ID: int(key.QueueId)},
+		queue: Queue{Topic: m.c.o.ns.Unwrap(key.Topic), Broker: key.BrokerName, ID: int(key.QueueId)},
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(m.ctx))
 	return l

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -29,17 +30,17 @@ type lease struct {
 }
 
 // read takes what the answer to a pop says.
-func (s *source) read(k *link, cmd *protocol.Command) ([]*Delivery, error) {
+func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Delivery, error) {
 	switch cmd.Code {
 	case protocol.RespSuccess:
 	case protocol.RespPollingTimeout:
 		return nil, nil
 	default:
-		return nil, serverError(protocol.ReqPopMessage, k.addr, cmd)
+		return nil, serverError(protocol.ReqPopMessage, k.Addr, cmd)
 	}
 	var h protocol.PopMessageResponse
 	if err := h.Decode(&cmd.Ext); err != nil {
-		return nil, fmt.Errorf("read answer of %s: %w", k.addr, err)
+		return nil, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	body := slices.Clone(cmd.Body) // the answer's memory is used again
 	count := 0
@@ -63,9 +64,9 @@ func (s *source) read(k *link, cmd *protocol.Command) ([]*Delivery, error) {
 		l.from, l.got, l.until = s, now, now.Add(s.r.m.o.invisible)
 		d.lease = l
 		d.fill(&rec)
-		d.Topic, d.Broker = s.r.m.c.o.unwrap(s.sub.Topic), s.name
+		d.Topic, d.Broker = s.r.m.c.o.ns.Unwrap(s.sub.Topic), s.Name
 		if err := l.fill(&h, &rec, &leases[max(i-1, 0)]); err != nil {
-			return nil, fmt.Errorf("read receipt of message %s from %s: %w", d.ID(), k.addr, err)
+			return nil, fmt.Errorf("read receipt of message %s from %s: %w", d.ID(), k.Addr, err)
 		}
 		if s.r.m.o.ordered {
 			d.Attempt = l.attempt(h.OrderCountInfo)
@@ -73,7 +74,7 @@ func (s *source) read(k *link, cmd *protocol.Command) ([]*Delivery, error) {
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
 		if !wanted(s.sub, d) {
-			_ = k.Oneway(s.r.m.c.request(protocol.ReqAckMessage, l.ackRequest(), nil)) // else it comes again, and is left out again
+			_ = k.Oneway(s.r.m.c.links.Request(protocol.ReqAckMessage, l.ackRequest(), nil)) // else it comes again, and is left out again
 			continue
 		}
 		got = append(got, d)
@@ -182,5 +183,5 @@ func (l *lease) attempt(counts []byte) int {
 
 // receipt is the text of it.
 func (l *lease) receipt() []byte {
-	return fmt.Appendf(nil, "%d %d %d %d %d %s %d %d", l.start, l.popped, l.invisible, l.revive, l.kind, l.from.name, l.queue, l.offset)
+	return fmt.Appendf(nil, "%d %d %d %d %d %s %d %d", l.start, l.popped, l.invisible, l.revive, l.kind, l.from.Name, l.queue, l.offset)
 }

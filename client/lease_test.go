@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -16,7 +17,7 @@ func FuzzReceipt(f *testing.F) {
 	f.Add("", "0 33 17", int32(3), int64(42))
 	f.Add("0 1 1 0 0 b 0 9223372036854775807", "", int32(0), int64(0))
 	f.Fuzz(func(t *testing.T, text, starts string, queue int32, offset int64) {
-		s := &source{broker: &broker{name: "broker-a"}, r: &Receiver{m: &member{group: "G"}}, sub: &protocol.SubscriptionData{Topic: "T"}}
+		s := &source{Broker: &cluster.Broker{Name: "broker-a"}, r: &Receiver{m: &member{group: "G"}}, sub: &protocol.SubscriptionData{Topic: "T"}}
 		rec := message.Record{Topic: []byte("T"), QueueID: queue, QueueOffset: message.QueueOffset(offset)}
 		if text != "" {
 			rec.Properties = message.AppendProperty(nil, message.PropertyPopReceipt, text)

@@ -33,8 +33,8 @@ func newLingerer(p *Producer) *lingerer { return &lingerer{p: p, bags: map[bagKe
 // add puts a parcel into a bag, which leaves when it is full or its time has come.
 func (l *lingerer) add(ctx context.Context, pc *parcel) {
 	if l.p.o.pick != nil || pc.m.OrderKey != "" {
-		r, err := l.p.c.routes.get(ctx, pc.topic)
-		if err != nil || len(r.write) == 0 {
+		r, err := l.p.c.routes.Get(ctx, pc.topic)
+		if err != nil || len(r.Write) == 0 {
 			l.p.start(ctx, pc) // which tries again, or fails with a good reason
 			return
 		}

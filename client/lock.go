@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -16,7 +17,7 @@ const (
 )
 
 // lock takes or renews the locks of lanes, all on one broker. Which we got is seen by lane.ours.
-func (m *member) lock(ctx context.Context, b *broker, lanes []*lane) error {
+func (m *member) lock(ctx context.Context, b *cluster.Broker, lanes []*lane) error {
 	ctx, cancel := context.WithTimeout(ctx, m.c.o.timeout)
 	defer cancel()
 	k, err := m.known(ctx, b)
@@ -24,13 +25,13 @@ func (m *member) lock(ctx context.Context, b *broker, lanes []*lane) error {
 		return err
 	}
 	asked := time.Now() // the server's time runs from when it answers: ours is over first
-	answer, err := m.c.ask(ctx, k, protocol.ReqLockBatchMq, noHeader{}, m.lockBody(lanes))
+	answer, err := m.c.links.Ask(ctx, k, protocol.ReqLockBatchMq, cluster.NoHeader{}, m.lockBody(lanes))
 	if err != nil {
 		return err
 	}
 	var got protocol.LockBatchResponse
 	if err := protocol.ParseJSON(answer.Body, &got); err != nil {
-		return fmt.Errorf("read locks of %s: %w", b.name, err)
+		return fmt.Errorf("read locks of %s: %w", b.Name, err)
 	}
 	for _, l := range lanes {
 		if slices.Contains(got.LockOKMQSet, l.key) {
@@ -57,9 +58,9 @@ func (m *member) unlock(l *lane) {
 	}
 	ctx, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout)
 	defer cancel()
-	k, err := l.b.link(ctx, m.c)
+	k, err := l.b.Link(ctx)
 	if err == nil {
-		err = k.Oneway(m.c.request(protocol.ReqUnlockBatchMq, noHeader{}, m.lockBody([]*lane{l})))
+		err = k.Oneway(m.c.links.Request(protocol.ReqUnlockBatchMq, cluster.NoHeader{}, m.lockBody([]*lane{l})))
 	}
 	if err != nil {
 		m.c.o.log.Debug("cannot unlock a queue; its lock ends by itself", "queue", l.queue, "error", err)
@@ -82,13 +83,13 @@ func (m *member) keepLocks() {
 		m.c.mu.Lock()
 		lanes := m.held()
 		m.c.mu.Unlock()
-		byBroker := map[*broker][]*lane{}
+		byBroker := map[*cluster.Broker][]*lane{}
 		for _, l := range append(lanes, m.all()...) {
 			byBroker[l.b] = append(byBroker[l.b], l)
 		}
 		for b, lanes := range byBroker {
 			if err := m.lock(m.c.ctx, b, lanes); err != nil && m.c.ctx.Err() == nil {
-				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.name, "error", err)
+				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.Name, "error", err)
 			}
 			for _, l := range lanes {
 				if !l.ours(time.Now()) {

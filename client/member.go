@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/progress"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -32,7 +34,7 @@ type member struct {
 	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
 	paused  atomic.Bool
 	origin  origin
-	file    *progressFile // of a broadcast member, or nil
+	file    *progress.File // of a broadcast member, or nil
 	stats   consumerStats
 	joined  time.Time
 	leaving sync.Once
@@ -65,7 +67,7 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 		return nil, invalid("group: %w", err)
 	}
 	m := &member{
-		c: c, o: o, kind: kind, group: c.o.wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
+		c: c, o: o, kind: kind, group: c.o.ns.Wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
 		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1),
 	}
@@ -74,7 +76,7 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 		if err := message.ValidTopic(s.topic); err != nil {
 			return nil, invalid("Subscribe: %w", err)
 		}
-		topic := c.o.wrap(s.topic)
+		topic := c.o.ns.Wrap(s.topic)
 		if m.subs[topic] != nil {
 			return nil, invalid("Subscribe: %s is subscribed twice", s.topic)
 		}
@@ -89,8 +91,8 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 	}
 	var err error
 	if o.progressFile != "" {
-		if m.file, err = openProgress(o.progressFile); err != nil {
-			return nil, err
+		if m.file, err = progress.Open(o.progressFile); err != nil {
+			return nil, invalid("ProgressFile: %w", err)
 		}
 	}
 	m.find = m.share
@@ -129,7 +131,7 @@ func (m *member) register(life func()) error {
 	case c.closing:
 		return fmt.Errorf("client: %w", ErrClosed)
 	case c.members[m.group] != nil:
-		return invalid("this client consumes as group %s already; another client can join it", c.o.unwrap(m.group))
+		return invalid("this client consumes as group %s already; another client can join it", c.o.ns.Unwrap(m.group))
 	}
 	c.members[m.group] = m
 	c.changed()
@@ -191,7 +193,7 @@ func (m *member) run() {
 			continue
 		}
 		if m.ctx.Err() == nil {
-			m.c.o.log.Debug("queues are not all shared yet", "group", m.c.o.unwrap(m.group), "error", err)
+			m.c.o.log.Debug("queues are not all shared yet", "group", m.c.o.ns.Unwrap(m.group), "error", err)
 		}
 		share.Reset(again)
 		again = min(2*again, shareLater)
@@ -250,18 +252,23 @@ func (m *member) ready(ctx context.Context) error {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		if m.problem != nil {
-			return fmt.Errorf("group %s has no queues yet: %w: %w", m.c.o.unwrap(m.group), ctx.Err(), m.problem)
+			return fmt.Errorf("group %s has no queues yet: %w: %w", m.c.o.ns.Unwrap(m.group), ctx.Err(), m.problem)
 		}
-		return fmt.Errorf("group %s has no queues yet: %w", m.c.o.unwrap(m.group), ctx.Err())
+		return fmt.Errorf("group %s has no queues yet: %w", m.c.o.ns.Unwrap(m.group), ctx.Err())
 	}
+}
+
+// member gives our member of a group, or nil.
+func (c *Client) member(group string) *member {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.members[group]
 }
 
 // membersChanged has the queues of a group shared anew.
 func (c *Client) membersChanged(cmd *protocol.Command) {
 	group, _ := cmd.Ext.Get("consumerGroup")
-	c.mu.Lock()
-	m := c.members[string(group)]
-	c.mu.Unlock()
+	m := c.member(string(group))
 	if m != nil {
 		m.soon()
 	}
@@ -283,10 +290,7 @@ func (m *member) leave(ctx context.Context) error {
 	m.cancel()
 	m.running.Wait()
 	m.mu.Lock()
-	lanes := make([]*lane, 0, len(m.lanes))
-	for _, l := range m.lanes {
-		lanes = append(lanes, l)
-	}
+	lanes := slices.Collect(maps.Values(m.lanes))
 	m.lanes = nil
 	m.mu.Unlock()
 	var leaving sync.WaitGroup
@@ -296,7 +300,7 @@ func (m *member) leave(ctx context.Context) error {
 		leaving.Go(func() { errs[i] = l.leave(ctx) })
 	}
 	leaving.Wait()
-	errs = append(errs, m.file.write())
+	errs = append(errs, m.file.Write())
 	m.c.mu.Lock()
 	if m.c.members[m.group] == m {
 		delete(m.c.members, m.group)

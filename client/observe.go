@@ -67,7 +67,7 @@ func (m *member) watched(ctx context.Context, d *Delivery) (inner context.Contex
 	var told []func(error)
 	for _, o := range m.c.o.observers {
 		var fn func(error)
-		if ctx, fn = o.Handling(ctx, m.c.o.unwrap(m.group), d); fn != nil {
+		if ctx, fn = o.Handling(ctx, m.c.o.ns.Unwrap(m.group), d); fn != nil {
 			told = append(told, fn)
 		}
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -14,13 +17,13 @@ import (
 func (l *lane) stored(ctx context.Context, young bool) (int64, error) {
 	switch {
 	case l.m.file != nil:
-		return l.m.file.get(l.key), nil
+		return l.m.file.Get(l.key), nil
 	case !l.m.onServer():
 		return -1, nil
 	}
 	at, err := l.offset(ctx, protocol.ReqQueryConsumerOffset, &protocol.QueryConsumerOffsetRequest{
 		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId,
-		SetZeroIfNotFound: young, Bname: []byte(l.b.name), Lo: true,
+		SetZeroIfNotFound: young, Bname: []byte(l.b.Name), Lo: true,
 	})
 	if answered(err, protocol.RespQueryNotFound) {
 		return -1, nil
@@ -34,39 +37,39 @@ func (m *member) onServer() bool { return m.file == nil && (!m.o.broadcast || m.
 // earliest asks for the oldest message that the queue has.
 func (l *lane) earliest(ctx context.Context) (int64, error) {
 	return l.offset(ctx, protocol.ReqGetMinOffset, &protocol.GetMinOffsetRequest{
-		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Bname: []byte(l.b.name), Lo: true,
+		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Bname: []byte(l.b.Name), Lo: true,
 	})
 }
 
 // bound asks for the end of the queue.
 func (l *lane) bound(ctx context.Context) (int64, error) {
 	return l.offset(ctx, protocol.ReqGetMaxOffset, &protocol.GetMaxOffsetRequest{
-		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Committed: true, Bname: []byte(l.b.name), Lo: true,
+		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Committed: true, Bname: []byte(l.b.Name), Lo: true,
 	})
 }
 
 // at asks for the first message that was stored at a time or later.
 func (l *lane) at(ctx context.Context, t time.Time) (int64, error) {
 	return l.offset(ctx, protocol.ReqSearchOffsetByTimestamp, &protocol.SearchOffsetRequest{
-		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Timestamp: t.UnixMilli(), Bname: []byte(l.b.name), Lo: true,
+		Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, Timestamp: t.UnixMilli(), Bname: []byte(l.b.Name), Lo: true,
 	})
 }
 
 // offset asks the broker for a number. All answers to such questions have the same field.
-func (l *lane) offset(ctx context.Context, code int32, h header) (int64, error) {
+func (l *lane) offset(ctx context.Context, code int32, h cluster.Header) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.m.c.o.timeout)
 	defer cancel()
 	k, err := l.m.known(ctx, l.b)
 	if err != nil {
 		return 0, err
 	}
-	answer, err := l.m.c.ask(ctx, k, code, h, nil)
+	answer, err := l.m.c.links.Ask(ctx, k, code, h, nil)
 	if err != nil {
 		return 0, err
 	}
 	var r protocol.GetMaxOffsetResponse
 	if err := r.Decode(&answer.Ext); err != nil {
-		return 0, fmt.Errorf("read answer of %s: %w", l.b.name, err)
+		return 0, fmt.Errorf("read answer of %s: %w", l.b.Name, err)
 	}
 	return r.Offset, nil
 }
@@ -75,11 +78,7 @@ func (l *lane) offset(ctx context.Context, code int32, h header) (int64, error) 
 func (m *member) all() []*lane {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	lanes := make([]*lane, 0, len(m.lanes))
-	for _, l := range m.lanes {
-		lanes = append(lanes, l)
-	}
-	return lanes
+	return slices.Collect(maps.Values(m.lanes))
 }
 
 // offsetsReset follows an administrator who has reset the offsets of a group.
@@ -91,9 +90,7 @@ func (c *Client) offsetsReset(cmd *protocol.Command) {
 		c.o.log.Warn("a server resets offsets in a way that is not understood", "error", err)
 		return
 	}
-	c.mu.Lock()
-	m := c.members[h.Group]
-	c.mu.Unlock()
+	m := c.member(h.Group)
 	if m == nil {
 		return
 	}

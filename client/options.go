@@ -8,10 +8,10 @@ import (
 	"net"
 	"os"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/namespace"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -27,7 +27,7 @@ type options struct {
 	heartbeat time.Duration
 	refresh   time.Duration
 	name      string
-	namespace string
+	ns        namespace.Name
 	access    protocol.Credentials
 	observers []Observer
 	bodies    BodyStore
@@ -48,15 +48,15 @@ func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, 
 
 // WithTimeout bounds connecting and each single request to a server: default 3 s. What a call does in all is bounded by its context.
 func WithTimeout(d time.Duration) Option {
-	return func(o *options) { o.positive("WithTimeout", d, &o.timeout) }
+	return func(o *options) { o.timeout = positive(&o.errs, "WithTimeout", d) }
 }
 
 // WithIntervals sets how often servers hear from us (default 30 s; they forget clients after 120 s) and how often the places of topics
 // are asked for (default 30 s; also at once when a send fails).
 func WithIntervals(heartbeat, routes time.Duration) Option {
 	return func(o *options) {
-		o.positive("WithIntervals", heartbeat, &o.heartbeat)
-		o.positive("WithIntervals", routes, &o.refresh)
+		o.heartbeat = positive(&o.errs, "WithIntervals", heartbeat)
+		o.refresh = positive(&o.errs, "WithIntervals", routes)
 	}
 }
 
@@ -66,7 +66,7 @@ func WithName(name string) Option { return func(o *options) { o.name = name } }
 
 // WithNamespace puts the names of topics and groups into a namespace, as RocketMQ's clients do: orders is NAMESPACE%orders to the
 // servers. Messages come with the names that the application knows.
-func WithNamespace(ns string) Option { return func(o *options) { o.namespace = ns } }
+func WithNamespace(ns string) Option { return func(o *options) { o.ns = namespace.Name(ns) } }
 
 // WithCredentials signs all requests for servers with access control.
 func WithCredentials(accessKey, secretKey string) Option {
@@ -83,13 +83,12 @@ func WithTrace(topic string) Option {
 	return func(o *options) { o.trace = cmp.Or(topic, message.TopicTrace) }
 }
 
-// positive sets a duration that must be more than nothing.
-func (o *options) positive(name string, d time.Duration, into *time.Duration) {
-	if d <= 0 {
-		o.errs = append(o.errs, invalid("%s: %v is not more than 0", name, d))
-		return
+// positive gives v, and notes an error of the option unless that is more than 0.
+func positive[T ~int | ~int64](errs *[]error, option string, v T) T {
+	if v <= 0 {
+		*errs = append(*errs, invalid("%s: %v is not more than 0", option, v))
 	}
-	*into = d
+	return v
 }
 
 func newOptions(opts []Option) options {
@@ -111,34 +110,3 @@ func newOptions(opts []Option) options {
 
 // clients numbers the clients of a process: their ids differ. Nothing else is shared between them.
 var clients atomic.Int64
-
-// wrap gives a topic or group the name that the servers know.
-func (o *options) wrap(name string) string {
-	if o.namespace == "" || message.IsSystemTopic(name) || message.IsSystemGroup(name) || message.SendForbidden(name) {
-		return name
-	}
-	prefix, rest := splitPrefix(name)
-	if strings.HasPrefix(rest, o.namespace+"%") {
-		return name
-	}
-	return prefix + o.namespace + "%" + rest
-}
-
-// unwrap is the reverse of wrap.
-func (o *options) unwrap(name string) string {
-	if o.namespace == "" {
-		return name
-	}
-	prefix, rest := splitPrefix(name)
-	return prefix + strings.TrimPrefix(rest, o.namespace+"%")
-}
-
-// splitPrefix takes the mark of a retry or dead-letter topic off its name.
-func splitPrefix(name string) (prefix, rest string) {
-	for _, p := range [...]string{message.RetryPrefix, message.DLQPrefix} {
-		if strings.HasPrefix(name, p) {
-			return p, name[len(p):]
-		}
-	}
-	return "", name
-}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -19,7 +20,7 @@ type origin struct {
 	mu      sync.Mutex // for mark; afterwards only who shares the queues changes anything
 	awaited []string   // topics that were not there, until the group's start in them is committed
 	// By topic, if the name servers answered, and by broker: where the queues ended, or nil if the broker did not tell.
-	ends map[string]map[*broker][]int64
+	ends map[string]map[*cluster.Broker][]int64
 }
 
 // clockSlack is how far the clock of a broker may be behind ours that gets a topic later.
@@ -28,7 +29,7 @@ const clockSlack = time.Minute
 // mark notes the origin of m.
 func (m *member) mark() {
 	o := &m.origin
-	o.time, o.ends = m.joined, map[string]map[*broker][]int64{}
+	o.time, o.ends = m.joined, map[string]map[*cluster.Broker][]int64{}
 	if m.o.start.at != startLast && (m.o.start.at != startDefault || !m.o.broadcast) {
 		return
 	}
@@ -42,36 +43,36 @@ func (m *member) mark() {
 		}
 	}
 	asking.Wait()
-	_ = m.file.write()                 // the next commit tries again, and tells
+	_ = m.file.Write()                 // the next commit tries again, and tells
 	_ = pause(ctx, time.Until(o.time)) // when ctx ends, that time has come, or m is closed
 }
 
 func (m *member) markTopic(ctx context.Context, topic string) {
-	queues := map[*broker]int32{}
-	r, err := m.c.routes.fresh(ctx, topic)
+	queues := map[*cluster.Broker]int32{}
+	r, err := m.c.routes.Fresh(ctx, topic)
 	switch {
 	case err == nil:
-		for _, p := range slices.Concat(r.read, r.write) {
-			queues[p.broker] = max(queues[p.broker], p.id+1)
+		for _, p := range slices.Concat(r.Read, r.Write) {
+			queues[p.Broker] = max(queues[p.Broker], p.ID+1)
 		}
 	case !errors.Is(err, ErrNoTopic):
-		m.c.o.log.Warn("cannot ask where a topic ends; a new group begins by the time", "topic", m.c.o.unwrap(topic), "error", err)
+		m.c.o.log.Warn("cannot ask where a topic ends; a new group begins by the time", "topic", m.c.o.ns.Unwrap(topic), "error", err)
 		return
 	}
-	o, byBroker := &m.origin, map[*broker][]int64{}
+	o, byBroker := &m.origin, map[*cluster.Broker][]int64{}
 	var asking sync.WaitGroup
 	for b, n := range queues {
 		asking.Go(func() {
 			lanes := make([]*lane, n)
 			for id := range n {
-				lanes[id] = newLane(m, protocol.MessageQueue{Topic: topic, BrokerName: b.name, QueueId: id}, b)
+				lanes[id] = newLane(m, protocol.MessageQueue{Topic: topic, BrokerName: b.Name, QueueId: id}, b)
 			}
 			ends, err := endsOf(ctx, lanes)
-			if err == nil && !r.template {
+			if err == nil && !r.Template {
 				err = pin(ctx, lanes, ends)
 			}
 			if err != nil && m.ctx.Err() == nil {
-				m.c.o.log.Warn("cannot note yet where a new group begins", "topic", m.c.o.unwrap(topic), "broker", b.name, "error", err)
+				m.c.o.log.Warn("cannot note yet where a new group begins", "topic", m.c.o.ns.Unwrap(topic), "broker", b.Name, "error", err)
 			}
 			o.mu.Lock()
 			defer o.mu.Unlock()
@@ -82,7 +83,7 @@ func (m *member) markTopic(ctx context.Context, topic string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.ends[topic] = byBroker
-	if r == nil || r.template {
+	if r == nil || r.Template {
 		o.awaited = append(o.awaited, topic)
 	}
 }
@@ -150,13 +151,13 @@ func (l *lane) storedByElders(ctx context.Context) (int64, error) {
 }
 
 // pinAwaited commits our origin in all queues of a topic that has appeared, whoever gets them: younger members would begin later.
-func (m *member) pinAwaited(ctx context.Context, r *route) {
-	i := slices.Index(m.origin.awaited, r.topic)
+func (m *member) pinAwaited(ctx context.Context, r *cluster.Route) {
+	i := slices.Index(m.origin.awaited, r.Topic)
 	if i < 0 {
 		return
 	}
-	for _, p := range slices.Backward(r.read) { // queue 0 last, see pin
-		l := newLane(m, protocol.MessageQueue{Topic: r.topic, BrokerName: p.name, QueueId: p.id}, p.broker)
+	for _, p := range slices.Backward(r.Read) { // queue 0 last, see pin
+		l := newLane(m, protocol.MessageQueue{Topic: r.Topic, BrokerName: p.Name, QueueId: p.ID}, p.Broker)
 		at, err := l.stored(ctx, false)
 		if err == nil && at < 0 {
 			if at, err = l.atOrigin(ctx); err == nil {

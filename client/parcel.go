@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
@@ -26,7 +28,7 @@ type parcel struct {
 	count   int64 // messages
 	batch   bool
 	at      int               // index+1 of the queue that it has to go to, or 0
-	to      place             // that was tried last; of the first attempt, nowhere
+	to      cluster.Place     // that was tried last; of the first attempt, nowhere
 	makes   bool              // the topic does not exist yet
 	greet   bool              // the server has to know our group first, for it will ask something
 	code    int32             // of the request, if it is none of the usual ones
@@ -43,8 +45,8 @@ type parcel struct {
 	err      error
 
 	p      *Producer
-	began  time.Time // the attempt
-	link   *link     // of the attempt
+	began  time.Time     // the attempt
+	link   *cluster.Link // of the attempt
 	ctx    context.Context
 	answer func(*protocol.Command, error) // answered, made once
 	judge  func(*protocol.Command)        // sets sent and err, made once
@@ -107,7 +109,7 @@ func (p *Producer) empty() *parcel {
 // parcel makes one of a message that is all right.
 func (p *Producer) parcel(m *Message) *parcel {
 	pc := p.empty()
-	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.wrap(m.Topic), m.ID, m.Body, time.Now(), 1
+	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
 	pc.born = pc.began.UnixMilli()
 	if pc.id == "" {
 		pc.id = message.NewUniqueKey()
@@ -147,7 +149,7 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel
 	}
 	if !how.batched && len(m.Body) >= p.o.compressAt {
 		var err error
-		if pc.body, pc.sysFlag, err = pack(m.Body, p.o.compression); err != nil {
+		if pc.body, pc.sysFlag, err = compress.Pack(m.Body, compressions[p.o.compression]); err != nil {
 			return nil, err
 		}
 	}
@@ -247,8 +249,8 @@ func (pc *parcel) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	dst = protocol.AppendField(dst, "a", pc.group)
 	dst = protocol.AppendField(dst, "b", pc.topic)
 	dst = protocol.AppendField(dst, "c", message.TopicAutoCreate)
-	dst = protocol.AppendIntField(dst, "d", defaultQueues)
-	dst = protocol.AppendIntField(dst, "e", int64(pc.to.id))
+	dst = protocol.AppendIntField(dst, "d", cluster.DefaultQueues)
+	dst = protocol.AppendIntField(dst, "e", int64(pc.to.ID))
 	dst = protocol.AppendIntField(dst, "f", int64(pc.sysFlag))
 	dst = protocol.AppendIntField(dst, "g", pc.born)
 	dst = protocol.AppendIntField(dst, "h", int64(pc.m.Flag))
@@ -256,7 +258,7 @@ func (pc *parcel) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	dst = protocol.AppendField(dst, "j", "0")
 	dst = protocol.AppendField(dst, "k", "false")
 	dst = protocol.AppendField(dst, "m", strconv.FormatBool(pc.batch))
-	dst = protocol.AppendField(dst, "n", pc.to.name)
+	dst = protocol.AppendField(dst, "n", pc.to.Name)
 	dst = append(protocol.EndBinary(dst, at), pc.body...)
 	protocol.EndFrame(dst, at)
 	return dst

@@ -5,38 +5,39 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/message"
 )
 
 // choose gives pc the queue for the next attempt, which begins now.
 func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error {
-	r, err := p.c.routes.get(ctx, pc.topic)
+	r, err := p.c.routes.Get(ctx, pc.topic)
 	if err != nil {
 		return err
 	}
-	if len(r.write) == 0 {
+	if len(r.Write) == 0 {
 		return fmt.Errorf("send to %s: %w: it cannot be written to, or its brokers are away", pc.m.Topic, ErrNoQueue)
 	}
-	pc.makes = r.template
+	pc.makes = r.Template
 	if pc.at == 0 {
 		pc.at = p.fixed(pc.m, r)
 	}
 	if pc.at > 0 {
-		pc.to = r.write[(pc.at-1)%len(r.write)]
+		pc.to = r.Write[(pc.at-1)%len(r.Write)]
 	} else {
-		pc.to = p.free(r, pc.to.broker, now.UnixNano())
+		pc.to = p.free(r, pc.to.Broker, now.UnixNano())
 	}
 	return nil
 }
 
 // fixed is index+1 of the queue to which m has to go, or 0 if it may go anywhere.
-func (p *Producer) fixed(m *Message, r *route) int {
+func (p *Producer) fixed(m *Message, r *cluster.Route) int {
 	switch {
 	case p.o.pick != nil:
-		at := p.o.pick(m, p.c.queues(m.Topic, r.write))
-		return 1 + max(at, 0)%len(r.write)
+		at := p.o.pick(m, queuesOf(m.Topic, r.Write))
+		return 1 + max(at, 0)%len(r.Write)
 	case m.OrderKey != "":
-		return 1 + int(max(abs(message.TagHash([]byte(m.OrderKey))), 0))%len(r.write)
+		return 1 + int(max(abs(message.TagHash([]byte(m.OrderKey))), 0))%len(r.Write)
 	}
 	return 0
 }
@@ -53,25 +54,25 @@ func abs(v int32) int32 {
 const exploring = 64
 
 // free chooses among all queues: in turn, but not those of a broker that fails, nor of the one that was just tried in vain.
-func (p *Producer) free(r *route, last *broker, now int64) place {
+func (p *Producer) free(r *cluster.Route, last *cluster.Broker, now int64) cluster.Place {
 	turn := p.turn.Add(1)
-	n := uint32(len(r.write))
+	n := uint32(len(r.Write))
 	best := -1
 	for i := range n {
 		at := int((turn + i) % n)
-		to := r.write[at]
-		if to.broker == last || !to.usable(now) {
+		to := r.Write[at]
+		if to.Broker == last || !to.Usable(now) {
 			continue
 		}
 		if !p.o.fastest || turn%exploring == 0 {
 			return to
 		}
-		if best < 0 || to.latency.Load() < r.write[best].latency.Load() {
+		if best < 0 || to.Latency() < r.Write[best].Latency() {
 			best = at
 		}
 	}
 	if best >= 0 {
-		return r.write[best]
+		return r.Write[best]
 	}
-	return r.write[turn%n] // all are in trouble, or there is only one
+	return r.Write[turn%n] // all are in trouble, or there is only one
 }

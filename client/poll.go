@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -18,15 +19,15 @@ type poll struct {
 }
 
 // begin sends a pop that the server may hold.
-func (s *source) begin(k *link, n int, hold time.Duration) *poll {
+func (s *source) begin(k *cluster.Link, n int, hold time.Duration) *poll {
 	m := s.r.m
 	p := &poll{done: make(chan struct{})}
 	h := s.request(n, hold)
-	k.GoWithin(hold+m.c.o.timeout, m.c.request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
+	k.GoWithin(hold+m.c.o.timeout, m.c.links.Request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
 		if err == nil {
 			p.got, err = s.read(k, cmd)
 		} else {
-			err = fmt.Errorf("pop from %s: %w", k.addr, err)
+			err = fmt.Errorf("pop from %s: %w", k.Addr, err)
 			s.r.mu.Lock()
 			s.lost = string(h.AttemptId)
 			s.r.mu.Unlock()
@@ -91,6 +92,6 @@ func (s *source) giveUp(until time.Time) {
 	})
 	s.r.mu.Unlock()
 	for _, d := range old {
-		s.r.giveBack(s.conn.Load(), d, holdPull)
+		s.r.giveBack(s.Conn(), d, holdPull)
 	}
 }

@@ -58,7 +58,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	if err := message.ValidGroup(p.o.group); err != nil {
 		return nil, invalid("ProducerGroup: %w", err)
 	}
-	p.group = c.o.wrap(p.o.group)
+	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages}
 	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
 	if p.o.linger > 0 {
@@ -179,9 +179,9 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	if err := p.choose(ctx, pc, time.Now()); err != nil {
 		return err
 	}
-	k, err := pc.to.link(ctx, p.c)
+	k, err := pc.to.Link(ctx)
 	if err != nil {
-		pc.to.failed(time.Now())
+		pc.to.Failed(time.Now())
 		return err
 	}
 	p.oneWay.Store(true)

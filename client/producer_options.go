@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/metaqio/metaq/message"
 )
 
 // ProducerOption is a setting of a [Producer].
@@ -46,12 +48,7 @@ func Retries(n int) ProducerOption {
 
 // SendLimit bounds sends whose context has no deadline, with all retries: default 10 s.
 func SendLimit(d time.Duration) ProducerOption {
-	return func(o *producerOptions) {
-		if d <= 0 {
-			o.errs = append(o.errs, invalid("SendLimit: %v is not more than 0", d))
-		}
-		o.limit = d
-	}
+	return func(o *producerOptions) { o.limit = positive(&o.errs, "SendLimit", d) }
 }
 
 // Picker chooses one of the queues of a topic for a message: it gives an index of queues, which are sorted and not empty.
@@ -131,4 +128,21 @@ func newProducerOptions(opts []ProducerOption) producerOptions {
 		o.errs = append(o.errs, invalid("Pick and PickFastest: only one can choose the queue"))
 	}
 	return o
+}
+
+// Compression is a way to compress bodies.
+type Compression int
+
+// The ways there are. Consumers unpack all of them by themselves.
+const (
+	NoCompression Compression = iota
+	ZLIB                      // what every client knows
+	LZ4                       // fastest
+	ZSTD                      // smallest
+)
+
+// compressions are the flags by which a record names them.
+var compressions = map[Compression]int32{
+	ZLIB: message.FlagCompressed | message.FlagCompressionZLIB, LZ4: message.FlagCompressed | message.FlagCompressionLZ4,
+	ZSTD: message.FlagCompressed | message.FlagCompressionZSTD,
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -37,8 +38,8 @@ func (l *lane) pull() {
 	l.pulling = true
 	from, epoch := l.next, l.epoch
 	l.mu.Unlock()
-	k := l.b.conn.Load()
-	if k == nil || k.Err() != nil || k.greeted.Load() != l.m.c.state.Load() {
+	k := l.b.Conn()
+	if k == nil || k.Greeted.Load() != l.m.c.state.Load() {
 		go l.reconnect(from, epoch)
 		return
 	}
@@ -63,13 +64,13 @@ var commands = sync.Pool{New: func() any {
 	return &protocol.Command{Language: protocol.LanguageGo, Version: protocol.ServerVersion, Encoding: protocol.Binary}
 }}
 
-func (l *lane) ask(k *link, from int64, epoch int) {
+func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
 	cmd := commands.Get().(*protocol.Command) //nolint:forcetypeassert // nothing else is in the pool
 	cmd.Code = protocol.ReqPullMessage
 	cmd.Ext.Reset()
 	h := protocol.PullMessageRequest{
 		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, QueueOffset: from, MaxMsgNums: int32(l.m.o.pull),
-		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.b.name), Lo: true,
+		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.b.Name), Lo: true,
 	}
 	sub := cmp.Or(l.sub, everything) // an assigned queue is not subscribed
 	h.SubVersion, h.ExpressionType = sub.SubVersion, []byte(sub.ExpressionType)
@@ -85,7 +86,7 @@ func (l *lane) ask(k *link, from int64, epoch int) {
 }
 
 // answered takes the answer to a pull, on the goroutine that reads the connection.
-func (l *lane) answered(k *link, answer *protocol.Command, err error, epoch int, start time.Time) {
+func (l *lane) answered(k *cluster.Link, answer *protocol.Command, err error, epoch int, start time.Time) {
 	b := &batch{lane: l, epoch: epoch}
 	var h protocol.PullMessageResponse
 	if err == nil {
@@ -115,17 +116,17 @@ func (l *lane) answered(k *link, answer *protocol.Command, err error, epoch int,
 }
 
 // read takes what an answer says.
-func (b *batch) read(k *link, answer *protocol.Command, h *protocol.PullMessageResponse) error {
+func (b *batch) read(k *cluster.Link, answer *protocol.Command, h *protocol.PullMessageResponse) error {
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved:
 		if err := h.Decode(&answer.Ext); err != nil {
-			return fmt.Errorf("read answer of %s: %w", k.addr, err)
+			return fmt.Errorf("read answer of %s: %w", k.Addr, err)
 		}
 	case protocol.RespSubscriptionNotExist, protocol.RespSubscriptionNotLatest, protocol.RespFilterDataNotExist, protocol.RespFilterDataNotLatest:
-		k.greeted.Store(0) // it has forgotten us, or never heard
+		k.Greeted.Store(0) // it has forgotten us, or never heard
 		fallthrough
 	default:
-		return serverError(protocol.ReqPullMessage, k.addr, answer)
+		return serverError(protocol.ReqPullMessage, k.Addr, answer)
 	}
 	if answer.Code == protocol.RespSuccess {
 		return b.parse(answer.Body)
@@ -155,7 +156,7 @@ func (b *batch) parse(body []byte) error {
 		d.Queue = l.queue
 		switch {
 		case retries:
-			d.Topic = l.m.c.o.unwrap(cmp.Or(d.Property(propertyReadFrom), d.Property(message.PropertyRetryTopic), l.key.Topic))
+			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(propertyReadFrom), d.Property(message.PropertyRetryTopic), l.key.Topic))
 		case dead:
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
@@ -207,6 +208,6 @@ func (l *lane) failed(epoch int, err error) {
 	if first {
 		l.m.c.o.log.Warn("cannot pull; it is tried again until it works", "queue", l.queue, "error", err)
 	}
-	l.m.c.routes.soon(l.key.Topic)
+	l.m.c.routes.Soon(l.key.Topic)
 	time.AfterFunc(rest/2+time.Duration(rand.Int64N(int64(rest/2))), l.pull)
 }

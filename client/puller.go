@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -44,11 +45,11 @@ func (c *Client) Puller(group string, opts ...ConsumerOption) (*Puller, error) {
 
 // Queues lists all queues of a topic.
 func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
-	r, err := p.m.c.routes.fresh(ctx, p.m.c.o.wrap(topic))
+	r, err := p.m.c.routes.Fresh(ctx, p.m.c.o.ns.Wrap(topic))
 	if err != nil {
 		return nil, err
 	}
-	return p.m.c.queues(topic, r.read), nil
+	return queuesOf(topic, r.Read), nil
 }
 
 // Assign reads certain queues, whoever else does, in place of those that were assigned before. It begins at the group's committed offsets; see [Puller.Seek].
@@ -58,13 +59,13 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	if len(m.subs) > 0 {
 		return invalid("Assign: the Puller subscribes topics, whose queues are shared in the group")
 	}
-	byTopic, routes := map[string][]Queue{}, map[string]*route{}
+	byTopic, routes := map[string][]Queue{}, map[string]*cluster.Route{}
 	for _, q := range queues {
 		r, err := p.routeOf(ctx, q)
 		if err != nil {
 			return fmt.Errorf("assign %v: %w", q, err)
 		}
-		q.Topic, routes[r.topic] = r.topic, r
+		q.Topic, routes[r.Topic] = r.Topic, r
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
 	for _, l := range m.all() {
@@ -82,13 +83,13 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 }
 
 // routeOf gives a route that has a queue.
-func (p *Puller) routeOf(ctx context.Context, q Queue) (*route, error) {
+func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	c := p.m.c
-	r, err := c.routes.get(ctx, c.o.wrap(q.Topic))
-	if err == nil && !r.reads(q) {
-		r, err = c.routes.fresh(ctx, r.topic) // it may be new
+	r, err := c.routes.Get(ctx, c.o.ns.Wrap(q.Topic))
+	if err == nil && !r.Reads(q.Broker, q.ID) {
+		r, err = c.routes.Fresh(ctx, r.Topic) // it may be new
 	}
-	if err == nil && !r.reads(q) {
+	if err == nil && !r.Reads(q.Broker, q.ID) {
 		err = fmt.Errorf("%w: %s has no queue %d to read at broker %s", ErrNoQueue, q.Topic, q.ID, q.Broker)
 	}
 	return r, err
@@ -210,7 +211,7 @@ func (p *Puller) Commit(ctx context.Context) error {
 			errs = append(errs, l.commit(ctx))
 		}
 	}
-	return errors.Join(append(errs, p.m.file.write())...)
+	return errors.Join(append(errs, p.m.file.Write())...)
 }
 
 // Seek goes on from another offset of an own queue. Errors: as of [Consumer.Seek].

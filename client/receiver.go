@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -137,7 +138,7 @@ func (r *Receiver) open(ctx context.Context, got []*Delivery) ([]*Delivery, erro
 			r.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
 		default:
 			problem = fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
-			r.giveBack(d.lease.from.conn.Load(), d, levels[min(d.Attempt+1, len(levels)-1)])
+			r.giveBack(d.lease.from.Conn(), d, levels[min(d.Attempt+1, len(levels)-1)])
 		}
 	}
 	if len(whole) > 0 {
@@ -193,9 +194,9 @@ func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
 		return err
 	}
 	defer r.hold(ctx, ds)()
-	byBroker := map[*broker][]*Delivery{}
+	byBroker := map[*cluster.Broker][]*Delivery{}
 	for _, d := range ds {
-		byBroker[d.lease.from.broker] = append(byBroker[d.lease.from.broker], d)
+		byBroker[d.lease.from.Broker] = append(byBroker[d.lease.from.Broker], d)
 	}
 	errs := make(chan error, len(byBroker))
 	for _, theirs := range byBroker {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -77,12 +78,12 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	if request == nil || m == nil {
 		return invalid("Reply: the request or the message is nil")
 	}
-	cluster, to := request.Property(message.PropertyCluster), request.Property(message.PropertyReplyToClient)
-	if cluster == "" || to == "" {
+	name, to := request.Property(message.PropertyCluster), request.Property(message.PropertyReplyToClient)
+	if name == "" || to == "" {
 		return invalid("Reply: message %s is no request", request.ID())
 	}
 	reply := *m
-	reply.Topic = message.ReplyTopic(cluster)
+	reply.Topic = message.ReplyTopic(name)
 	pc, err := p.prepare(ctx, &reply, manner{})
 	if err != nil {
 		return err
@@ -99,21 +100,21 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 		pc.err = err
 		p.release(pc)
 	}()
-	b := p.c.routes.broker(request.Broker) // the one that knows who asked
+	b := p.c.routes.Broker(request.Broker) // the one that knows who asked
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
-	k, err := b.link(ctx, p.c)
+	k, err := b.Link(ctx)
 	if err != nil {
 		return err
 	}
-	pc.to = place{b, 0}
+	pc.to = cluster.Place{Broker: b, ID: 0}
 	answer, err := k.Call(ctx, p.request(pc))
 	switch {
 	case err != nil:
 		return fmt.Errorf("reply to %s: %w", request.ID(), err)
 	case answer.Code != protocol.RespSuccess:
-		return serverError(protocol.ReqSendReplyMessageV2, k.addr, answer)
+		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -100,8 +101,8 @@ func (l *lane) sendBackOnce(d *Delivery, level int32, anew bool) error {
 	if anew {
 		return l.copyBack(ctx, k, d, level)
 	}
-	_, err = m.c.ask(ctx, k, protocol.ReqConsumerSendMsgBack, &protocol.ConsumerSendMsgBackRequest{
-		Offset: d.position, Group: m.group, DelayLevel: level, OriginMsgId: d.ID(), OriginTopic: l.key.Topic, Bname: l.b.name,
+	_, err = m.c.links.Ask(ctx, k, protocol.ReqConsumerSendMsgBack, &protocol.ConsumerSendMsgBackRequest{
+		Offset: d.position, Group: m.group, DelayLevel: level, OriginMsgId: d.ID(), OriginTopic: l.key.Topic, Bname: l.b.Name,
 		MaxReconsumeTimes: int32(m.o.attempts - 1), HasMaxReconsumeTimes: m.o.attempts > 0,
 	}, nil)
 	return err
@@ -114,7 +115,7 @@ var spent = []string{
 }
 
 // copyBack sends a copy of a message, with our count of its attempts, to the group's retry topic. The server makes it a dead letter if they are too many.
-func (l *lane) copyBack(ctx context.Context, k *link, d *Delivery, level int32) error {
+func (l *lane) copyBack(ctx context.Context, k *cluster.Link, d *Delivery, level int32) error {
 	m := l.m
 	props := d.props
 	for _, name := range spent {
@@ -150,9 +151,9 @@ func (l *lane) copyBack(ctx context.Context, k *link, d *Delivery, level int32) 
 	if d.raw != nil {
 		body = d.raw
 	}
-	cmd := m.c.request(protocol.ReqSendMessage, &protocol.SendMessageRequest{
+	cmd := m.c.links.Request(protocol.ReqSendMessage, &protocol.SendMessageRequest{
 		ProducerGroup: []byte("CLIENT_INNER_PRODUCER"), Topic: []byte(message.RetryTopic(m.group)), DefaultTopic: []byte(message.TopicAutoCreate),
-		DefaultTopicQueueNums: defaultQueues, BornTimestamp: d.born, Flag: d.Flag, Properties: &protocol.Field{Value: props},
+		DefaultTopicQueueNums: cluster.DefaultQueues, BornTimestamp: d.born, Flag: d.Flag, Properties: &protocol.Field{Value: props},
 		SysFlag: flag, ReconsumeTimes: int32(d.Attempt), MaxReconsumeTimes: most, HasMaxReconsumeTimes: true,
 	}, body)
 	answer, err := k.Call(ctx, cmd)
@@ -160,7 +161,7 @@ func (l *lane) copyBack(ctx context.Context, k *link, d *Delivery, level int32) 
 		return fmt.Errorf("send a copy of %s to the retry topic: %w", d.ID(), err)
 	}
 	if answer.Code != protocol.RespSuccess {
-		return serverError(protocol.ReqSendMessage, k.addr, answer)
+		return serverError(protocol.ReqSendMessage, k.Addr, answer)
 	}
 	return nil
 }

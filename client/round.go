@@ -8,13 +8,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
 // source is a topic at one of its brokers, whose messages are popped together.
 type source struct {
-	*broker
+	*cluster.Broker
 	r   *Receiver
 	sub *protocol.SubscriptionData
 
@@ -33,23 +34,23 @@ func (r *Receiver) find(ctx context.Context) error {
 	}
 	var missing []error
 	for topic, sub := range r.m.subs {
-		to, err := r.m.c.routes.existing(ctx, topic)
+		to, err := r.m.c.routes.Existing(ctx, topic)
 		switch {
 		case err != nil:
 			missing = append(missing, err)
 			continue
-		case len(to.read) == 0:
-			missing = append(missing, fmt.Errorf("receive from %s: %w", r.m.c.o.unwrap(topic), ErrNoQueue))
+		case len(to.Read) == 0:
+			missing = append(missing, fmt.Errorf("receive from %s: %w", r.m.c.o.ns.Unwrap(topic), ErrNoQueue))
 		}
-		for i, p := range to.read {
-			if i > 0 && p.broker == to.read[i-1].broker {
+		for i, p := range to.Read {
+			if i > 0 && p.Broker == to.Read[i-1].Broker {
 				continue
 			}
-			at := slices.IndexFunc(before, func(s *source) bool { return s.broker == p.broker && s.sub == sub })
+			at := slices.IndexFunc(before, func(s *source) bool { return s.Broker == p.Broker && s.sub == sub })
 			if at >= 0 {
 				found = append(found, before[at])
 			} else {
-				found = append(found, &source{broker: p.broker, r: r, sub: sub})
+				found = append(found, &source{Broker: p.Broker, r: r, sub: sub})
 			}
 		}
 	}
@@ -73,7 +74,7 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 	turn := int(r.turn.Add(1))
 	good := make([]*source, 0, len(all))
 	for i := range all {
-		if s := all[(turn+i)%len(all)]; s.broker.usable(now) {
+		if s := all[(turn+i)%len(all)]; s.Broker.Usable(now) {
 			good = append(good, s)
 		}
 	}
@@ -133,7 +134,7 @@ func popWithin(ctx context.Context, hold time.Duration) time.Duration {
 func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration) ([]*Delivery, error) {
 	p, news := s.takeUp(true)
 	if p == nil {
-		k, err := r.m.known(ctx, s.broker)
+		k, err := r.m.known(ctx, s.Broker)
 		if err != nil {
 			return nil, s.trouble(ctx, err)
 		}
@@ -156,7 +157,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused {
 		return nil, s.trouble(ctx, p.err)
 	}
-	s.works()
+	s.Works()
 	got := p.got
 	if len(got) > n { // who was cancelled wanted more
 		got, p.got = got[:n], got[n:]
@@ -170,7 +171,7 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 	o := &s.r.m.o
 	h := &protocol.PopMessageRequest{
 		ConsumerGroup: []byte(s.r.m.group), Topic: []byte(s.sub.Topic), QueueId: -1, MaxMsgNums: int32(n), InvisibleTime: o.invisible.Milliseconds(),
-		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.ordered, Bname: []byte(s.name),
+		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.ordered, Bname: []byte(s.Name),
 	}
 	if o.start.at != startFirst {
 		h.InitMode = 1
@@ -187,8 +188,8 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 // trouble notes that a broker does not answer, unless that is because ctx has ended. Where the topic is may have changed as well.
 func (s *source) trouble(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
-		s.failed(time.Now())
-		s.r.m.c.routes.soon(s.sub.Topic)
+		s.Failed(time.Now())
+		s.r.m.c.routes.Soon(s.sub.Topic)
 	}
 	return err
 }
@@ -225,25 +226,25 @@ func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Dura
 // ask has a source tell when there is something.
 func (s *source) ask(ctx context.Context, hold time.Duration) {
 	m := s.r.m
-	k, err := m.known(ctx, s.broker)
+	k, err := m.known(ctx, s.Broker)
 	if err != nil {
 		s.told(s.trouble(ctx, err))
 		return
 	}
-	cmd := m.c.request(protocol.ReqNotification, &protocol.NotificationRequest{
+	cmd := m.c.links.Request(protocol.ReqNotification, &protocol.NotificationRequest{
 		ConsumerGroup: []byte(m.group), Topic: []byte(s.sub.Topic), QueueId: -1, PollTime: hold.Milliseconds(), Order: m.o.ordered,
-		ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Bname: []byte(s.name),
+		ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Bname: []byte(s.Name),
 	}, nil)
 	k.GoWithin(hold+m.c.o.timeout, cmd, func(a *protocol.Command, err error) {
 		var h protocol.NotificationResponse
 		switch {
 		case err != nil:
-			err = s.trouble(m.ctx, fmt.Errorf("wait for messages of %s: %w", k.addr, err))
+			err = s.trouble(m.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, err))
 		case a.Code != protocol.RespSuccess:
-			err = serverError(protocol.ReqNotification, k.addr, a)
+			err = serverError(protocol.ReqNotification, k.Addr, a)
 		default:
 			if err = h.Decode(&a.Ext); err == nil && h.PollingFull {
-				err = fmt.Errorf("%s: too many clients wait for messages", k.addr)
+				err = fmt.Errorf("%s: too many clients wait for messages", k.Addr)
 			}
 		}
 		s.told(err)

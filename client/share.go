@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,15 +24,15 @@ func (m *member) share(ctx context.Context) error {
 }
 
 func (m *member) shareTopic(ctx context.Context, topic string) error {
-	r, err := m.c.routes.existing(ctx, topic)
+	r, err := m.c.routes.Existing(ctx, topic)
 	if err != nil {
 		return err
 	}
-	if len(r.read) == 0 {
-		m.c.routes.doubt(r.topic) // somebody may make it now
-		return fmt.Errorf("consume %s: %w", m.c.o.unwrap(r.topic), ErrNoQueue)
+	if len(r.Read) == 0 {
+		m.c.routes.Doubt(r.Topic) // somebody may make it now
+		return fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
-	queues := m.c.queues(topic, r.read)
+	queues := queuesOf(topic, r.Read)
 	if !m.o.broadcast {
 		m.pinAwaited(ctx, r)
 		if queues, err = m.mine(ctx, r, queues); err != nil {
@@ -43,19 +44,19 @@ func (m *member) shareTopic(ctx context.Context, topic string) error {
 }
 
 // mine gives those of the queues that are ours.
-func (m *member) mine(ctx context.Context, r *route, queues []Queue) ([]Queue, error) {
+func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
-	var last *broker
-	for _, p := range r.read { // brokers do not see each other's members at once: the first that answers counts
-		if p.broker == last {
+	var last *cluster.Broker
+	for _, p := range r.Read { // brokers do not see each other's members at once: the first that answers counts
+		if p.Broker == last {
 			continue
 		}
-		last = p.broker
+		last = p.Broker
 		ask := m.members
-		if m.o.byServer && !message.IsRetryTopic(r.topic) {
+		if m.o.byServer && !message.IsRetryTopic(r.Topic) {
 			ask = m.assignment
 		}
-		mine, err := ask(ctx, last, r.topic, queues)
+		mine, err := ask(ctx, last, r.Topic, queues)
 		if err == nil {
 			return mine, m.greetAll(ctx, r)
 		}
@@ -65,12 +66,12 @@ func (m *member) mine(ctx context.Context, r *route, queues []Queue) ([]Queue, e
 }
 
 // greetAll makes sure that all brokers of a topic know that we consume it.
-func (m *member) greetAll(ctx context.Context, r *route) error {
-	var last *broker
+func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
+	var last *cluster.Broker
 	var problems []error
-	for _, p := range r.read {
-		if p.broker != last {
-			last = p.broker
+	for _, p := range r.Read {
+		if p.Broker != last {
+			last = p.Broker
 			_, err := m.known(ctx, last)
 			problems = append(problems, err)
 		}
@@ -79,8 +80,8 @@ func (m *member) greetAll(ctx context.Context, r *route) error {
 }
 
 // known gives a connection to a broker that knows our groups.
-func (m *member) known(ctx context.Context, b *broker) (*link, error) {
-	k, err := b.link(ctx, m.c)
+func (m *member) known(ctx context.Context, b *cluster.Broker) (*cluster.Link, error) {
+	k, err := b.Link(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -88,12 +89,12 @@ func (m *member) known(ctx context.Context, b *broker) (*link, error) {
 }
 
 // memberIDs asks a broker who is in the group.
-func (m *member) memberIDs(ctx context.Context, b *broker) ([]string, error) {
+func (m *member) memberIDs(ctx context.Context, b *cluster.Broker) ([]string, error) {
 	k, err := m.known(ctx, b)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := m.c.ask(ctx, k, protocol.ReqGetConsumerListByGroup, &protocol.GetConsumerListByGroupRequest{ConsumerGroup: m.group}, nil)
+	answer, err := m.c.links.Ask(ctx, k, protocol.ReqGetConsumerListByGroup, &protocol.GetConsumerListByGroupRequest{ConsumerGroup: m.group}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -106,20 +107,20 @@ func (m *member) memberIDs(ctx context.Context, b *broker) ([]string, error) {
 }
 
 // members has our rule choose, by the members that a broker knows.
-func (m *member) members(ctx context.Context, b *broker, topic string, queues []Queue) ([]Queue, error) {
+func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	ids, err := m.memberIDs(ctx, b)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.Contains(ids, m.c.id) {
-		return nil, fmt.Errorf("broker %s does not know yet that %s consumes %s", b.name, m.c.id, topic)
+		return nil, fmt.Errorf("broker %s does not know yet that %s consumes %s", b.Name, m.c.id, topic)
 	}
 	m.alone = len(ids) == 1
 	return m.o.balance(m.c.id, ids, queues), nil
 }
 
 // assignment asks a broker which queues are ours.
-func (m *member) assignment(ctx context.Context, b *broker, topic string, queues []Queue) ([]Queue, error) {
+func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	k, err := m.known(ctx, b)
 	if err != nil {
 		return nil, err
@@ -127,7 +128,7 @@ func (m *member) assignment(ctx context.Context, b *broker, topic string, queues
 	body := protocol.AppendStandardJSON(nil, &protocol.QueryAssignmentRequest{
 		ClientId: m.c.id, ConsumerGroup: m.group, MessageModel: m.o.model(), StrategyName: "AVG", Topic: topic,
 	})
-	answer, err := m.c.ask(ctx, k, protocol.ReqQueryAssignment, noHeader{}, body)
+	answer, err := m.c.links.Ask(ctx, k, protocol.ReqQueryAssignment, cluster.NoHeader{}, body)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +141,15 @@ func (m *member) assignment(ctx context.Context, b *broker, topic string, queues
 			return a.MessageQueue.BrokerName == q.Broker && int(a.MessageQueue.QueueId) == q.ID && a.Mode != protocol.ModePop
 		})
 	}), nil
+}
+
+// queuesOf are places as the application sees them.
+func queuesOf(topic string, places []cluster.Place) []Queue {
+	queues := make([]Queue, len(places))
+	for i, p := range places {
+		queues[i] = Queue{Topic: topic, Broker: p.Name, ID: int(p.ID)}
+	}
+	return queues
 }
 
 func queueKey(q Queue) protocol.MessageQueue {
@@ -162,7 +172,7 @@ func (m *member) giveAway(ctx context.Context, topic string, mine []Queue) {
 	m.mu.Unlock()
 	for _, l := range lost {
 		m.hold(l)
-		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.unwrap(m.group), "queue", l.queue)
+		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.ns.Unwrap(m.group), "queue", l.queue)
 		m.running.Go(func() {
 			if err := l.leave(context.WithoutCancel(ctx)); err != nil {
 				m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", l.queue, "error", err)
@@ -197,7 +207,7 @@ func (m *member) handOver(ctx context.Context) error {
 }
 
 // take begins with the queues that are new.
-func (m *member) take(ctx context.Context, r *route, mine []Queue) error {
+func (m *member) take(ctx context.Context, r *cluster.Route, mine []Queue) error {
 	var problems []error
 	for _, q := range m.unknown(mine) {
 		if err := m.handOver(ctx); err != nil {
@@ -210,10 +220,10 @@ func (m *member) take(ctx context.Context, r *route, mine []Queue) error {
 	return errors.Join(problems...)
 }
 
-func (m *member) takeQueue(ctx context.Context, r *route, q Queue) error {
+func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error {
 	key := queueKey(q)
 	switch {
-	case q.Topic != r.topic || !r.reads(q): // a rule of the application may say anything
+	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a rule of the application may say anything
 		return ErrNoQueue
 	case m.isHeld(key):
 		return errors.New("its last handler is still at work")
@@ -226,7 +236,7 @@ func (m *member) takeQueue(ctx context.Context, r *route, q Queue) error {
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
 	}
-	l := newLane(m, key, m.c.routes.broker(q.Broker))
+	l := newLane(m, key, m.c.routes.Broker(q.Broker))
 	err := l.begin(ctx)
 	m.mu.Lock()
 	if m.lanes == nil {

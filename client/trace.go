@@ -159,8 +159,8 @@ func (t *tracer) sent(p *Producer, pc *parcel, s Sent, err error, start time.Tim
 		kind = traceOrdered
 	}
 	host := ""
-	if b := p.c.routes.broker(s.Queue.Broker); b != nil {
-		host = b.address()
+	if b := p.c.routes.Broker(s.Queue.Broker); b != nil {
+		host = b.Address()
 	}
 	keys := strings.Join(pc.m.Keys, " ")
 	t.add(append([]string{pc.id}, pc.m.Keys...), "Pub", stamp(start), traceRegion, p.o.group, pc.m.Topic, pc.id, pc.m.Tag, keys, host,
@@ -177,13 +177,13 @@ func (t *tracer) ended(p *Producer, half *parcel, d Decision) {
 		state = "ROLLBACK_MESSAGE"
 	}
 	t.add(append([]string{half.id}, half.m.Keys...), "EndTransaction", stamp(time.Now()), traceRegion, p.o.group, half.m.Topic, half.id, half.m.Tag,
-		strings.Join(half.m.Keys, " "), half.to.address(), strconv.Itoa(traceHalf), half.id, state, "false")
+		strings.Join(half.m.Keys, " "), half.to.Address(), strconv.Itoa(traceHalf), half.id, state, "false")
 }
 
 // handling tells that a handler gets a message, and, by what it returns, what the handler said.
 func (t *tracer) handling(m *member, d *Delivery) func(error) {
 	id, request, start := d.ID(), message.NewUniqueKey(), time.Now()
-	keys, group := d.Property(message.PropertyKeys), m.c.o.unwrap(m.group)
+	keys, group := d.Property(message.PropertyKeys), m.c.o.ns.Unwrap(m.group)
 	t.add(append([]string{id}, d.Keys()...), "SubBefore", stamp(start), traceRegion, group, request, id, strconv.Itoa(d.Attempt-1), keys)
 	return func(err error) {
 		code := traceDone

@@ -120,14 +120,14 @@ func (p *Producer) end(ctx context.Context, half *parcel, sent Sent, d Decision)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.c.o.timeout) // what was decided is told, even if nobody waits any more
 	defer cancel()
-	k, err := half.to.link(ctx, p.c)
+	k, err := half.to.Link(ctx)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
 	p.c.tracer.ended(p, half, d)
-	_, err = p.c.ask(ctx, k, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
+	_, err = p.c.links.Ask(ctx, k, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
-		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.name),
+		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
 	}, nil)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
@@ -153,9 +153,9 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	if p == nil || p.o.check == nil {
 		return // another member of the group may know
 	}
-	half.Topic = c.o.unwrap(half.Property(message.PropertyRealTopic))
+	half.Topic = c.o.ns.Unwrap(half.Property(message.PropertyRealTopic))
 	if half.Topic == "" {
-		half.Topic = c.o.unwrap(h.Topic)
+		half.Topic = c.o.ns.Unwrap(h.Topic)
 	}
 	go p.answerCheck(conn, half, h)
 }
@@ -179,7 +179,7 @@ func (p *Producer) check(half *Delivery) Decision {
 
 func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
 	decision := p.check(half)
-	cmd := p.c.request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
+	cmd := p.c.links.Request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(h.Topic), ProducerGroup: p.group, TranStateTableOffset: h.TranStateTableOffset, CommitLogOffset: h.CommitLogOffset,
 		CommitOrRollback: decisions[decision], FromTransactionCheck: true, MsgId: []byte(half.ID()), TransactionId: []byte(h.TransactionId), Bname: []byte(h.Bname),
 	}, nil)
@@ -194,14 +194,14 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	if err != nil {
 		return invalid("Recall: handle %q: %w", handle, err)
 	}
-	if _, err := p.c.routes.get(ctx, h.Topic); err != nil {
+	if _, err := p.c.routes.Get(ctx, h.Topic); err != nil {
 		return err
 	}
-	b := p.c.routes.broker(h.Broker)
+	b := p.c.routes.Broker(h.Broker)
 	if b == nil {
-		return fmt.Errorf("recall from %s: %w: broker %s is not there", p.c.o.unwrap(h.Topic), ErrNoQueue, h.Broker)
+		return fmt.Errorf("recall from %s: %w: broker %s is not there", p.c.o.ns.Unwrap(h.Topic), ErrNoQueue, h.Broker)
 	}
-	_, err = p.c.call(ctx, b.address(), protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
+	_, err = p.c.links.Call(ctx, b.Address(), protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
 		ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker,
 	}, nil)
 	return err

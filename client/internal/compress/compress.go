@@ -1,4 +1,4 @@
-package client
+package compress
 
 import (
 	"bytes"
@@ -13,25 +13,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Compression is a way to compress bodies.
-type Compression int
-
-// The ways there are. Consumers unpack all of them by themselves.
-const (
-	NoCompression Compression = iota
-	ZLIB                      // what every client knows
-	LZ4                       // fastest
-	ZSTD                      // smallest
-)
-
-// flags are the compressions as a record names them.
-var flags = map[Compression]int32{
-	ZLIB: message.FlagCompressed | message.FlagCompressionZLIB, LZ4: message.FlagCompressed | message.FlagCompressionLZ4,
-	ZSTD: message.FlagCompressed | message.FlagCompressionZSTD,
-}
-
-// maxUnpacked bounds what a compressed body may become.
-const maxUnpacked = 256 << 20
+// MaxSize bounds what a compressed body may become, in bytes.
+const MaxSize = 256 << 20
 
 var (
 	zlibWriters = sync.Pool{New: func() any { return zlib.NewWriter(nil) }}
@@ -46,34 +29,32 @@ var (
 		return e
 	})
 	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxUnpacked))
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxSize))
 		return d
 	})
 )
 
-// pack compresses a body. The flag is 0 when that gains nothing.
-func pack(body []byte, with Compression) ([]byte, int32, error) {
+// Pack compresses a body as the bits of a record's sysFlag say. The flag that it returns is 0 when that gains nothing.
+func Pack(body []byte, flag int32) ([]byte, int32, error) {
 	var out bytes.Buffer
 	out.Grow(len(body) / 2)
 	var err error
-	switch with {
-	case ZLIB:
+	switch flag & message.FlagCompressionMask {
+	case message.FlagCompressionZLIB:
 		w := zlibWriters.Get().(*zlib.Writer) //nolint:forcetypeassert // nothing else is in the pool
 		defer zlibWriters.Put(w)
 		w.Reset(&out)
 		err = writeAll(w, body)
-	case LZ4:
+	case message.FlagCompressionLZ4:
 		w := lz4Writers.Get().(*lz4.Writer) //nolint:forcetypeassert // nothing else is in the pool
 		defer lz4Writers.Put(w)
 		w.Reset(&out)
 		err = writeAll(w, body)
-	case ZSTD:
+	case message.FlagCompressionZSTD:
 		packed := zstdEncoder().EncodeAll(body, make([]byte, 0, len(body)/2))
 		out = *bytes.NewBuffer(packed)
-	case NoCompression:
-		return body, 0, nil
 	default:
-		return nil, 0, invalid("compression %d does not exist", with)
+		return body, 0, nil
 	}
 	if err != nil {
 		return nil, 0, fmt.Errorf("compress body: %w", err)
@@ -81,7 +62,7 @@ func pack(body []byte, with Compression) ([]byte, int32, error) {
 	if out.Len() >= len(body) {
 		return body, 0, nil
 	}
-	return out.Bytes(), flags[with], nil
+	return out.Bytes(), flag, nil
 }
 
 func writeAll(w io.WriteCloser, body []byte) error {
@@ -91,8 +72,8 @@ func writeAll(w io.WriteCloser, body []byte) error {
 	return w.Close()
 }
 
-// unpack gives a body as its producer knew it.
-func unpack(body []byte, sysFlag int32) ([]byte, error) {
+// Unpack gives a body as its producer knew it.
+func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 	var r io.Reader
 	var err error
 	switch sysFlag & message.FlagCompressionMask {
@@ -114,9 +95,9 @@ func unpack(body []byte, sysFlag int32) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)
 	}
-	plain, err := io.ReadAll(io.LimitReader(r, maxUnpacked+1))
-	if err == nil && len(plain) > maxUnpacked {
-		err = fmt.Errorf("it has more than %d bytes", maxUnpacked)
+	plain, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
+	if err == nil && len(plain) > MaxSize {
+		err = fmt.Errorf("it has more than %d bytes", MaxSize)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)

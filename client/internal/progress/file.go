@@ -1,4 +1,4 @@
-package client
+package progress
 
 import (
 	"encoding/json"
@@ -11,37 +11,38 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// progressFile keeps the offsets of a broadcast member: {"TOPIC": {"BROKER/QUEUE": offset}}.
-type progressFile struct {
+// File keeps the offsets of a broadcast member: {"TOPIC": {"BROKER/QUEUE": offset}}.
+type File struct {
 	path    string
 	mu      sync.Mutex
 	offsets map[string]map[string]int64
 	dirty   bool
 }
 
-func openProgress(path string) (*progressFile, error) {
-	f := &progressFile{path: path, offsets: map[string]map[string]int64{}}
+// Open reads the file, or makes it. Errors: it cannot be read or written, or has something else in it.
+func Open(path string) (*File, error) {
+	f := &File{path: path, offsets: map[string]map[string]int64{}}
 	text, err := os.ReadFile(path)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
 		f.dirty = true
-		if err := f.write(); err != nil { // better now than when there is progress to lose
-			return nil, invalid("ProgressFile: %w", err)
+		if err := f.Write(); err != nil { // better now than when there is progress to lose
+			return nil, err
 		}
 		return f, nil
 	case err != nil:
-		return nil, fmt.Errorf("ProgressFile: %w", err)
+		return nil, err
 	}
 	if err := json.Unmarshal(text, &f.offsets); err != nil {
-		return nil, invalid("ProgressFile: %s is not one of ours: %w", path, err)
+		return nil, fmt.Errorf("%s is not one of ours: %w", path, err)
 	}
 	if f.offsets == nil {
-		return nil, invalid("ProgressFile: %s is not one of ours: it has no table of topics", path)
+		return nil, fmt.Errorf("%s is not one of ours: it has no table of topics", path)
 	}
 	for topic, queues := range f.offsets {
 		for queue, at := range queues {
 			if at < 0 {
-				return nil, invalid("ProgressFile: %s has offset %d for %s/%s, which is less than 0", path, at, topic, queue)
+				return nil, fmt.Errorf("%s has offset %d for %s/%s, which is less than 0", path, at, topic, queue)
 			}
 		}
 	}
@@ -52,8 +53,8 @@ func placeName(key protocol.MessageQueue) string {
 	return fmt.Sprintf("%s/%d", key.BrokerName, key.QueueId)
 }
 
-// get gives the offset of a queue, or −1.
-func (f *progressFile) get(key protocol.MessageQueue) int64 {
+// Get gives the offset of a queue, or −1.
+func (f *File) Get(key protocol.MessageQueue) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if at, ok := f.offsets[key.Topic][placeName(key)]; ok {
@@ -62,7 +63,8 @@ func (f *progressFile) get(key protocol.MessageQueue) int64 {
 	return -1
 }
 
-func (f *progressFile) set(key protocol.MessageQueue, at int64) {
+// Set notes the offset of a queue for the next Write.
+func (f *File) Set(key protocol.MessageQueue, at int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.offsets[key.Topic] == nil {
@@ -72,8 +74,8 @@ func (f *progressFile) set(key protocol.MessageQueue, at int64) {
 	f.dirty = true
 }
 
-// write replaces the file as a whole, so that it is never half written. f may be nil.
-func (f *progressFile) write() error {
+// Write replaces the file as a whole, so that it is never half written. f may be nil.
+func (f *File) Write() error {
 	if f == nil {
 		return nil
 	}

@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// Broker is one broker of the cluster, and how it did lately. Its address may change.
+type Broker struct {
+	Name  string
+	links *Links
+	addr  atomic.Pointer[string] // of its master, or "" while it has none
+	conn  atomic.Pointer[Link]
+
+	until   atomic.Int64 // it is left alone so long (unix ns), and after that until a single message got through
+	pause   atomic.Int64 // how long it was left alone the last time (ns)
+	latency atomic.Int64 // of its answers to producers with PickFastest (ns), a moving mean
+	limit   atomic.Int64 // how large a body may be, or 0 while it was not asked
+}
+
+// How long a broker is left alone that failed: twice as long each time.
+const (
+	firstPause = 500 * time.Millisecond
+	maxPause   = 30 * time.Second
+)
+
+// Conn gives the connection to b if there is one that lives, else nil.
+func (b *Broker) Conn() *Link {
+	if k := b.conn.Load(); k != nil && k.Err() == nil {
+		return k
+	}
+	return nil
+}
+
+// Latency is the moving mean of what Took was told.
+func (b *Broker) Latency() time.Duration { return time.Duration(b.latency.Load()) }
+
+// Address is host:port of its master.
+func (b *Broker) Address() string { return *b.addr.Load() }
+
+// Link gives the connection to b, and makes it if there is none.
+func (b *Broker) Link(ctx context.Context) (*Link, error) {
+	if conn := b.Conn(); conn != nil {
+		return conn, nil
+	}
+	conn, err := b.links.Get(ctx, b.Address())
+	if err != nil {
+		return nil, err
+	}
+	b.conn.Store(conn)
+	return conn, nil
+}
+
+// moved takes a new address.
+func (b *Broker) moved(addr string) {
+	if old := b.addr.Swap(&addr); old == nil || *old != addr {
+		b.conn.Store(nil)
+	}
+}
+
+// Failed has b left alone for a while.
+func (b *Broker) Failed(now time.Time) {
+	pause := min(max(2*b.pause.Load(), int64(firstPause)), int64(maxPause))
+	b.pause.Store(pause)
+	b.until.Store(now.UnixNano() + pause)
+}
+
+// Works notes that b answers.
+func (b *Broker) Works() {
+	if b.until.Load() != 0 {
+		b.until.Store(0)
+		b.pause.Store(0)
+	}
+}
+
+// Took notes how long an answer to a message did.
+func (b *Broker) Took(d time.Duration) {
+	old := b.latency.Load()
+	b.latency.Store(old + (int64(d)-old)/8)
+}
+
+// Usable tells whether a message may be sent to b. When its pause is over, one may: the next ones wait for what became of it.
+func (b *Broker) Usable(now int64) bool {
+	until := b.until.Load()
+	return until == 0 || until < now && b.until.CompareAndSwap(until, now+max(b.pause.Load(), int64(firstPause)))
+}

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"context"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/protocol"
+)
+
+// usualLimit is what brokers take that do not tell.
+const usualLimit = 4 << 20
+
+// Largest is the size of the largest body that all brokers of a topic take.
+func (r *Routes) Largest(ctx context.Context, topic string) (int, error) {
+	route, err := r.Get(ctx, topic)
+	if err != nil {
+		return 0, err
+	}
+	limit := int64(math.MaxInt32)
+	for _, to := range route.Write {
+		if to.limit.Load() == 0 {
+			to.limit.Store(to.askLimit(ctx))
+		}
+		limit = min(limit, to.limit.Load())
+	}
+	return int(limit), nil
+}
+
+// askLimit asks a broker for its setting.
+func (b *Broker) askLimit(ctx context.Context) int64 {
+	answer, err := b.links.Call(ctx, b.Address(), protocol.ReqGetBrokerConfig, NoHeader{}, nil)
+	if err != nil {
+		b.links.o.Log.Debug("a broker does not tell how large messages may be", "broker", b.Name, "error", err)
+		return usualLimit
+	}
+	for line := range strings.Lines(string(answer.Body)) {
+		if name, value, _ := strings.Cut(strings.TrimSpace(line), "="); name == "maxMessageSize" {
+			if n, err := strconv.ParseInt(value, 10, 64); err == nil && n > 0 {
+				return n
+			}
+		}
+	}
+	return usualLimit
+}

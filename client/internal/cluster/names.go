@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ParseServers reads addresses that are separated by commas, semicolons or blanks.
+func ParseServers(list, defaultPort string) (addrs []string, err error) {
+	for s := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
+		addr, err := serverAddress(s, defaultPort)
+		if err != nil {
+			return nil, err
+		}
+		addrs = append(addrs, addr)
+	}
+	return addrs, nil
+}
+
+// serverAddress checks an address and completes its port.
+func serverAddress(s, defaultPort string) (string, error) {
+	host, port, err := net.SplitHostPort(s)
+	if err != nil {
+		host, port = strings.Trim(s, "[]"), defaultPort
+		if _, notIP := netip.ParseAddr(host); notIP != nil && strings.ContainsAny(host, ":/") {
+			return "", fmt.Errorf("server %q is not host:port: %w", s, err)
+		}
+	}
+	return net.JoinHostPort(cmp.Or(host, "localhost"), port), nil
+}
+
+// LocalAddress is the address by which this machine reaches a server: administrators know it by that. Nothing is sent.
+func LocalAddress(server string) string {
+	conn, err := net.Dial("udp", server)
+	if err != nil {
+		return "127.0.0.1"
+	}
+	defer conn.Close()
+	host, _, err := net.SplitHostPort(conn.LocalAddr().String())
+	if err != nil {
+		return "127.0.0.1"
+	}
+	return host
+}
+
+// askNames asks the name servers, the one that answered last first.
+func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) error {
+	start := r.first.Load()
+	var problems []error
+	for i := range r.servers {
+		at := (int(start) + i) % len(r.servers)
+		try, cancel := context.WithTimeout(ctx, r.links.o.Timeout/time.Duration(len(r.servers)))
+		err := r.links.callInto(try, r.servers[at], code, h, nil, into)
+		cancel()
+		if err == nil || errors.Is(err, ErrNoTopic) {
+			r.first.Store(int32(at))
+			return err
+		}
+		if r.links.ctx.Err() != nil {
+			return errClosed
+		}
+		problems = append(problems, err)
+	}
+	return fmt.Errorf("%w: %w", ErrNoServer, errors.Join(problems...))
+}
+
+// Servers lists the name servers, the one that answered last first.
+func (r *Routes) Servers() []string {
+	at := r.first.Load()
+	return slices.Concat(r.servers[at:], r.servers[:at])
+}

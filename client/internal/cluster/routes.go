@@ -1,0 +1,281 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// Place is a queue and the broker that has it.
+type Place struct {
+	*Broker
+	ID int32
+}
+
+// Route tells where a topic is. It is never changed, but replaced.
+type Route struct {
+	Topic    string // as the servers know it
+	Write    []Place
+	Read     []Place
+	Template bool      // the topic does not exist yet: it is made by the first message
+	asked    time.Time // when it was
+
+	doubtful atomic.Bool // it does not fit what a server has said: who wants to use it asks anew
+}
+
+// Reads tells whether a queue of the topic is there and may be read.
+func (r *Route) Reads(broker string, id int) bool {
+	return slices.ContainsFunc(r.Read, func(p Place) bool { return p.Name == broker && int(p.ID) == id })
+}
+
+// Routes are the places of topics, as far as somebody has asked.
+type Routes struct {
+	links   *Links
+	servers []string     // name servers
+	first   atomic.Int32 // the one that answered last
+	changed func(topic string)
+	running sync.WaitGroup
+
+	mu      sync.RWMutex
+	by      map[string]*Route
+	brokers map[string]*Broker
+	asking  map[string]*question
+}
+
+// NewRoutes asks nobody yet. changed is called when a topic has other queues to read than before.
+func NewRoutes(links *Links, servers []string, changed func(topic string)) *Routes {
+	return &Routes{links: links, servers: servers, changed: changed, by: map[string]*Route{}, brokers: map[string]*Broker{}, asking: map[string]*question{}}
+}
+
+// Close closes the links, and waits for the questions that were under way.
+func (r *Routes) Close() {
+	r.mu.Lock() // who asks after this sees that the context has ended
+	r.links.cancel()
+	r.mu.Unlock()
+	r.links.Close()
+	r.running.Wait()
+}
+
+// question is one that is being asked.
+type question struct {
+	done  chan struct{}
+	route *Route
+	err   error
+}
+
+// DefaultQueues is how many queues clients ask for when their first message makes a topic.
+const DefaultQueues = 4
+
+// Get gives the route of a topic. The first who asks has the name server asked; all wait for the same answer.
+func (r *Routes) Get(ctx context.Context, topic string) (*Route, error) {
+	r.mu.RLock()
+	known := r.by[topic]
+	r.mu.RUnlock()
+	if known != nil && !known.doubtful.Load() {
+		return known, nil
+	}
+	made, err := r.Fresh(ctx, topic)
+	if err != nil && known != nil && ctx.Err() == nil && !errors.Is(err, ErrNoTopic) {
+		return known, nil
+	}
+	return made, err
+}
+
+// Existing is Get for those who read: it asks anew for a topic that did not exist.
+func (r *Routes) Existing(ctx context.Context, topic string) (*Route, error) {
+	known, err := r.Get(ctx, topic)
+	if err == nil && known.Template {
+		return r.Fresh(ctx, topic)
+	}
+	return known, err
+}
+
+// Doubt says that a topic has other queues than we know, unless we have just asked for them.
+func (r *Routes) Doubt(topic string) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if known := r.by[topic]; known != nil && (known.Template || time.Since(known.asked) >= soonest) {
+		known.doubtful.Store(true)
+	}
+}
+
+// Fresh asks anew.
+func (r *Routes) Fresh(ctx context.Context, topic string) (*Route, error) {
+	q := r.question(topic, 0)
+	if q == nil {
+		return nil, errClosed
+	}
+	select {
+	case <-q.done:
+		return q.route, q.err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("find topic %s: %w", topic, ctx.Err())
+	}
+}
+
+// soonest is how often a topic is asked for at most when sends fail.
+const soonest = time.Second
+
+// Soon asks anew in the background, unless that was done just now.
+func (r *Routes) Soon(topic string) { r.question(topic, soonest) }
+
+// question asks where a topic is, or gives the question that is under way. It is nil when the client is closed, or the last answer is
+// younger than age.
+func (r *Routes) question(topic string, age time.Duration) *question {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if q := r.asking[topic]; q != nil {
+		return q
+	}
+	known := r.by[topic]
+	if r.links.ctx.Err() != nil || known != nil && !known.Template && time.Since(known.asked) < age {
+		return nil
+	}
+	q := &question{done: make(chan struct{})}
+	r.asking[topic] = q
+	r.running.Go(func() { r.ask(topic, q) })
+	return q
+}
+
+func (r *Routes) ask(topic string, q *question) {
+	data, template, err := r.fetch(topic)
+	r.mu.Lock()
+	before := r.by[topic]
+	switch {
+	case err == nil:
+		q.route = r.build(topic, data, template)
+		r.by[topic] = q.route
+	case errors.Is(err, ErrNoTopic):
+		delete(r.by, topic)
+	}
+	q.err = err
+	delete(r.asking, topic)
+	close(q.done)
+	r.mu.Unlock()
+	if before != nil && q.route != nil && !slices.Equal(before.Read, q.route.Read) {
+		r.changed(topic)
+	}
+}
+
+// fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.
+func (r *Routes) fetch(topic string) (data protocol.TopicRouteData, template bool, err error) {
+	err = r.askNames(r.links.ctx, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	if !errors.Is(err, ErrNoTopic) || message.IsRetryTopic(topic) || message.IsDLQTopic(topic) {
+		return data, false, err
+	}
+	auto := &protocol.GetRouteinfoRequest{Topic: []byte(message.TopicAutoCreate)}
+	if r.askNames(r.links.ctx, protocol.ReqGetRouteinfoByTopic, auto, &data) != nil {
+		return data, false, err
+	}
+	return data, true, nil
+}
+
+// build makes a route. Queues are sorted, for all clients have to see the same list.
+func (r *Routes) build(topic string, data protocol.TopicRouteData, template bool) *Route {
+	made := &Route{Topic: topic, Template: template, asked: time.Now()}
+	brokers := map[string]*Broker{}
+	for _, d := range data.BrokerDatas {
+		if addr := master(d.BrokerAddrs); addr != "" {
+			b := r.brokers[d.BrokerName]
+			if b == nil {
+				b = &Broker{Name: d.BrokerName, links: r.links}
+				r.brokers[d.BrokerName] = b
+			}
+			b.moved(addr)
+			brokers[d.BrokerName] = b
+		}
+	}
+	slices.SortFunc(data.QueueDatas, func(a, b protocol.QueueData) int { return cmp.Compare(a.BrokerName, b.BrokerName) })
+	ordered := orderConf(data.OrderTopicConf)
+	for _, q := range data.QueueDatas {
+		b := brokers[q.BrokerName]
+		if b == nil {
+			continue
+		}
+		write := q.WriteQueueNums
+		if template {
+			write = min(write, DefaultQueues)
+		}
+		if ordered != nil {
+			write = ordered[q.BrokerName]
+		}
+		if q.Perm&permWrite != 0 {
+			made.Write = appendPlaces(made.Write, b, write)
+		}
+		if q.Perm&permRead != 0 && !template {
+			made.Read = appendPlaces(made.Read, b, q.ReadQueueNums)
+		}
+	}
+	return made
+}
+
+// Bits of a permission.
+const (
+	permWrite = 2
+	permRead  = 4
+)
+
+func appendPlaces(dst []Place, b *Broker, n int32) []Place {
+	for id := range n {
+		dst = append(dst, Place{Broker: b, ID: id})
+	}
+	return dst
+}
+
+// master is the address of id 0, or of the lowest id there is.
+func master(addrs map[int64]string) string {
+	lowest := int64(-1)
+	for id := range addrs {
+		if lowest < 0 || id < lowest {
+			lowest = id
+		}
+	}
+	return addrs[lowest]
+}
+
+// orderConf reads "broker:queues;…", which fixes the queues of an ordered topic.
+func orderConf(text string) map[string]int32 {
+	if text == "" {
+		return nil
+	}
+	queues := map[string]int32{}
+	for part := range strings.SplitSeq(text, ";") {
+		name, count, _ := strings.Cut(part, ":")
+		if n, err := strconv.ParseInt(count, 10, 32); err == nil {
+			queues[name] = int32(n)
+		}
+	}
+	return queues
+}
+
+// Topics lists the topics whose routes are known.
+func (r *Routes) Topics() []string {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return slices.Collect(maps.Keys(r.by))
+}
+
+// Broker gives a broker by its name, or nil.
+func (r *Routes) Broker(name string) *Broker {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.brokers[name]
+}
+
+// All lists the brokers that we know.
+func (r *Routes) All() []*Broker {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return slices.Collect(maps.Values(r.brokers))
+}

@@ -1,0 +1,2 @@
+// Package compress packs and unpacks message bodies as RocketMQ's clients do: with zlib, LZ4 or Zstandard. Encoders and decoders are pooled.
+package compress
