@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -74,11 +75,11 @@ func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
 		return nil
 	}
 	if !p.o.large {
-		return invalid("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
+		return tooLarge("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
 			len(pc.body), limit)
 	}
 	if len(pc.body) > compress.MaxSize {
-		return invalid("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), compress.MaxSize)
+		return tooLarge("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), compress.MaxSize)
 	}
 	return p.putApart(ctx, pc)
 }
@@ -111,15 +112,15 @@ func (p *Producer) putApart(ctx context.Context, pc *parcel) error {
 
 // sendPieces sends a body in pieces, a few at a time.
 func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]piece, error) {
-	var pieces []piece
 	n := (len(body) + pieceSize - 1) / pieceSize
-	pieces = make([]piece, n)
+	pieces := make([]piece, n)
 	errs, free := make(chan error, n), make(chan struct{}, piecesAtOnce)
 	i := 0
 	for part := range slices.Chunk(body, pieceSize) {
 		at := &pieces[i]
 		i++
 		pc := p.parcel(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
+		pc.piece = true
 		pc.notify = func(s Sent, err error) {
 			*at = piece{s.Queue.Broker, int32(s.Queue.ID), s.Offset}
 			errs <- err
@@ -144,10 +145,10 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]pi
 func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error) {
 	var a apart
 	if err := json.Unmarshal(stored, &a); err != nil {
-		return nil, 0, fmt.Errorf("read where a body is: %w", err)
+		return nil, 0, fmt.Errorf("%w: read where it is: %w", ErrNoBody, err)
 	}
 	if a.Size < 0 || a.Size > compress.MaxSize || len(a.Pieces) > 1+compress.MaxSize/pieceSize {
-		return nil, 0, fmt.Errorf("a body that is kept apart has %d bytes in %d pieces, more than allowed", a.Size, len(a.Pieces))
+		return nil, 0, fmt.Errorf("%w: it is said to have %d bytes in %d pieces, more than allowed", ErrNoBody, a.Size, len(a.Pieces))
 	}
 	var body []byte
 	switch {
@@ -163,7 +164,7 @@ func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error
 			}
 		}
 	case c.o.bodies == nil:
-		return nil, 0, fmt.Errorf("the body is in a store outside of the servers: this client needs the option WithBodyStore")
+		return nil, 0, invalid("the body is in a store outside of the servers: this client needs the option WithBodyStore")
 	default:
 		var err error
 		if body, err = c.o.bodies.Get(ctx, a.Ref); err != nil {
@@ -198,7 +199,7 @@ func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, e
 	}, nil))
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("get a large body from %s: %w", k.Addr, err)
+		return nil, fmt.Errorf("get a large body from %s: %w", k.Addr, cluster.Unanswered(err))
 	case answer.Code == protocol.RespPullNotFound, answer.Code == protocol.RespPullOffsetMoved, answer.Code == protocol.RespPullRetryImmediately:
 		return nil, fmt.Errorf("%w: there is nothing at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
 	case answer.Code != protocol.RespSuccess:

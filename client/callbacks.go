@@ -47,7 +47,9 @@ func (g *gate) callBack(parcels ...*parcel) {
 func (g *gate) startRunner() {
 	g.callbacks.runners++
 	go func() {
-		for pc := g.nextCallback(); pc != nil; pc = g.nextCallback() {
+		var last *cohort
+		for pc := g.nextCallback(nil); pc != nil; pc = g.nextCallback(last) {
+			last = pc.cohort
 			if pc.done != nil {
 				pc.done(pc.sent, pc.err)
 			}
@@ -57,10 +59,11 @@ func (g *gate) startRunner() {
 	}()
 }
 
-// nextCallback takes the oldest parcel. The runner who gets nil has ended.
-func (g *gate) nextCallback() *parcel {
+// nextCallback takes the oldest parcel, after one of the cohort last. The runner who gets nil has ended.
+func (g *gate) nextCallback(last *cohort) *parcel {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.settle(last)
 	q := &g.callbacks
 	pc := q.first
 	if pc == nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +27,8 @@ type Client struct {
 
 	ctx     context.Context //nolint:containedctx // the client's own life
 	cancel  context.CancelFunc
+	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	abort   context.CancelFunc
 	running sync.WaitGroup
 	wake    chan struct{} // heartbeats are due
 
@@ -46,21 +49,23 @@ type Client struct {
 const DefaultPort = "9876"
 
 // New makes a client of the cluster that servers name: the addresses of name servers, or of any of our servers, separated by commas or
-// semicolons. It does not connect, so it fails only for what can never work ([ErrInvalid]).
+// semicolons; "" stands for the environment variable NAMESRV_ADDR, as with RocketMQ's clients.
+// It does not connect, so it fails only for what can never work ([ErrInvalid]).
 func New(servers string, opts ...Option) (*Client, error) {
 	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, held: map[heldQueue]*lane{}, wake: make(chan struct{}, 1)}
-	names, err := cluster.ParseServers(servers, DefaultPort)
+	names, err := cluster.ParseServers(cmp.Or(servers, os.Getenv("NAMESRV_ADDR")), DefaultPort)
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
 	if len(names) == 0 {
-		return nil, invalid("no server is given")
+		return nil, invalid("no server is given, here or by the environment variable NAMESRV_ADDR")
 	}
 	if err := errors.Join(c.o.errs...); err != nil {
 		return nil, err
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.grace, c.abort = context.WithCancel(c.ctx)
 	c.links = cluster.NewLinks(cluster.Options{
 		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked},
 		Access:        c.o.access, Log: c.o.log, Refusal: serverError,
@@ -75,6 +80,10 @@ func New(servers string, opts ...Option) (*Client, error) {
 
 // ID is the id by which servers and administrators know this client.
 func (c *Client) ID() string { return c.id }
+
+// Ping tells whether the cluster can be reached now: a name server answers, and so does one of its brokers. It does not try again. Errors:
+// [ErrNoServer], [ErrUnavailable], [ErrClosed].
+func (c *Client) Ping(ctx context.Context) error { return c.closedOr(c.routes.Ping(ctx)) }
 
 // Admin administrates the cluster: topics, groups, offsets, messages, and what else mqadmin does. It has connections of its own, and ends
 // with c. Errors: none of the servers answers.
@@ -134,10 +143,15 @@ func (c *Client) Close() error {
 	if admin != nil {
 		_ = admin.Close() // it has no error to give
 	}
-	c.cancel()
-	c.routes.Close()
+	c.disconnect()
 	c.running.Wait()
 	return errors.Join(errs...)
+}
+
+// disconnect ends all requests and connections.
+func (c *Client) disconnect() {
+	c.cancel()
+	c.routes.Close()
 }
 
 // closedOr is [ErrClosed] for an error that came because the client is closed.

@@ -11,7 +11,7 @@ import (
 
 // close leaves the group once; all who call it wait for that.
 func (m *member) close() error {
-	m.leaving.Do(func() { m.left = m.leave(context.Background()) })
+	m.leaving.Do(func() { m.left = m.leave() })
 	return m.left
 }
 

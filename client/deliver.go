@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,44 +22,58 @@ var elsewhere = []int32{
 // noQueue is the answer when a topic has fewer queues than we think.
 const noQueue = protocol.RespInvalidParameter
 
-// busy are those that ask for patience.
-var busy = []int32{protocol.RespSystemBusy, protocol.RespFlowControl}
-
 // deliver sends a parcel until it has arrived, may not be sent again, or the time is over. tried is how often it was sent before.
 func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, error) {
-	var absence error // why the last attempt reached nobody
-	for try := tried; ; {
+	var cause error // of the last attempt that ctx did not cut short
+	for away := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attempt(ctx, pc)
 		if err == nil {
 			p.stats.sent.Add(pc.count)
 			pc.sent, pc.err = sent, nil
 			return sent, nil
 		}
-		switch {
-		case ctx.Err() != nil || !p.again(err):
-		case p.awaits(ctx, pc, err):
-			wait := cluster.Redial / 2
-			if absence == nil {
-				wait = p.patience(err, try) // another broker may be there
-			}
-			if absence = err; pause(ctx, wait) == nil {
-				p.stats.retried.Add(1)
-				continue
-			}
-		case try < p.o.retries:
-			if absence = nil; pause(ctx, p.patience(err, try)) == nil {
-				p.stats.retried.Add(1)
-				try++
-				continue
-			}
+		if cause == nil || ctx.Err() == nil {
+			cause = err
 		}
-		if cause, over := cmp.Or(absence, err), ctx.Err(); over != nil && !errors.Is(cause, over) {
-			err = fmt.Errorf("%w: %w", over, cause)
+		wait, before := patience(err, tried), away
+		if away = p.awaits(ctx, pc, err); !away {
+			tried++
+		} else if before { // not the first time: another broker may be there
+			wait = cluster.Redial / 2
 		}
-		p.stats.failed.Add(pc.count)
-		pc.err = fmt.Errorf("send to %s: %w", pc.m.Topic, p.c.closedOr(err))
-		return Sent{}, pc.err
+		if !p.again(err) || tried > p.o.retries || !p.pause(ctx, wait) {
+			break
+		}
 	}
+	if over := ctx.Err(); over != nil && !errors.Is(cause, over) {
+		cause = fmt.Errorf("%w: %w", over, cause)
+	}
+	pc.err = p.fail(pc, cause)
+	return Sent{}, pc.err
+}
+
+// fail gives a parcel up, and makes the error for its sender.
+func (p *Producer) fail(pc *parcel, cause error) error {
+	if !pc.splits(cause) {
+		p.stats.failed.Add(pc.count)
+	}
+	if p.grace.Err() != nil && !errors.Is(cause, ErrClosed) {
+		cause = fmt.Errorf("%w: %w", ErrClosed, cause)
+	}
+	if pc.doubt && !pc.piece {
+		cause = fmt.Errorf("%w: %w", ErrUncertain, cause)
+	}
+	return fmt.Errorf("send to %s: %w", pc.m.Topic, cause)
+}
+
+// pause waits between two attempts, and tells whether the next one is still wanted.
+func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	case <-p.grace.Done():
+	}
+	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
 // deliverAndStay is deliver for a call that goes on afterwards, until depart, and waits for what may need the parcel's room.
@@ -69,11 +82,11 @@ func (p *Producer) deliverAndStay(ctx context.Context, pc *parcel) (Sent, error)
 	return p.deliver(ctx, pc, 0)
 }
 
-// awaits tells whether an attempt has failed before the message left, for want of a server that is worth waiting for.
+// awaits tells whether an attempt has failed for want of a server that is worth waiting for.
 func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
-	_, refused := errors.AsType[*ServerError](err)
+	unsent := pc.link == nil && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNoQueue)
 	switch {
-	case pc.link != nil, refused, errors.Is(err, ErrNoQueue), p.o.retries == 0, remoting.FailsFast(ctx):
+	case !unsent && !stopping(err), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
 	case p.gate.isClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
 		return false
@@ -91,8 +104,8 @@ func (p *Producer) again(err error) bool {
 
 // patience is how long to wait before the next attempt: longer each time when servers are busy, with a bit of chance, so that not all come
 // back at once.
-func (p *Producer) patience(err error, try int) time.Duration {
-	if !answered(err, busy...) {
+func patience(err error, try int) time.Duration {
+	if !errors.Is(err, ErrBusy) {
 		return time.Duration(rand.Int64N(int64(10 * time.Millisecond)))
 	}
 	most := int64(50*time.Millisecond) << min(try, 5)
@@ -125,18 +138,22 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 		return Sent{}, err
 	}
 	if pc.greet || pc.probe {
-		err := p.c.greet(ctx, k)
-		if _, refused := errors.AsType[*ServerError](err); err != nil && (pc.greet || !refused) {
+		if err := p.c.greet(ctx, k); err != nil && (pc.greet || !errors.Is(err, ErrRefused)) {
 			return Sent{}, err
 		}
 	}
 	pc.began, pc.link = time.Now(), k
 	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {
-		pc.probe = true
-		p.trouble(pc)
-		return Sent{}, err
+		return Sent{}, p.unanswered(pc, err)
 	}
 	return pc.sent, pc.err
+}
+
+// unanswered notes that a parcel has left, and that no answer came.
+func (p *Producer) unanswered(pc *parcel, err error) error {
+	pc.probe, pc.doubt = true, true
+	p.trouble(pc)
+	return cluster.Unanswered(err)
 }
 
 // trouble notes that a broker did not answer. Where the topic is may have changed as well.
@@ -152,6 +169,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
+		pc.doubt = pc.doubt || answer.Code == protocol.RespSystemError || stopping(err) // these may come after the write
 		if answered(err, elsewhere...) {
 			p.trouble(pc)
 		}
@@ -169,6 +187,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	}
 	var h protocol.SendMessageResponse
 	if err := h.Decode(&answer.Ext); err != nil {
+		pc.doubt = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	return Sent{
@@ -184,8 +203,7 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 			go p.rest(ctx, pc, 0)
 			return
 		}
-		p.stats.failed.Add(pc.count)
-		p.finish(pc, Sent{}, fmt.Errorf("send to %s: %w", pc.m.Topic, err))
+		p.finish(pc, Sent{}, p.fail(pc, err))
 		return
 	}
 	pc.ctx, pc.link = ctx, pc.to.Conn()
@@ -201,8 +219,7 @@ func (pc *parcel) answered(answer *protocol.Command, err error) {
 	p := pc.p
 	var sent Sent
 	if err != nil {
-		pc.probe = true
-		p.trouble(pc)
+		err = p.unanswered(pc, err)
 	} else {
 		sent, err = p.judge(pc, answer)
 	}
@@ -210,11 +227,10 @@ func (pc *parcel) answered(answer *protocol.Command, err error) {
 	case err == nil:
 		p.stats.sent.Add(pc.count)
 		p.finish(pc, sent, nil)
-	case p.o.retries > 0 && p.again(err):
+	case p.o.retries > 0 && p.again(err) && p.grace.Err() == nil:
 		go p.rest(pc.ctx, pc, 1)
 	default:
-		p.stats.failed.Add(pc.count)
-		p.finish(pc, sent, fmt.Errorf("send to %s: %w", pc.m.Topic, p.c.closedOr(err)))
+		p.finish(pc, sent, p.fail(pc, err))
 	}
 }
 

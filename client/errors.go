@@ -4,17 +4,36 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// What can go wrong. Errors of this package wrap one of these, or the context's error, or an error of a server ([ServerError]).
+// What can go wrong. Errors of this package match one or more of these, or the context's error, by errors.Is. What a server cannot do
+// matches errors.ErrUnsupported.
 var (
 	// ErrClosed says that the client, producer or consumer is closed.
 	ErrClosed = cluster.ErrClosed
-	// ErrInvalid says that a message or an option is not valid. Nothing was sent.
+	// ErrInvalid says that a message or an option is not valid. Trying again does not help.
 	ErrInvalid = errors.New("invalid")
+	// ErrTooLarge says that a body, the properties or a batch are beyond a limit. It comes with [ErrInvalid].
+	ErrTooLarge = errors.New("too large")
+	// ErrUncertain says that a message may be stored although its send has failed; after any other error it is not. It comes with the cause.
+	// See [Message.ID] for sending it again.
+	ErrUncertain = errors.New("the message may have arrived")
+	// ErrUnavailable says that a server cannot be reached, does not answer in time, or cannot serve now: it stops, or its disk is full.
+	ErrUnavailable = cluster.ErrUnavailable
+	// ErrRefused says that a server has answered with an error, which is a [ServerError].
+	ErrRefused = errors.New("refused by the server")
+	// ErrBusy says that a server is overloaded.
+	ErrBusy = errors.New("server is busy")
+	// ErrDenied says that the credentials, or the permissions of a topic, group or broker, do not allow it.
+	ErrDenied = errors.New("permission denied")
+	// ErrNoGroup says that the consumer group does not exist, and that the servers do not make it by themselves.
+	ErrNoGroup = errors.New("group does not exist")
+	// ErrTooLate says that a delayed message cannot be recalled any more.
+	ErrTooLate = errors.New("too late to recall")
 	// ErrNoServer says that no name server answered.
 	ErrNoServer = cluster.ErrNoServer
 	// ErrNoTopic says that the topic does not exist, and that the servers do not make it by themselves.
@@ -46,9 +65,49 @@ func (e *ServerError) Error() string {
 	return fmt.Sprintf("%s answers %s with %s (%d): %s", e.Server, e.Request, e.Name, e.Code, e.Remark)
 }
 
-// Is makes TOPIC_NOT_EXIST match [ErrNoTopic], and NO_MESSAGE, which is about receipts, [ErrExpired].
+// Is makes e match [ErrRefused], and the error of this package that its code stands for.
 func (e *ServerError) Is(target error) bool {
-	return target == ErrNoTopic && int32(e.Code) == protocol.RespTopicNotExist || target == ErrExpired && int32(e.Code) == protocol.RespNoMessage
+	if target == ErrTooLarge { // which has no code of its own
+		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
+	}
+	return target == ErrRefused || errors.Is(e.cause(), target)
+}
+
+func (e *ServerError) cause() error {
+	switch e.Code {
+	case protocol.RespTopicNotExist:
+		return ErrNoTopic
+	case protocol.RespSubscriptionGroupNotExist:
+		return ErrNoGroup
+	case protocol.RespNoMessage: // which is about receipts
+		return ErrExpired
+	case protocol.RespNoPermission:
+		return ErrDenied
+	case protocol.RespSystemBusy, protocol.RespFlowControl, protocol.RespPollingFull:
+		return ErrBusy
+	case protocol.RespServiceNotAvailable, protocol.RespSlaveNotAvailable, protocol.RespNotLeaderForQueue, protocol.RespGoAway:
+		return ErrUnavailable
+	case protocol.RespRequestCodeNotSupported, protocol.RespVersionNotSupported:
+		return errors.ErrUnsupported
+	case protocol.RespMessageIllegal, protocol.RespSubscriptionParseFailed:
+		return ErrInvalid
+	case protocol.RespInvalidParameter:
+		if e.Request == protocol.ReqName(protocol.ReqSendMessageV2) {
+			return ErrNoQueue
+		}
+		return ErrInvalid
+	case protocol.RespIllegalOperation:
+		if e.Request == protocol.ReqName(protocol.ReqRecallMessage) {
+			return ErrTooLate
+		}
+	}
+	return ErrRefused
+}
+
+// stopping tells whether err is the answer of a broker that goes down. A full disk has the same code.
+func stopping(err error) bool {
+	e, ok := errors.AsType[*ServerError](err)
+	return ok && e.Code == protocol.RespServiceNotAvailable && strings.Contains(e.Remark, "shutting down")
 }
 
 func serverError(request int32, server string, answer *protocol.Command) error {
@@ -66,4 +125,9 @@ func answered(err error, codes ...int32) bool {
 // invalid makes an error that matches [ErrInvalid].
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrInvalid, fmt.Errorf(format, args...))
+}
+
+// tooLarge makes an error that matches [ErrInvalid] and [ErrTooLarge].
+func tooLarge(format string, args ...any) error {
+	return invalid("%w: %w", ErrTooLarge, fmt.Errorf(format, args...))
 }

@@ -15,6 +15,8 @@ type gate struct {
 	line            []*waiter
 	visitors        int // need no room, but are waited for: the application's code, and requests that await their replies
 	callbacks       callbacks
+	cohort          *cohort   // that parcels join
+	flushing        []*cohort // earlier ones that are not done
 	closed          bool
 	empty           chan struct{} // closed when the gate is, and everybody has left
 }
@@ -32,7 +34,8 @@ func (g *gate) fits(bytes, messages int64) bool {
 }
 
 // enter takes room, and waits for it unless fail is set.
-func (g *gate) enter(ctx context.Context, bytes, messages int64, fail bool) (waited bool, err error) {
+func (g *gate) enter(ctx context.Context, pc *parcel, fail bool) (waited bool, err error) {
+	bytes, messages := pc.size(), pc.count
 	g.mu.Lock()
 	switch {
 	case g.closed:
@@ -41,6 +44,7 @@ func (g *gate) enter(ctx context.Context, bytes, messages int64, fail bool) (wai
 	case len(g.line) == 0 && g.fits(bytes, messages):
 		g.bytes += bytes
 		g.messages += messages
+		g.enrol(pc)
 		g.mu.Unlock()
 		return false, nil
 	case fail:
@@ -58,6 +62,7 @@ func (g *gate) enter(ctx context.Context, bytes, messages int64, fail bool) (wai
 	defer g.mu.Unlock()
 	switch {
 	case w.let:
+		g.enrol(pc)
 		return true, nil
 	case g.closed:
 		return true, fmt.Errorf("producer: %w", ErrClosed)

@@ -227,7 +227,7 @@ func (l *lane) exit() {
 
 // leave gives the queue away: nothing new begins, what is in hand is finished, and the progress committed. Handlers that take longer than the
 // grace are told by their context, and not waited for.
-func (l *lane) leave(ctx context.Context) error {
+func (l *lane) leave() error {
 	l.gone.Store(true)
 	defer l.end()
 	grace := time.NewTimer(l.m.o.grace)
@@ -237,7 +237,8 @@ func (l *lane) leave(ctx context.Context) error {
 		case <-l.idle:
 			continue
 		case <-grace.C:
-		case <-ctx.Done():
+		case <-l.m.grace.Done():
+			l.cancel() // the commit may take long
 		}
 		l.m.c.o.log.Warn("handlers did not finish in time; what they have in hand comes again", "queue", l.queue, "handlers", l.hands.Load())
 		break

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -50,7 +51,7 @@ func (l *lingerer) add(ctx context.Context, pc *parcel) {
 	}
 	b.parts = append(b.parts, pc)
 	b.bytes += int(pc.size())
-	full := l.closed || b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
+	full := l.closed || pc.cohort.sealed.Load() || b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
 	if full {
 		delete(l.bags, key)
 		b.timer.Stop()
@@ -71,6 +72,15 @@ func (l *lingerer) due(key bagKey, b *bag) {
 	l.mu.Unlock()
 	if there {
 		l.leave(b)
+	}
+}
+
+// flush has all bags leave now.
+func (l *lingerer) flush() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, b := range l.bags {
+		b.timer.Reset(0)
 	}
 }
 
@@ -95,8 +105,21 @@ func (l *lingerer) leave(b *bag) {
 	l.p.start(context.Background(), pc) // messages of several callers: none of their contexts counts
 }
 
+// splits tells whether the messages of a bag are sent one by one after an error: one of them, or their sum, is not allowed, which must not cost the others.
+func (pc *parcel) splits(err error) bool {
+	return err != nil && pc.batch && pc.parts[0].detached() && !pc.doubt && answered(err, protocol.RespMessageIllegal)
+}
+
 // finishParts tells the senders of a batch what became of it.
 func (p *Producer) finishParts(batch *parcel) {
+	if batch.splits(batch.err) {
+		go func() {
+			for _, pc := range batch.parts {
+				p.start(context.Background(), pc)
+			}
+		}()
+		return
+	}
 	for i, sent := range batch.spread() {
 		if batch.err != nil {
 			sent = Sent{}

@@ -29,6 +29,8 @@ type member struct {
 
 	ctx     context.Context //nolint:containedctx // the member's own life
 	cancel  context.CancelFunc
+	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	abort   context.CancelFunc
 	running sync.WaitGroup
 	wake    chan struct{} // the queues have to be shared anew
 	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
@@ -134,6 +136,7 @@ func (m *member) register(life func()) error {
 		return invalid("this client consumes as group %s already; another client can join it", c.o.ns.Unwrap(m.group))
 	}
 	c.members[m.group] = m
+	m.grace, m.abort = context.WithCancel(c.grace)
 	c.changed()
 	m.running.Go(life)
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
@@ -286,7 +289,8 @@ func (c *Client) queuesChanged(topic string) {
 }
 
 // leave gives all queues away, after what is in hand is done, and leaves the group.
-func (m *member) leave(ctx context.Context) error {
+func (m *member) leave() error {
+	defer m.abort()
 	m.cancel()
 	m.running.Wait()
 	m.mu.Lock()
@@ -297,7 +301,7 @@ func (m *member) leave(ctx context.Context) error {
 	errs := make([]error, len(lanes))
 	for i, l := range lanes {
 		m.hold(l)
-		leaving.Go(func() { errs[i] = l.leave(ctx) })
+		leaving.Go(func() { errs[i] = l.leave() })
 	}
 	leaving.Wait()
 	errs = append(errs, m.file.Write())

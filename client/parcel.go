@@ -33,6 +33,9 @@ type parcel struct {
 	greet   bool              // the server has to know our group first, for it will ask something
 	code    int32             // of the request, if it is none of the usual ones
 	probe   bool              // a connection has failed: the next one has to answer before it gets the message
+	doubt   bool              // an attempt that has failed may have stored it
+	piece   bool              // of a large body: its message has not left yet
+	cohort  *cohort           // with which Flush waits for it, or nil
 	done    func(Sent, error) // the application's callback
 	notify  func(Sent, error) // ours, which waits for nothing
 	next    *parcel           // among the callbacks
@@ -83,6 +86,8 @@ func (pc *parcel) detach() {
 		}
 	}
 }
+
+func (pc *parcel) detached() bool { return pc.m == &pc.own }
 
 // dropBody lets go of a body that is not sent again.
 func (pc *parcel) dropBody() {
@@ -161,7 +166,7 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel
 	}
 	pc.watch(ctx, p)
 	if len(pc.props) > message.MaxProperties {
-		pc.err = invalid("Message: tag, keys and properties have %d bytes, more than the %d that are allowed", len(pc.props), message.MaxProperties)
+		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; MetaQ takes 31744, Apache RocketMQ %d", len(pc.props), message.MaxProperties)
 		pc.tell()
 		return nil, pc.err
 	}
@@ -180,7 +185,7 @@ func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, 
 // enter takes room for a parcel.
 func (p *Producer) enter(ctx context.Context, pc *parcel) error {
 	var waited bool
-	if waited, pc.err = p.gate.enter(ctx, pc.size(), pc.count, p.o.fail); pc.err != nil {
+	if waited, pc.err = p.gate.enter(ctx, pc, p.o.fail); pc.err != nil {
 		pc.tell()
 	}
 	if waited {

@@ -16,7 +16,7 @@ func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error 
 		return err
 	}
 	if len(r.Write) == 0 {
-		return fmt.Errorf("send to %s: %w: it cannot be written to, or its brokers are away", pc.m.Topic, ErrNoQueue)
+		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, pc.m.Topic)
 	}
 	pc.makes = r.Template
 	if pc.at == 0 {

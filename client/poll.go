@@ -27,7 +27,7 @@ func (s *source) begin(k *cluster.Link, n int, hold time.Duration) *poll {
 		if err == nil {
 			p.got, err = s.read(k, cmd)
 		} else {
-			err = fmt.Errorf("pop from %s: %w", k.Addr, err)
+			err = fmt.Errorf("pop from %s: %w", k.Addr, cluster.Unanswered(err))
 			s.r.mu.Lock()
 			s.lost = string(h.AttemptId)
 			s.r.mu.Unlock()

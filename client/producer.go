@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
@@ -26,8 +27,11 @@ type Producer struct {
 	stats  producerStats
 
 	running transactions
-	oneWay  atomic.Bool // messages may still wait to be written
+	oneWay  atomic.Bool           // messages may still wait to be written
+	unheard atomic.Pointer[error] // the first failure without a callback since the last Flush
 	closing sync.Once
+	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	abort   context.CancelFunc
 }
 
 // Producer makes a producer. A client has one for each group name.
@@ -42,6 +46,7 @@ func (c *Client) Producer(opts ...ProducerOption) (*Producer, error) {
 	case c.closed:
 		return nil, fmt.Errorf("client: %w", ErrClosed)
 	case c.producers[p.group] != nil:
+		p.abort()
 		return nil, invalid("ProducerGroup: this client has a producer %s already", p.o.group)
 	}
 	c.producers[p.group] = p
@@ -59,7 +64,8 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 		return nil, invalid("ProducerGroup: %w", err)
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
-	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages}
+	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages, cohort: new(cohort)}
+	p.grace, p.abort = context.WithCancel(c.grace)
 	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
 	if p.o.linger > 0 {
 		p.linger = newLingerer(p)
@@ -76,6 +82,7 @@ func (p *Producer) close() {
 		p.linger.close()
 	}
 	p.gate.close()
+	p.abort()
 	p.c.mu.Lock()
 	if p.c.producers[p.group] == p {
 		delete(p.c.producers, p.group)
@@ -97,7 +104,7 @@ func (p *Producer) limited(ctx context.Context) (context.Context, context.Cancel
 	return remoting.Within(ctx, p.o.limit)
 }
 
-// Send sends a message and waits until the server has it. After an error that matches the context's, it may have it nevertheless.
+// Send sends a message and waits until the server has it. After an error that matches [ErrUncertain], it may have it nevertheless.
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
@@ -132,7 +139,7 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 	case o := <-done:
 		return o.sent, o.err
 	case <-ctx.Done():
-		return Sent{}, fmt.Errorf("send message: %w", ctx.Err())
+		return Sent{}, fmt.Errorf("send to %s: %w: %w", m.Topic, ErrUncertain, ctx.Err())
 	}
 }
 
@@ -140,7 +147,7 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 // under way, or when the topic is new to the client. m and its body may be used again as soon as it returns.
 //
 // done may send, and wait. Callbacks are called in turn while they are quick, and beside one that is not: what they share needs a lock. If done is nil,
-// a failure is logged.
+// a failure is logged, and returned by the next [Producer.Flush].
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
 	if done == nil {
 		done = p.logFailure
@@ -160,6 +167,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 
 func (p *Producer) logFailure(_ Sent, err error) {
 	if err != nil {
+		p.unheard.CompareAndSwap(nil, new(err))
 		p.c.o.log.Warn("a message without a callback was given up", "error", err)
 	}
 }
@@ -185,7 +193,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		return err
 	}
 	p.oneWay.Store(true)
-	return k.Oneway(p.request(pc))
+	return cluster.Unanswered(k.Oneway(p.request(pc)))
 }
 
 // SendBatch sends messages of one topic in one request: the server stores all or none. Delayed ones are not allowed.
@@ -196,7 +204,7 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 		return nil, nil
 	}
 	if len(ms) > message.MaxBatch {
-		return nil, invalid("%d messages are more than the %d that a batch may have", len(ms), message.MaxBatch)
+		return nil, tooLarge("%d messages are more than the %d that a batch may have", len(ms), message.MaxBatch)
 	}
 	for i, m := range ms {
 		if m == nil || m.delayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {

@@ -46,7 +46,7 @@ func Retries(n int) ProducerOption {
 	}
 }
 
-// SendLimit bounds sends whose context has no deadline, with all retries: default 10 s.
+// SendLimit bounds sends whose context has no deadline, with all retries: default 30 s, which outlasts the restart of a broker.
 func SendLimit(d time.Duration) ProducerOption {
 	return func(o *producerOptions) { o.limit = positive(&o.errs, "SendLimit", d) }
 }
@@ -119,7 +119,7 @@ func CheckTransactions(check func(ctx context.Context, half *Delivery) Decision)
 
 func newProducerOptions(opts []ProducerOption) producerOptions {
 	o := producerOptions{
-		group: "metaq-producer", retries: 2, limit: 10 * time.Second, compression: ZLIB, compressAt: 4 << 10, maxBytes: 64 << 20, maxMessages: 16 << 10,
+		group: "metaq-producer", retries: 2, limit: 30 * time.Second, compression: ZLIB, compressAt: 4 << 10, maxBytes: 64 << 20, maxMessages: 16 << 10,
 	}
 	for _, set := range opts {
 		set(&o)

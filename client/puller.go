@@ -70,11 +70,11 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	}
 	for _, l := range m.all() {
 		if byTopic[l.key.Topic] == nil {
-			m.giveAway(ctx, l.key.Topic, nil)
+			m.giveAway(l.key.Topic, nil)
 		}
 	}
 	for topic, mine := range byTopic {
-		m.giveAway(ctx, topic, mine)
+		m.giveAway(topic, mine)
 		if err := m.take(ctx, routes[topic], mine); err != nil {
 			return err
 		}

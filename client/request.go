@@ -37,7 +37,8 @@ func (r *replies) take(id string) chan *Delivery {
 	return ch
 }
 
-// Request sends a message and waits for the reply of whoever consumes it. Errors: [ErrNoReply] when none came in time.
+// Request sends a message and waits for the reply of whoever consumes it. Errors: [ErrNoReply] when the message has arrived and no
+// reply came in time; those of [Producer.Send].
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
@@ -63,7 +64,10 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	if _, err := p.deliverAndStay(ctx, pc); err != nil {
 		return nil, err
 	}
+	defer pc.link.Expect()() // the reply is a request of the server
 	select {
+	case <-p.grace.Done():
+		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ErrClosed)
 	case d := <-reply:
 		return d, d.open(ctx, p.c)
 	case <-ctx.Done():
@@ -112,7 +116,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	answer, err := k.Call(ctx, p.request(pc))
 	switch {
 	case err != nil:
-		return fmt.Errorf("reply to %s: %w", request.ID(), err)
+		return fmt.Errorf("reply to %s: %w: %w", request.ID(), ErrUncertain, cluster.Unanswered(err))
 	case answer.Code != protocol.RespSuccess:
 		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}

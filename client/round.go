@@ -239,12 +239,12 @@ func (s *source) ask(ctx context.Context, hold time.Duration) {
 		var h protocol.NotificationResponse
 		switch {
 		case err != nil:
-			err = s.trouble(m.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, err))
+			err = s.trouble(m.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, cluster.Unanswered(err)))
 		case a.Code != protocol.RespSuccess:
 			err = serverError(protocol.ReqNotification, k.Addr, a)
 		default:
 			if err = h.Decode(&a.Ext); err == nil && h.PollingFull {
-				err = fmt.Errorf("%s: too many clients wait for messages", k.Addr)
+				err = fmt.Errorf("%s: %w: too many clients wait for messages", k.Addr, ErrBusy)
 			}
 		}
 		s.told(err)

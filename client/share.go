@@ -39,7 +39,7 @@ func (m *member) shareTopic(ctx context.Context, topic string) error {
 			return err
 		}
 	}
-	m.giveAway(ctx, topic, queues)
+	m.giveAway(topic, queues)
 	return m.take(ctx, r, queues)
 }
 
@@ -157,7 +157,7 @@ func queueKey(q Queue) protocol.MessageQueue {
 }
 
 // giveAway ends the lanes of a topic that are not ours any more.
-func (m *member) giveAway(ctx context.Context, topic string, mine []Queue) {
+func (m *member) giveAway(topic string, mine []Queue) {
 	var lost []*lane
 	m.mu.Lock()
 	for key, l := range m.lanes {
@@ -174,7 +174,7 @@ func (m *member) giveAway(ctx context.Context, topic string, mine []Queue) {
 		m.hold(l)
 		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.ns.Unwrap(m.group), "queue", l.queue)
 		m.running.Go(func() {
-			if err := l.leave(context.WithoutCancel(ctx)); err != nil {
+			if err := l.leave(); err != nil {
 				m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", l.queue, "error", err)
 			}
 			m.mu.Lock()

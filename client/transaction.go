@@ -188,7 +188,7 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 	}
 }
 
-// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: a [ServerError] when it is too late.
+// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate].
 func (p *Producer) Recall(ctx context.Context, handle string) error {
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil {

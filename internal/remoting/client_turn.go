@@ -23,6 +23,7 @@ const lent = 10 * time.Millisecond
 type turns struct {
 	own     chan struct{} // the client's goroutine may read
 	taken   bool          // somebody reads, or is about to
+	expects int           // callers of Expect who still wait
 	lends   int           // how often it became free
 	seen    int           // lends, when watch looked last
 	watch   *time.Timer   // looks whether nobody reads for too long
@@ -134,9 +135,22 @@ func (c *Client) readFor(ctx context.Context, ch chan callResult) {
 	c.turns.own <- struct{}{}
 }
 
+// Expect has requests of the server read as soon as they come, until done is called. Otherwise they may wait for twice the time of lent.
+func (c *Client) Expect() (done func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.turns.expects++
+	c.turns.take()
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.turns.expects--
+	}
+}
+
 // idle tells whether nobody waits for something to be read. mu is held.
 func (c *Client) idle() bool {
-	return c.err == nil && c.in.err == nil && !c.ticked.Load() && c.calls.underWay() == 0
+	return c.err == nil && c.in.err == nil && !c.ticked.Load() && c.calls.underWay() == 0 && c.turns.expects == 0
 }
 
 // takeAnswers gives answers to Calls that wait for them. It is false when something else has come.

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"math"
 	"strconv"
 	"strings"
@@ -15,6 +17,9 @@ const usualLimit = 4 << 20
 // Largest is the size of the largest body that all brokers of a topic take.
 func (r *Routes) Largest(ctx context.Context, topic string) (int, error) {
 	route, err := r.Get(ctx, topic)
+	if errors.Is(err, ErrUnavailable) {
+		return usualLimit, nil // the send waits for the servers
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -23,14 +28,17 @@ func (r *Routes) Largest(ctx context.Context, topic string) (int, error) {
 		if to.limit.Load() == 0 {
 			to.limit.Store(to.askLimit(ctx))
 		}
-		limit = min(limit, to.limit.Load())
+		limit = min(limit, cmp.Or(to.limit.Load(), usualLimit))
 	}
 	return int(limit), nil
 }
 
-// askLimit asks a broker for its setting.
+// askLimit asks a broker for its setting. It is 0 if that is away.
 func (b *Broker) askLimit(ctx context.Context) int64 {
 	answer, err := b.links.Call(ctx, b.Address(), protocol.ReqGetBrokerConfig, NoHeader{}, nil)
+	if errors.Is(err, ErrUnavailable) {
+		return 0
+	}
 	if err != nil {
 		b.links.o.Log.Debug("a broker does not tell how large messages may be", "broker", b.Name, "error", err)
 		return usualLimit

@@ -79,11 +79,11 @@ func (l *Links) Get(ctx context.Context, addr string) (*Link, error) {
 	select {
 	case <-k.ready:
 		if k.err != nil {
-			return nil, k.err
+			return nil, Unanswered(k.err)
 		}
 		return k, nil
 	case <-ctx.Done():
-		return nil, fmt.Errorf("connect to %s: %w", addr, ctx.Err())
+		return nil, fmt.Errorf("connect to %s: %w", addr, Unanswered(ctx.Err()))
 	}
 }
 
@@ -156,7 +156,7 @@ func (l *Links) Call(ctx context.Context, addr string, code int32, h Header, bod
 func (l *Links) Ask(ctx context.Context, k *Link, code int32, h Header, body []byte) (*protocol.Command, error) {
 	answer, err := k.Call(ctx, l.Request(code, h, body))
 	if err != nil {
-		return nil, fmt.Errorf("ask %s for %s: %w", k.Addr, protocol.ReqName(code), err)
+		return nil, fmt.Errorf("ask %s for %s: %w", k.Addr, protocol.ReqName(code), Unanswered(err))
 	}
 	if answer.Code != protocol.RespSuccess {
 		return nil, l.o.Refusal(code, k.Addr, answer)

@@ -66,7 +66,9 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 		if r.links.ctx.Err() != nil {
 			return errClosed
 		}
-		problems = append(problems, err)
+		if problems = append(problems, err); ctx.Err() != nil {
+			break
+		}
 	}
 	return fmt.Errorf("%w: %w", ErrNoServer, errors.Join(problems...))
 }

@@ -176,9 +176,30 @@ func (r *Routes) fetch(topic string) (data protocol.TopicRouteData, template boo
 	}
 	auto := &protocol.GetRouteinfoRequest{Topic: []byte(message.TopicAutoCreate)}
 	if r.askNames(r.links.ctx, protocol.ReqGetRouteinfoByTopic, auto, &data) != nil {
+		if r.brokersAway(topic) {
+			err = fmt.Errorf("find topic %s: %w: its brokers have left the name server", topic, ErrUnavailable)
+		}
 		return data, false, err
 	}
 	return data, true, nil
+}
+
+// brokersAway tells whether none of the brokers is registered at which we expect a topic: name servers forget a topic while its brokers restart.
+func (r *Routes) brokersAway(topic string) bool {
+	expected := r.All()
+	r.mu.RLock()
+	if known := r.by[topic]; known != nil {
+		expected = nil
+		for _, p := range slices.Concat(known.Write, known.Read) {
+			expected = append(expected, p.Broker)
+		}
+	}
+	r.mu.RUnlock()
+	if len(expected) == 0 {
+		return false
+	}
+	addrs, err := r.registered(r.links.ctx)
+	return errors.Is(err, ErrUnavailable) || err == nil && !slices.ContainsFunc(expected, func(b *Broker) bool { return addrs[b.Name] != "" })
 }
 
 // build makes a route. Queues are sorted, for all clients have to see the same list.

@@ -1,0 +1,54 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Shutdown is [Client.Close] with a deadline. When ctx ends first, consumers and producers give up as with their own Shutdown, the connections are closed,
+// and the context's error is returned within about 200 ms. Handlers and callbacks that still run are not waited for.
+func (c *Client) Shutdown(ctx context.Context) error {
+	return shutdown(ctx, c.Close, c.abort, c.disconnect)
+}
+
+// Shutdown is [Producer.Close] with a deadline. When ctx ends first, its error is returned within about 100 ms, and no message is tried again: those
+// that fail have [ErrClosed]. Close waits for their callbacks.
+func (p *Producer) Shutdown(ctx context.Context) error {
+	return shutdown(ctx, func() error { p.Close(); return nil }, p.abort)
+}
+
+// Shutdown is [Consumer.Close] with a deadline. When ctx ends before the [Grace] does, the handlers' contexts end, what is done is committed, and the
+// context's error is returned within about 100 ms. Close waits for a commit that takes longer.
+func (k *Consumer) Shutdown(ctx context.Context) error { return shutdown(ctx, k.Close, k.m.abort) }
+
+// Shutdown is [Puller.Close], but waits for the servers only until ctx ends.
+func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Close, p.m.abort) }
+
+// Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
+func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
+
+// windDown is the time for last commits and callbacks after a deadline: the process may end when Shutdown returns.
+const windDown = 100 * time.Millisecond
+
+// shutdown waits for gently. When ctx ends it takes harder measures, one after the other.
+func shutdown(ctx context.Context, gently func() error, measures ...func()) error {
+	done := make(chan error, 1)
+	go func() { done <- gently() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+	}
+	late := fmt.Errorf("shut down: %w", ctx.Err())
+	for _, take := range measures {
+		take()
+		select {
+		case err := <-done:
+			return errors.Join(late, err)
+		case <-time.After(windDown):
+		}
+	}
+	return late
+}
