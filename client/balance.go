@@ -8,11 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/client/internal/namespace"
 	"github.com/metaqio/metaq/message"
 )
 
 // Balance shares the queues of a topic among the members of a group. Every member computes the same from the same sorted lists; it gives the
-// queues of self, which is one of members.
+// queues of self, which is one of members. Their topics are named as the servers know them, with the namespace.
 type Balance func(self string, members []string, queues []Queue) []Queue
 
 // Average gives each member queues that lie side by side, as many as the others have, or one more. It is AVG of RocketMQ's clients.
@@ -78,7 +79,10 @@ func Fixed(mine ...Queue) Balance {
 		if slices.ContainsFunc(queues, retries) && !slices.ContainsFunc(mine, retries) {
 			return Average(self, members, queues)
 		}
-		return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool { return !slices.Contains(mine, q) })
+		return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
+			plain := Queue{Topic: namespace.Of(q.Topic).Unwrap(q.Topic), Broker: q.Broker, ID: q.ID}
+			return !slices.Contains(mine, q) && !slices.Contains(mine, plain)
+		})
 	}
 }
 

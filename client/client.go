@@ -86,7 +86,7 @@ func (c *Client) ID() string { return c.id }
 func (c *Client) Ping(ctx context.Context) error { return c.closedOr(c.routes.Ping(ctx)) }
 
 // Admin administrates the cluster: topics, groups, offsets, messages, and what else mqadmin does. It has connections of its own, and ends
-// with c. Errors: none of the servers answers.
+// with c. It works in the namespace of c. Errors: [ErrNoServer].
 func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	if known, err := c.keepAdmin(nil); known != nil || err != nil {
 		return known, err
@@ -95,7 +95,7 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	made, err := admin.Connect(ctx, strings.Join(c.routes.Servers(), ";"), admin.Options{
-		Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, AccessKey: c.o.access.AccessKey, SecretKey: c.o.access.SecretKey,
+		Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, AccessKey: c.o.access.AccessKey, SecretKey: c.o.access.SecretKey, Namespace: string(c.o.ns),
 	})
 	if err != nil {
 		return nil, c.closedOr(fmt.Errorf("%w: %w", ErrNoServer, err))

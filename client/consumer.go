@@ -3,38 +3,51 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// Handler consumes a message. Nil says that it is done. After an error, or a panic, it comes again later: see [Later], [Suspend], [DeadLetter] and
-// [MaxAttempts]. ctx ends when the queue is lost, or Close does not wait any longer.
-type Handler func(ctx context.Context, d *Delivery) error
-
 // Consumer is a member of a consumer group whose handler gets the messages of the queues that are its own.
 type Consumer struct {
-	m      *member
-	handle Handler
+	m         *member
+	handle    Handler
+	handleAll BatchHandler // or nil
 }
 
 // Consumer joins a group and begins to consume, in the background: see [Consumer.Ready]. It needs no server, and waits for one only to
-// learn where the queues end ([FromLast], [Broadcast]).
+// learn where the queues end ([FromLast], [Broadcast]) and to check [ProgressOnServer].
 func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) (*Consumer, error) {
-	if handle == nil {
+	return c.consumer(group, &Consumer{handle: handle}, opts)
+}
+
+// BatchConsumer is [Client.Consumer] for a handler that takes several messages at a time: see [BatchSize].
+func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...ConsumerOption) (*Consumer, error) {
+	k := &Consumer{handleAll: handle}
+	if handle != nil { // for a single message that an administrator sends
+		k.handle = func(ctx context.Context, d *Delivery) error { return handle.results(ctx, []*Delivery{d})[0] }
+	}
+	return c.consumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
+}
+
+func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Consumer, error) {
+	if k.handle == nil {
 		return nil, invalid("the handler is nil")
 	}
 	m, err := c.newMember(group, protocol.ConsumePassively, opts)
 	if err != nil {
 		return nil, err
 	}
-	k := &Consumer{m: m, handle: handle}
-	m.owner = k
+	k.m, m.owner = m, k
 	if !m.o.broadcast {
 		m.subscribeRetries()
 	}
-	if m.o.ordered {
+	switch {
+	case m.o.batched:
+		m.sink = &batcher{c: k, room: make(chan struct{}, m.o.workers)}
+	case m.o.ordered:
 		m.sink = &orderly{c: k, room: make(chan struct{}, m.o.workers)}
-	} else {
+	default:
 		m.sink = &crowd{c: k}
 	}
 	if err := m.join(); err != nil {
@@ -69,14 +82,19 @@ func (k *Consumer) Lag(ctx context.Context) (map[Queue]int64, error) { return k.
 
 // consume has one message handled, and tells what became of it.
 func (k *Consumer) consume(l *lane, d *Delivery) error {
+	if err := k.open(l, d); err != nil {
+		return err
+	}
+	return k.observed(l.ctx, d)
+}
+
+// open makes a message ready for its handler. An error counts as the handler's.
+func (k *Consumer) open(l *lane, d *Delivery) error {
 	err := d.open(l.ctx, k.m.c)
 	if errors.Is(err, ErrNoBody) {
 		return DeadLetter(err)
 	}
-	if err != nil {
-		return err
-	}
-	return k.observed(l.ctx, d)
+	return err
 }
 
 // complain logs why a message failed.

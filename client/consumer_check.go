@@ -1,10 +1,12 @@
 package client
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -25,7 +27,7 @@ var readers = map[protocol.ConsumeType]struct {
 	protocol.ConsumeActively:  {"Puller", []string{"Ordered", "BalanceByServer", "MaxAttempts", "Workers", "StuckAfter", "Grace", "Invisible", "Renew"}},
 	protocol.ConsumePop: {"Receiver", []string{
 		"Broadcast", "ProgressFile", "ProgressOnServer", "FromLast", "FromTime", "FromOwn", "BalanceBy", "BalanceByServer", "MaxAttempts", "Workers",
-		"StuckAfter", "Grace", "ManualCommit", "CommitEvery",
+		"StuckAfter", "Grace", "ManualCommit", "CommitEvery", "BufferTotal",
 	}},
 }
 
@@ -51,6 +53,9 @@ func (o *consumerOptions) check(kind protocol.ConsumeType) error {
 		if has(name) {
 			errs = append(errs, invalid("%s is no option of a %s", name, reader.name))
 		}
+	}
+	if has("BatchSize") && !o.batched {
+		errs = append(errs, invalid("BatchSize is no option of a %s: see BatchConsumer", reader.name))
 	}
 	for _, c := range conflicts {
 		if has(c.a) && has(c.b) {
@@ -78,4 +83,50 @@ func checkTags(sub *protocol.SubscriptionData) error {
 		return errors.New(`it is neither "*" alone nor tags with "||" between them`)
 	}
 	return nil
+}
+
+// vet refuses ProgressOnServer for a group that does not allow it, as far as the servers can be asked now.
+func (m *member) vet() error {
+	if !m.o.progressServer {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout)
+	defer cancel()
+	for topic := range m.subs {
+		r, err := m.c.routes.Get(ctx, topic)
+		if err != nil {
+			continue // each queue asks before it begins
+		}
+		for _, p := range slices.Concat(r.Read, r.Write) {
+			if err := m.vetBroker(ctx, p.Broker); errors.Is(err, ErrInvalid) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// vetBroker makes sure that a broker keeps the progress of each broadcast member: else they would overwrite each other's, and skip messages.
+func (m *member) vetBroker(ctx context.Context, b *cluster.Broker) error {
+	if !m.o.progressServer || !m.o.broadcast {
+		return nil
+	}
+	if keeps, _ := m.vetted.Load(b); keeps == true {
+		return nil
+	}
+	var group protocol.SubscriptionGroupConfig
+	err := m.c.links.CallInto(ctx, b.Address(), protocol.ReqGetSubscriptiongroupConfig, &protocol.GetSubscriptionGroupRequest{Group: m.group}, nil, &group)
+	if err != nil && !errors.Is(err, ErrNoGroup) && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	keeps := group.Attributes["broadcast.progress"] == "server"
+	_, asked := m.vetted.Swap(b, keeps)
+	if keeps {
+		return nil
+	}
+	err = invalid("ProgressOnServer: group %s does not have the attribute broadcast.progress=server at broker %s", m.group, b.Name)
+	if !asked {
+		m.c.o.log.Error("a broadcast member cannot begin", "error", err)
+	}
+	return err
 }

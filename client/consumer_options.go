@@ -23,6 +23,10 @@ type consumerOptions struct {
 	attempts       int
 	buffer         int
 	bufferBytes    int64
+	total          int64
+	batched        bool // the member has a BatchHandler
+	batch          int
+	batchWait      time.Duration
 	span           int64
 	pull           int
 	balance        Balance
@@ -73,7 +77,8 @@ func ProgressFile(path string) ConsumerOption {
 }
 
 // ProgressOnServer keeps the progress of a broadcast member on the server, under the client's id, which [WithName] makes lasting. The group
-// needs the attribute broadcast.progress=server, which only our servers know.
+// needs the attribute broadcast.progress=server, which only our servers know. Without it the consumer is refused ([ErrInvalid]); if that is
+// found out only later, it reads nothing of that broker, and Ready tells why.
 func ProgressOnServer() ConsumerOption {
 	return named("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
 }
@@ -141,6 +146,22 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	}
 }
 
+// BufferTotal bounds what a [Consumer] or [Puller] fetches ahead for all its queues together, in bytes as they are stored: default 256 MiB. Each queue has
+// an equal part, and gets a message that is larger all the same. When more queues become ours, the others shrink to their new parts as they are consumed.
+func BufferTotal(bytes int64) ConsumerOption {
+	return named("BufferTotal", func(o *consumerOptions) { o.total = positive(&o.errs, "BufferTotal", bytes) })
+}
+
+// BatchSize is how many messages a [BatchHandler] gets at most, and how long fewer wait for more: default 32, and not at all.
+func BatchSize(messages int, wait time.Duration) ConsumerOption {
+	return named("BatchSize", func(o *consumerOptions) {
+		if wait < 0 {
+			o.errs = append(o.errs, invalid("BatchSize: %v is less than 0", wait))
+		}
+		o.batch, o.batchWait = positive(&o.errs, "BatchSize", messages), wait
+	})
+}
+
 // BalanceBy sets how the queues are shared among the members of the group: all must have the same. Default: [Average].
 func BalanceBy(b Balance) ConsumerOption {
 	return named("BalanceBy", func(o *consumerOptions) {
@@ -201,7 +222,7 @@ func Renew(limit time.Duration) ConsumerOption {
 
 func newConsumerOptions(opts []ConsumerOption) consumerOptions {
 	o := consumerOptions{
-		workers: 20, buffer: 4096, bufferBytes: 16 << 20, span: 8192, pull: 1024, balance: Average, commit: 5 * time.Second,
+		workers: 20, buffer: 4096, bufferBytes: 16 << 20, total: 256 << 20, span: 8192, pull: 1024, batch: 32, balance: Average, commit: 5 * time.Second,
 		stuck: 15 * time.Minute, grace: 30 * time.Second, invisible: 30 * time.Second,
 	}
 	for _, set := range opts {

@@ -75,6 +75,7 @@ func attemptsAtDeadLetters(t *testing.T, addr string) {
 }
 
 func TestADeadLetterTellsTheAttemptsOfItsGroup(t *testing.T) {
+	t.Parallel()
 	srv := serverWith(t, 1, "x")
 	c, topic := patient(t, srv.Addr()), "T"
 	for i, opts := range [][]client.ConsumerOption{{client.Ordered()}, nil, nil} {

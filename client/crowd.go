@@ -52,7 +52,7 @@ func (w *crowd) work() {
 	}
 }
 
-// one has a message handled, and sent back if it failed.
+// one has a message handled.
 func (w *crowd) one(b *batch, i int) {
 	l, d := b.lane, &b.msgs[i]
 	if !l.enter() {
@@ -62,13 +62,19 @@ func (w *crowd) one(b *batch, i int) {
 	if l.void(b) {
 		return
 	}
-	if err := w.c.consume(l, d); err != nil {
-		w.c.complain(d, err)
+	w.c.settle(b, i, w.c.consume(l, d))
+}
+
+// settle ends the way of a message that needs no order: it is sent back if it failed.
+func (k *Consumer) settle(b *batch, i int, err error) {
+	l, d := b.lane, &b.msgs[i]
+	if err != nil {
+		k.complain(d, err)
 		// Nobody else could get a broadcast: it does not come again.
-		if !w.c.m.o.broadcast && l.sendBack(d, levelOf(err)) != nil {
+		if !k.m.o.broadcast && l.sendBack(d, levelOf(err)) != nil {
 			return
 		}
 	}
-	w.c.m.stats.consumed.Add(1)
+	k.m.stats.consumed.Add(1)
 	l.did(b, i)
 }

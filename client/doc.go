@@ -12,7 +12,8 @@
 // delayed, and taken back ([Producer.Recall]).
 //
 // A [Consumer] has a [Handler] called with each [Delivery] of the queues that are its own in the group. What the handler returns decides: nil is
-// done, an error is tried again, see [Later], [Suspend] and [DeadLetter]. With [Ordered] a queue is handled in order.
+// done, an error is tried again, see [Later], [Suspend] and [DeadLetter]. With [Ordered] a queue is handled in order. [Typed] decodes bodies,
+// [Chain] adds middleware, and [Client.BatchConsumer] hands over several messages at a time.
 //
 // Programs that ask for messages in their own loop have two ways. A [Puller] reads the queues that are its own, or any that it names, and moves on. A [Receiver]
 // has each message for a while and acknowledges it, whatever became of those before: so does who is used to SQS. [Client.Admin] administrates the cluster.
@@ -24,11 +25,11 @@
 //
 //   - A context on everything that waits, and nothing goes on after Close: no goroutine, no timer, no connection.
 //   - No global state and no files: two clusters in one process are two clients.
-//   - A message that was sent has an answer from the server, or an error that says whether it can have arrived.
+//   - A message that was sent has an answer from the server, or an error that says whether it can have arrived ([ErrUncertain]).
 //   - A message is committed only when its handler has returned, and what came after it in the queue only when it is done as well: after a crash
 //     some come again, none is lost.
 //   - A panic of a handler is a failure of its message, and nothing else.
-//   - Memory is bounded: [MaxInFlight], [Buffer].
+//   - Memory is bounded: [MaxInFlight], [Buffer], [BufferTotal].
 //
 // # What it does not
 //
@@ -38,18 +39,18 @@
 // # Goroutines
 //
 // A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run. A producer has
-// one while callbacks are due, and more while these wait.
+// one while callbacks are due, and more while these wait. A batch consumer has one more for each queue.
 //
 // # Files
 //
-//	client.go, options.go, errors.go      the client
+//	client.go, options.go, errors.go      the client; shutdown.go
 //	heartbeat.go, inspect.go              what servers are told, and what they ask
 //	message.go, delivery.go               messages, sent and received
-//	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, transaction.go, request.go
+//	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, flush.go, transaction.go, request.go, resend.go
 //	member.go, share.go, balance.go, lock.go    being in a group; consumer_options.go, consumer_check.go
 //	origin.go, offsets.go, commit.go      where a queue begins, and how far it is
 //	lane.go, pull.go                      one queue
-//	consumer.go, crowd.go, orderly.go, retry.go    handlers; puller.go
+//	consumer.go, handler.go, crowd.go, orderly.go, batcher.go, retry.go    handlers; puller.go
 //	receiver.go, round.go, poll.go, lease.go, acks.go    messages that are ours for a while: asking for them, their receipts, and what is said of them
 //	apart.go                              bodies that are stored apart from their messages (see package bodies for stores)
 //	observe.go, trace.go                  telling others: observers, and RocketMQ's message traces

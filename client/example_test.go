@@ -3,16 +3,15 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/testserver"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -23,11 +22,22 @@ func check(err error) {
 	}
 }
 
+// demo is client.New("localhost:9876") with a server of its own, in memory.
+func demo(opts ...client.Option) (c *client.Client, end func()) {
+	srv := metaqtest.New()
+	c, err := client.New(srv.Addr(), opts...)
+	check(err)
+	return c, func() {
+		check(c.Close())
+		srv.Close()
+	}
+}
+
 // A shop tells others of its orders.
 func Example() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t).Addr() // in a program: "localhost:9876"
+	srv := metaqtest.New()
+	defer srv.Close()
+	server := srv.Addr() // in a program: "localhost:9876"
 
 	c, err := client.New(server)
 	if err != nil {
@@ -41,7 +51,7 @@ func Example() {
 	}
 	_, err = p.Send(context.Background(), &client.Message{Topic: "orders", Body: []byte("a book"), Tag: "paid", Keys: []string{"order-7"}})
 	if err != nil {
-		log.Panic(err) // nobody has the message, or the error says that it may have arrived
+		log.Panic(err) // nobody has the message, unless the error matches client.ErrUncertain
 	}
 
 	done := make(chan bool)
@@ -59,27 +69,24 @@ func Example() {
 
 // Many messages are under way at a time, and travel together.
 func ExampleProducer_SendAsync() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer(client.Linger(time.Millisecond, 64<<10))
 	check(err)
 
-	var left sync.WaitGroup
 	for i := range 1000 {
-		left.Add(1)
 		p.SendAsync(context.Background(), &client.Message{Topic: "readings", Body: fmt.Append(nil, i)}, func(_ client.Sent, err error) {
-			defer left.Done()
 			check(err)
 		})
 	}
-	left.Wait()
+	check(p.Flush(context.Background()))
 	fmt.Println(c.Stats().Sent)
 	// Output: 1000
 }
 
 // The server stores all messages of a batch, or none.
 func ExampleProducer_SendBatch() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer()
 	check(err)
@@ -94,7 +101,7 @@ func ExampleProducer_SendBatch() {
 
 // Others hear of a payment if its transaction succeeds, and only then.
 func ExampleProducer_SendInTransaction() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer(client.ProducerGroup("bank"), client.CheckTransactions(func(_ context.Context, half *client.Delivery) client.Decision {
 		// The process that has sent the message is gone. Look into the database: is there a payment with half.ID()?
@@ -129,7 +136,7 @@ func ExampleProducer_SendInTransaction() {
 
 // A reminder is taken back, because it is not needed any more.
 func ExampleProducer_Recall() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer()
 	check(err)
@@ -141,7 +148,7 @@ func ExampleProducer_Recall() {
 
 // A consumer answers questions.
 func ExampleProducer_Request() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer()
 	check(err)
@@ -160,7 +167,7 @@ func ExampleProducer_Request() {
 
 // What belongs together has the same key, and comes in order.
 func ExampleOrdered() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer()
 	check(err)
@@ -185,7 +192,7 @@ func ExampleOrdered() {
 
 // The bank does not answer; a second later it does. Any other error has the message come again as well, later each time.
 func ExampleLater() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	put(c, "orders", "7")
 	done := make(chan bool)
@@ -204,7 +211,7 @@ func ExampleLater() {
 
 // In an ordered queue nothing passes a message that cannot be handled yet.
 func ExampleSuspend() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	put(c, "steps", "first", "second")
 	handled := make(chan string)
@@ -222,7 +229,7 @@ func ExampleSuspend() {
 
 // What nobody can read is not tried again. It waits in a topic of its own, with the reason.
 func ExampleDeadLetter() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	put(c, "orders", "{")
 	_, err := c.Consumer("billing", func(_ context.Context, d *client.Delivery) error {
@@ -243,7 +250,7 @@ func ExampleDeadLetter() {
 
 // The servers send what meets a condition, and nothing else.
 func ExampleSubscribeSQL() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer()
 	check(err)
@@ -263,9 +270,9 @@ func ExampleSubscribeSQL() {
 
 // Each member of the group gets every message.
 func ExampleBroadcast() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t).Addr()
+	srv := metaqtest.New()
+	defer srv.Close()
+	server := srv.Addr()
 	told := make(chan string)
 	for _, name := range []string{"one", "two"} {
 		c, err := client.New(server, client.WithName(name))
@@ -288,7 +295,7 @@ func ExampleBroadcast() {
 
 // A loop that asks for messages when it has time for them.
 func ExamplePuller() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	put(c, "rows", "1", "2", "3", "4", "5")
 	p, err := c.Puller("warehouse", client.Subscribe("rows", ""), client.FromFirst(), client.ManualCommit())
@@ -312,7 +319,7 @@ func ExamplePuller() {
 
 // A puller may read certain queues, from any place on, whoever else does.
 func ExamplePuller_Assign() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	put(c, "rows", "a", "b", "c")
 	p, err := c.Puller("auditor")
@@ -338,7 +345,7 @@ func ExamplePuller_Assign() {
 
 // A body of any size: it is kept apart, and the consumer does not notice.
 func ExampleLargeBodies() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	p, err := c.Producer(client.LargeBodies(1<<20), client.Compress(client.NoCompression, 0))
 	check(err)
@@ -356,7 +363,7 @@ func ExampleLargeBodies() {
 
 // Topics, groups, offsets and messages can be looked at and changed.
 func ExampleClient_Admin() {
-	c, end := testserver.Connect()
+	c, end := demo()
 	defer end()
 	ctx := context.Background()
 	a, err := c.Admin(ctx)
@@ -393,7 +400,7 @@ func (spy) Handling(ctx context.Context, group string, d *client.Delivery) (cont
 
 // Observers measure, trace, and give messages what all of them need.
 func ExampleObserver() {
-	c, end := testserver.Connect(client.WithObserver(spy{}))
+	c, end := demo(client.WithObserver(spy{}))
 	defer end()
 	put(c, "orders", "7")
 	done := make(chan bool)
@@ -406,4 +413,123 @@ func ExampleObserver() {
 	// Output:
 	// sent to orders
 	// billing handles a message of acme
+}
+
+// Each message is received, worked on for as long as it takes, and acknowledged. What fails comes again after a while.
+func ExampleReceiver() {
+	ctx := context.Background()
+	c, end := demo()
+	defer end()
+	put(c, "pictures", "cat.png")
+
+	r, err := c.Receiver("shrinkers", client.Subscribe("pictures", ""), client.Invisible(30*time.Second), client.Renew(10*time.Minute))
+	check(err)
+	shrink := func(d *client.Delivery) error {
+		fmt.Printf("%s, attempt %d\n", d.Body, d.Attempt)
+		if d.Attempt == 1 {
+			return fmt.Errorf("the disk is full")
+		}
+		return nil
+	}
+	for done := 0; done < 1; {
+		ds, err := r.Receive(ctx, 10)
+		check(err)
+		for _, d := range ds {
+			if shrink(d) != nil {
+				err = r.Later(ctx, d, 100*time.Millisecond)
+			} else if err = r.Ack(ctx, d); err == nil {
+				done++
+			}
+			check(err)
+		}
+	}
+	// Output:
+	// cat.png, attempt 1
+	// cat.png, attempt 2
+}
+
+// The answer is lost, so the producer cannot know that the server has the message.
+func ExampleProducer_Send_uncertain() {
+	srv := metaqtest.New()
+	defer srv.Close()
+	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Reset: true})
+	c, err := client.New(srv.Addr())
+	check(err)
+	defer c.Close()
+	p, err := c.Producer(client.Retries(0))
+	check(err)
+	_, err = p.Send(context.Background(), &client.Message{Topic: "orders", Body: []byte("7")})
+	fmt.Println(errors.Is(err, client.ErrUncertain), errors.Is(err, client.ErrUnavailable))
+	// Output: true true
+}
+
+// A service checks its connection when it starts, and has half a minute to end.
+func ExampleClient_Shutdown() {
+	c, end := demo()
+	defer end()
+	check(c.Ping(context.Background()))
+	p, err := c.Producer(client.Linger(time.Minute, 1<<20))
+	check(err)
+	p.SendAsync(context.Background(), &client.Message{Topic: "orders", Body: []byte("7")}, nil)
+
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	fmt.Println(c.Shutdown(ctx), c.Stats().Sent)
+	// Output: <nil> 1
+}
+
+// The handler gets an order, and not bytes.
+func ExampleTyped() {
+	c, end := demo()
+	defer end()
+	put(c, "orders", `{"Item": "book", "Cents": 1290}`)
+	type order struct {
+		Item  string
+		Cents int
+	}
+	billed := make(chan order)
+	bill := func(_ context.Context, _ *client.Delivery, o order) error {
+		billed <- o
+		return nil
+	}
+	_, err := c.Consumer("billing", client.Typed(json.Unmarshal, bill), client.Subscribe("orders", ""), client.FromFirst())
+	check(err)
+	fmt.Println(<-billed)
+	// Output: {book 1290}
+}
+
+// The first middleware is the outermost.
+func ExampleChain() {
+	step := func(name string) client.Middleware {
+		return func(next client.Handler) client.Handler {
+			return func(ctx context.Context, d *client.Delivery) error {
+				fmt.Println("begin", name)
+				defer fmt.Println("end", name)
+				return next(ctx, d)
+			}
+		}
+	}
+	handle := client.Chain(func(context.Context, *client.Delivery) error { return errors.New("sold out") }, step("span"), step("transaction"))
+	fmt.Println(handle(context.Background(), &client.Delivery{})) // as a Consumer does
+	// Output:
+	// begin span
+	// begin transaction
+	// end transaction
+	// end span
+	// sold out
+}
+
+// Rows are written three at a time.
+func ExampleClient_BatchConsumer() {
+	c, end := demo()
+	defer end()
+	put(c, "rows", "1", "2", "3", "4", "5", "6")
+	written := make(chan int)
+	_, err := c.BatchConsumer("warehouse", func(_ context.Context, rows []*client.Delivery) error {
+		written <- len(rows)
+		return nil // or client.BatchError{rows[1]: err}, to have only that one again
+	}, client.Subscribe("rows", ""), client.FromFirst(), client.BatchSize(3, time.Second), client.BufferTotal(32<<20))
+	check(err)
+	fmt.Println(<-written, <-written)
+	// Output: 3 3
 }

@@ -18,6 +18,7 @@ import (
 )
 
 func TestWhatCannotWork(t *testing.T) {
+	t.Setenv("NAMESRV_ADDR", "")
 	for _, servers := range []string{"", " ; ", "a:b:c"} {
 		_, err := client.New(servers)
 		require.ErrorIs(t, err, client.ErrInvalid, "%q", servers)
@@ -137,6 +138,7 @@ func TestClosed(t *testing.T) {
 }
 
 func TestSendGoesOnAfterRestarts(t *testing.T) {
+	t.Parallel()
 	srv := metaqtest.Start(t)
 	c := connect(t, srv.Addr(), client.WithLogger(nil))
 	p := producer(t, c, client.Retries(100))
@@ -170,9 +172,9 @@ func TestC240ConsumersComeAndGo(t *testing.T) {
 	c := connect(t, srv.Addr(), client.WithLogger(nil))
 	_, err := producer(t, c).Send(within(t), &client.Message{Topic: "T"}) // all connections are there
 	require.NoError(t, err)
-	before := ofClients()
+	before, handle := ofClients(), newSeen().handle
 	for range 100 {
-		k, err := c.Consumer("G", newSeen().handle, client.Subscribe("nowhere", ""))
+		k, err := c.Consumer("G", handle, client.Subscribe("nowhere", ""))
 		require.NoError(t, err)
 		require.NoError(t, k.Close())
 	}
@@ -183,7 +185,8 @@ func TestC240ConsumersComeAndGo(t *testing.T) {
 func ofClients() int {
 	all := make([]byte, 4<<20)
 	all = all[:runtime.Stack(all, true)]
-	return bytes.Count(all, []byte("created by github.com/metaqio/metaq/client."))
+	const ours = "created by github.com/metaqio/metaq/client"
+	return bytes.Count(all, []byte(ours+".")) + bytes.Count(all, []byte(ours+"/internal/"))
 }
 
 func TestServerErrorsAreTyped(t *testing.T) {

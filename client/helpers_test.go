@@ -120,3 +120,23 @@ func fieldOf(code int32, name string) (client.Option, chan string) {
 		}
 	}), values
 }
+
+// ended is a context that is over.
+func ended() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}
+
+// sending sends in the background, and gives the error later.
+func sending(p *client.Producer, m *client.Message) <-chan error {
+	result := make(chan error, 1)
+	p.SendAsync(context.Background(), m, func(_ client.Sent, err error) { result <- err })
+	return result
+}
+
+// must is for calls that prepare a test or look at its result.
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}

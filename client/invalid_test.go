@@ -42,6 +42,8 @@ func TestOptionsThatMakeNoSense(t *testing.T) {
 		"FromFirst and FromLast":                  {client.FromLast(), client.FromFirst()},
 		"BalanceBy: ":                             {client.BalanceBy(nil)},
 		"FromOwn: ":                               {client.FromOwn(nil)},
+		"BatchSize is no option":                  {client.BatchSize(2, 0)},
+		"BufferTotal: ":                           {client.BufferTotal(0)},
 		"Grace: ":                                 {client.Grace(-1)},
 		"StuckAfter: ":                            {client.StuckAfter(0)},
 		`"a|b"`:                                   {client.Subscribe("U", "a|b")},

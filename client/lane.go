@@ -28,6 +28,7 @@ type lane struct {
 	idle   chan struct{} // gets a value when the last one ends after gone
 	locked atomic.Int64  // of an ordered group: the queue is ours so long (unix ns)
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
+	size   atomic.Int64  // of a message in the last answer, on average
 
 	committing chan struct{} // taken by who commits; guards the next
 	sealed     bool          // nothing is committed any more
@@ -38,13 +39,14 @@ type lane struct {
 	batches   []*batch // not done, the oldest first
 	count     int      // messages in them
 	bytes     int64
-	pulling   bool  // a pull of this epoch is under way
-	busy      bool  // ordered: somebody handles it, or will
-	epoch     int   // grows when the place is changed from outside: what was pulled before is void
-	committed int64 // what the store of the progress had when we last heard, or −1
-	saved     int   // the epoch of the last commit; −1 if it is not known whether that has arrived
-	trouble   int   // pulls that failed in a row
-	oldest    int64 // the first message that was not done when we last looked, and since when
+	pulling   bool          // a pull of this epoch is under way
+	busy      bool          // ordered: somebody handles it, or will
+	grown     chan struct{} // wakes who collects for a BatchHandler; nil until there is one
+	epoch     int           // grows when the place is changed from outside: what was pulled before is void
+	committed int64         // what the store of the progress had when we last heard, or −1
+	saved     int           // the epoch of the last commit; −1 if it is not known whether that has arrived
+	trouble   int           // pulls that failed in a row
+	oldest    int64         // the first message that was not done when we last looked, and since when
 	since     time.Time
 	told      bool // that it is stuck
 }
@@ -56,8 +58,10 @@ type batch struct {
 	next  int64 // the offset behind what was looked at
 	bytes int64
 	epoch int
-	taken atomic.Int64 // messages that somebody has begun with, or more
-	left  atomic.Int64 // messages that are not done
+	taken atomic.Int64      // messages that somebody has begun with, or more
+	left  atomic.Int64      // messages that are not done
+	done  []atomic.Uint64   // a bit for each message; not in the Delivery, which the application may copy meanwhile
+	bits  [16]atomic.Uint64 // room for done, enough for what a pull asks for
 }
 
 // take gives the index of the next message that nobody has begun with, or one that is too large.
@@ -113,12 +117,18 @@ func (l *lane) add(b *batch) bool {
 // full tells whether enough was fetched ahead. mu is held.
 func (l *lane) full() bool {
 	o := &l.m.o
-	return l.count >= o.buffer || l.bytes >= o.bufferBytes || len(l.batches) > 0 && l.next-l.batches[0].msgs[0].Offset >= o.span
+	if len(l.batches) == 0 {
+		return false
+	}
+	return l.count >= o.buffer || l.bytes >= o.bufferBytes || l.bytes > l.m.portion() || l.next-l.batches[0].msgs[0].Offset >= o.span
 }
+
+// portion is how many bytes a pull may bring. A queue holds two at most: each has an equal part of the total, so that none can starve another.
+func (m *member) portion() int64 { return m.o.total / max(m.owned.Load(), 1) / 2 }
 
 // did notes that a message is done, whatever became of it.
 func (l *lane) did(b *batch, i int) {
-	atomic.StoreUint32(&b.msgs[i].state, 1)
+	b.done[i/64].Or(1 << (i % 64))
 	if b.left.Add(-1) > 0 {
 		return
 	}
@@ -145,12 +155,13 @@ func (l *lane) position() int64 {
 	if len(l.batches) == 0 {
 		return l.next
 	}
-	for i := range l.batches[0].msgs {
-		if d := &l.batches[0].msgs[i]; atomic.LoadUint32(&d.state) == 0 {
-			return d.Offset
+	b := l.batches[0]
+	for i := range b.msgs {
+		if b.done[i/64].Load()&(1<<(i%64)) == 0 {
+			return b.msgs[i].Offset
 		}
 	}
-	return l.batches[0].next
+	return b.next
 }
 
 // watch complains, once, about a message that is not done for too long and holds up the commits.

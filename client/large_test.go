@@ -153,6 +153,7 @@ func TestBodiesInAStore(t *testing.T) {
 	_, err = p.Send(ctx, &client.Message{Topic: "checked", Body: []byte(long)})
 	require.ErrorContains(t, err, "full")
 
+	store.fail = nil // else the message without a body may wait for a retry first
 	handled := newSeen()
 	_, err = c.Consumer("handlers", handled.handle, client.Subscribe("checked", ""), client.FromFirst())
 	require.NoError(t, err)

@@ -34,6 +34,8 @@ type member struct {
 	running sync.WaitGroup
 	wake    chan struct{} // the queues have to be shared anew
 	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
+	owned   atomic.Int64  // queues that are ours, or about to be
+	vetted  sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
 	paused  atomic.Bool
 	origin  origin
 	file    *progress.File // of a broadcast member, or nil
@@ -96,6 +98,9 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 		if m.file, err = progress.Open(o.progressFile); err != nil {
 			return nil, invalid("ProgressFile: %w", err)
 		}
+	}
+	if err := m.vet(); err != nil {
+		return nil, err
 	}
 	m.find = m.share
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(c.ctx))

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"fmt"
 	"iter"
 	"strconv"
 	"strings"
@@ -177,8 +178,19 @@ type Delivery struct {
 	born     int64 // ms
 	stored   int64
 	raw      []byte // what is stored in place of Body, if that was compressed or kept apart, once it is open
-	state    uint32 //nolint:modernize // atomic: handled, or being so. With atomic.Uint32, vet would fail programs that copy a Delivery.
 	lease    *lease // of a Receiver
+}
+
+// String names the message and its place, for logs. Of the body it gives only the size.
+func (d Delivery) String() string {
+	text := fmt.Sprintf("message %s at %v, offset %d, attempt %d", d.ID(), d.Queue, d.Offset, d.Attempt)
+	if tag := d.Tag(); tag != "" {
+		text += fmt.Sprintf(", tag %q", tag)
+	}
+	if keys := d.Keys(); len(keys) > 0 {
+		text += fmt.Sprintf(", keys %q", keys)
+	}
+	return fmt.Sprintf("%s, %d bytes", text, len(d.Body))
 }
 
 // Property gives a property, or "".

@@ -16,7 +16,7 @@ type Observer interface {
 	// called with what the handler returns.
 	//
 	// For a message of a [Receiver] it is called when the application gets it, and done when that has acknowledged it or put it off, or when its time
-	// is over; inner is not used.
+	// is over; inner is not used. Nor is it for a [BatchHandler], of whose messages each is told.
 	Handling(ctx context.Context, group string, d *Delivery) (inner context.Context, done func(error))
 }
 

@@ -21,6 +21,9 @@ func (l *lane) stored(ctx context.Context, young bool) (int64, error) {
 	case !l.m.onServer():
 		return -1, nil
 	}
+	if err := l.m.vetBroker(ctx, l.b); err != nil {
+		return 0, err
+	}
 	at, err := l.offset(ctx, protocol.ReqQueryConsumerOffset, &protocol.QueryConsumerOffsetRequest{
 		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId,
 		SetZeroIfNotFound: young, Bname: []byte(l.b.Name), Lo: true,

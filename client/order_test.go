@@ -92,6 +92,7 @@ func (b *bench) has(n int) func() bool {
 
 // Two members share an ordered queue. Whoever is at work has no network for a while, again and again: the other one does not begin beside it.
 func TestOrderWhenConnectionsBreak(t *testing.T) {
+	t.Parallel()
 	srv := metaqtest.Start(t)
 	srv.CreateTopic("T", 1)
 	const n = 6

@@ -92,18 +92,23 @@ func (o *orderly) one(l *lane, b *batch, i int) (wait time.Duration, goOn bool) 
 	if !l.ours(time.Now()) {
 		return minSuspend, true // it is being renewed, or the queue lost
 	}
-	d := &b.msgs[i]
-	err := o.c.consume(l, d)
+	return o.c.settleInOrder(b, i, o.c.consume(l, &b.msgs[i]))
+}
+
+// settleInOrder does what the result of a handler asks for. It tells how long the queue has to wait for the next attempt, 0 if the message is done,
+// or that the queue is over.
+func (k *Consumer) settleInOrder(b *batch, i int, err error) (wait time.Duration, goOn bool) {
+	l, d := b.lane, &b.msgs[i]
 	if !l.still() {
 		return 0, false // somebody else may have the queue: it is for them to say what becomes of the message
 	}
 	if err == nil {
-		o.c.m.stats.consumed.Add(1)
+		k.m.stats.consumed.Add(1)
 		l.did(b, i)
 		return 0, true
 	}
-	o.c.complain(d, err)
-	if most := o.c.m.o.attempts; levelOf(err) < 0 || most > 0 && d.Attempt >= most {
+	k.complain(d, err)
+	if most := k.m.o.attempts; levelOf(err) < 0 || most > 0 && d.Attempt >= most {
 		if l.sendBack(d, -1) != nil {
 			return 0, false
 		}

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
@@ -68,8 +69,9 @@ func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
 	cmd := commands.Get().(*protocol.Command) //nolint:forcetypeassert // nothing else is in the pool
 	cmd.Code = protocol.ReqPullMessage
 	cmd.Ext.Reset()
+	n := min(max(l.m.portion()/max(l.size.Load(), 1), 1), int64(l.m.o.pull)) // servers do not heed MaxMsgBytes
 	h := protocol.PullMessageRequest{
-		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, QueueOffset: from, MaxMsgNums: int32(l.m.o.pull),
+		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, QueueOffset: from, MaxMsgNums: int32(n),
 		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.b.Name), Lo: true,
 	}
 	sub := cmp.Or(l.sub, everything) // an assigned queue is not subscribed
@@ -100,7 +102,6 @@ func (l *lane) answered(k *cluster.Link, answer *protocol.Command, err error, ep
 		l.moved(epoch, h.NextBeginOffset)
 		return
 	}
-	b.next = h.NextBeginOffset
 	if !l.add(b) {
 		return // the place was changed meanwhile: there is another pull, or will be after the pause
 	}
@@ -128,10 +129,32 @@ func (b *batch) read(k *cluster.Link, answer *protocol.Command, h *protocol.Pull
 	default:
 		return serverError(protocol.ReqPullMessage, k.Addr, answer)
 	}
+	b.next = h.NextBeginOffset
 	if answer.Code == protocol.RespSuccess {
-		return b.parse(answer.Body)
+		return b.parse(b.trim(answer.Body))
 	}
 	return nil
+}
+
+// trim leaves the messages of an answer to the next pull that are beyond a portion, but never the first.
+func (b *batch) trim(body []byte) []byte {
+	most := b.lane.m.portion()
+	if int64(len(body)) <= most || message.IsLight(b.lane.key.Topic) { // records of a light queue have the offsets of their topic
+		return body
+	}
+	var r message.Record
+	for at := 0; at < len(body); {
+		n, err := r.Parse(body[at:])
+		if err != nil {
+			break // parse tells it
+		}
+		if at > 0 && int64(at+n) > most {
+			b.next = int64(r.QueueOffset)
+			return body[:at]
+		}
+		at += n
+	}
+	return body
 }
 
 // eager is how soon a pull is not repeated for which there was nothing.
@@ -146,6 +169,7 @@ func (b *batch) parse(body []byte) error {
 		return err
 	}
 	l := b.lane
+	l.size.Store(b.bytes / int64(max(len(msgs), 1)))
 	kept := msgs[:0]
 	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
 	for i := range msgs {
@@ -162,7 +186,10 @@ func (b *batch) parse(body []byte) error {
 		}
 		kept = append(kept, *d)
 	}
-	b.msgs = kept
+	b.msgs, b.done = kept, b.bits[:]
+	if words := (len(kept) + 63) / 64; words > len(b.done) {
+		b.done = make([]atomic.Uint64, words)
+	}
 	b.left.Store(int64(len(kept)))
 	return nil
 }

@@ -73,6 +73,7 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 			m.giveAway(l.key.Topic, nil)
 		}
 	}
+	m.owned.Store(int64(len(queues)))
 	for topic, mine := range byTopic {
 		m.giveAway(topic, mine)
 		if err := m.take(ctx, routes[topic], mine); err != nil {

@@ -70,6 +70,9 @@ const propertyReadFrom = "METAQ_READ_FROM"
 
 // sendBack has a message consumed again later. It tries until that is certain or the queue is lost, in which case it comes again anyhow.
 func (l *lane) sendBack(d *Delivery, level int32) error {
+	if err := l.ctx.Err(); err != nil { // that may be why it has failed
+		return err
+	}
 	rest := firstRest
 	anew := d.Attempt != int(d.retried)+1 // the server would go by the record, which has the attempts of another group, or none of an ordered queue
 	for try := 1; ; try++ {

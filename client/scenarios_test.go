@@ -49,7 +49,7 @@ type seen struct {
 	got    chan *client.Delivery
 }
 
-func newSeen() *seen { return &seen{bodies: map[string]int{}, got: make(chan *client.Delivery, 1<<20)} }
+func newSeen() *seen { return &seen{bodies: map[string]int{}, got: make(chan *client.Delivery, 1<<16)} }
 
 func (s *seen) handle(_ context.Context, d *client.Delivery) error {
 	s.mu.Lock()
@@ -108,6 +108,7 @@ func TestScenarios(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			addr := os.Getenv("METAQ_TEST_SERVERS")
 			if addr == "" {
+				t.Parallel() // most of them wait for the clock
 				addr = metaqtest.Start(t, metaqtest.Setting("transaction-timeout", "1s"), metaqtest.Setting("transaction-check-interval", "1s")).Addr()
 			}
 			s.run(t, addr)

@@ -17,30 +17,40 @@ import (
 func (m *member) share(ctx context.Context) error {
 	var missing []error
 	m.waited = false
+	fresh, count := map[*cluster.Route][]Queue{}, 0
 	for topic := range m.subs {
-		missing = append(missing, m.shareTopic(ctx, topic))
+		r, mine, err := m.shareTopic(ctx, topic)
+		if err != nil {
+			missing = append(missing, err)
+			continue
+		}
+		m.giveAway(topic, mine)
+		fresh[r] = m.unknown(mine)
+		count += len(fresh[r])
+	}
+	m.owned.Store(int64(len(m.all()) + count)) // before the first new one fills its buffer
+	for r, queues := range fresh {
+		missing = append(missing, m.take(ctx, r, queues))
 	}
 	return errors.Join(missing...)
 }
 
-func (m *member) shareTopic(ctx context.Context, topic string) error {
+// shareTopic gives the queues of a topic that are ours.
+func (m *member) shareTopic(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
 	r, err := m.c.routes.Existing(ctx, topic)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	if len(r.Read) == 0 {
 		m.c.routes.Doubt(r.Topic) // somebody may make it now
-		return fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
+		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
 	queues := queuesOf(topic, r.Read)
 	if !m.o.broadcast {
 		m.pinAwaited(ctx, r)
-		if queues, err = m.mine(ctx, r, queues); err != nil {
-			return err
-		}
+		queues, err = m.mine(ctx, r, queues)
 	}
-	m.giveAway(topic, queues)
-	return m.take(ctx, r, queues)
+	return r, queues, err
 }
 
 // mine gives those of the queues that are ours.

@@ -6,7 +6,7 @@
 //	}
 //
 // A server starts in milliseconds, writes no file, and is gone when the test ends, with all its goroutines. Any number of them can run at a
-// time, so tests may be parallel.
+// time, so tests may be parallel. [New] starts one outside of a test.
 //
 // # Time
 //

@@ -3,20 +3,18 @@ package metaqtest_test
 import (
 	"context"
 	"fmt"
+	"log"
 	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/testserver"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
 // A message that waits for two hours is there at once.
 func ExampleServer_Advance() {
-	t := new(testserver.T) // in a test: its *testing.T
-	defer t.End()
-
-	srv := metaqtest.Start(t)
+	srv := metaqtest.New() // in a test: metaqtest.Start(t)
+	defer srv.Close()
 	srv.Send(metaqtest.Message{Topic: "orders", Body: []byte("remind me"), Properties: map[string]string{"DELAY": "18"}})
 	fmt.Println(len(srv.Messages("orders")))
 	srv.Advance(2 * time.Hour)
@@ -28,10 +26,8 @@ func ExampleServer_Advance() {
 
 // What was acknowledged is there after a crash.
 func ExampleServer_Kill() {
-	t := new(testserver.T)
-	defer t.End()
-
-	srv := metaqtest.Start(t)
+	srv := metaqtest.New() // in a test: metaqtest.Start(t)
+	defer srv.Close()
 	srv.Send(metaqtest.Message{Topic: "orders", Body: []byte("paid")})
 	srv.Kill()
 	for _, m := range srv.Messages("orders") {
@@ -42,19 +38,17 @@ func ExampleServer_Kill() {
 
 // A server that is in trouble for a moment: the client tries again by itself, and the shop does not notice.
 func ExampleServer_Inject() {
-	t := new(testserver.T)
-	defer t.End()
-
-	srv := metaqtest.Start(t)
+	srv := metaqtest.New() // in a test: metaqtest.Start(t)
+	defer srv.Close()
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 2, Code: 2, Remark: "busy"})
 	c, err := client.New(srv.Addr())
 	if err != nil {
-		t.Fatalf("%v", err)
+		log.Panic(err)
 	}
 	defer c.Close()
 	shop, err := c.Producer()
 	if err != nil {
-		t.Fatalf("%v", err)
+		log.Panic(err)
 	}
 	_, err = shop.Send(context.Background(), &client.Message{Topic: "orders", Body: []byte("7")})
 	fmt.Println(err, len(srv.Messages("orders")), c.Stats().Resent)
@@ -63,16 +57,14 @@ func ExampleServer_Inject() {
 
 // A test waits until everything is consumed, and not for some time.
 func ExampleServer_WaitLag() {
-	t := new(testserver.T)
-	defer t.End()
-
-	srv := metaqtest.Start(t)
+	srv := metaqtest.New() // in a test: metaqtest.Start(t)
+	defer srv.Close()
 	for range 3 {
 		srv.Send(metaqtest.Message{Topic: "orders", Body: []byte("7")})
 	}
 	c, err := client.New(srv.Addr())
 	if err != nil {
-		t.Fatalf("%v", err)
+		log.Panic(err)
 	}
 	defer c.Close()
 	var billed atomic.Int32
@@ -81,7 +73,7 @@ func ExampleServer_WaitLag() {
 		return nil
 	}, client.Subscribe("orders", ""), client.FromFirst(), client.CommitEvery(10*time.Millisecond))
 	if err != nil {
-		t.Fatalf("%v", err)
+		log.Panic(err)
 	}
 	srv.WaitLag("billing", "orders", 0)
 	fmt.Println(billed.Load())

@@ -64,16 +64,19 @@ func Start(t TB, options ...Option) *Server {
 	if s.gate, err = openGate(); err != nil {
 		t.Fatalf("metaqtest: %v", err)
 	}
-	t.Cleanup(func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.stop()
-		s.gate.close()
-	})
+	t.Cleanup(s.Close)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.start()
 	return s
+}
+
+// Close stops the server for good and frees its port. It may be called more than once; a test need not call it.
+func (s *Server) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stop()
+	s.gate.close()
 }
 
 // Addr is the address of the server, host:port: of its name server as well as of its broker.

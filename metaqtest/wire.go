@@ -1,6 +1,8 @@
 package metaqtest
 
 import (
+	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -13,8 +15,9 @@ type wire struct {
 	net.Conn
 	gate *gate
 
-	in    frames // from the client; belongs to the reader, as does the next
+	in    frames // from the client; belongs to the reader, as do the next two
 	ready []byte // for the server
+	left  bool   // the client has left a group, and sent nothing one-way since
 
 	mu   sync.Mutex // guards the following; held while something is sent
 	cut  bool
@@ -68,6 +71,9 @@ func (w *wire) Read(b []byte) (int, error) {
 		}
 		n, err := w.Conn.Read(b)
 		w.in.buf = append(w.in.buf, b[:n]...)
+		if n == 0 && w.left && errors.Is(err, io.EOF) {
+			return 0, net.ErrClosed // not half closed: the server would keep its pulls for half a second, at the end of every test
+		}
 		if n == 0 && err != nil {
 			return 0, err
 		}
@@ -81,6 +87,7 @@ func (w *wire) admit(frame []byte) bool {
 	if c.Decode(frame) != nil || c.IsResponse() {
 		return true // what is wrong with it is the server's to say
 	}
+	w.left = (w.left || c.Code == protocol.ReqUnregisterClient) && !c.IsOneway()
 	f := w.gate.faultOf(c.Code)
 	if f == nil {
 		return true

@@ -1,16 +1,19 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/namespace"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
@@ -25,12 +28,16 @@ type Options struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// AccessKey and SecretKey sign all requests, for servers with access control.
 	AccessKey, SecretKey string
+	// Namespace, when set, is put before the names of topics and groups, and taken off those in results. Lists leave out what is not in it,
+	// except for the servers' own topics and groups. Totals are of all namespaces.
+	Namespace string
 }
 
 // Client administrates the brokers that a server knows.
 type Client struct {
 	server string
 	o      Options
+	ns     namespace.Name
 	access protocol.Credentials
 
 	mu      sync.Mutex
@@ -39,12 +46,13 @@ type Client struct {
 }
 
 // Connect connects to a server: host:port of a name server or of a broker, or several, separated by semicolons, of which the first
-// that answers is taken.
+// that answers is taken. "" stands for the environment variable NAMESRV_ADDR.
 func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = 5 * time.Second
 	}
 	c := &Client{o: o, access: protocol.Credentials{AccessKey: o.AccessKey, SecretKey: o.SecretKey}, conns: map[string]*remoting.Client{}}
+	c.ns, servers = namespace.Name(o.Namespace), cmp.Or(servers, os.Getenv("NAMESRV_ADDR"))
 	var problems []error
 	for server := range strings.FieldsFuncSeq(servers, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
 		c.server = server
@@ -131,6 +139,7 @@ func (c *Client) callFor(
 	}
 	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
 	h.Encode(&cmd.Ext)
+	c.qualify(&cmd.Ext)
 	c.access.Sign(cmd)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -55,7 +55,7 @@ func (c *Client) Running(ctx context.Context, group, clientID string, stacks boo
 		}
 		for q, p := range table {
 			r.Queues = append(r.Queues, RunningQueue{
-				Queue:     Queue{Topic: q.Topic, Broker: q.BrokerName, ID: q.QueueId},
+				Queue:     Queue{Topic: c.ns.Unwrap(q.Topic), Broker: q.BrokerName, ID: q.QueueId},
 				Committed: p.CommitOffset, Cached: p.CachedMsgCount, LastPulled: p.LastPullTimestamp, LastConsumed: p.LastConsumeTimestamp,
 				Locked: p.Locked,
 			})
@@ -144,10 +144,13 @@ func (c *Client) Producers(ctx context.Context) ([]Producer, error) {
 			return nil, err
 		}
 		for group, list := range body.Data {
+			if !c.ns.Has(group) {
+				continue
+			}
 			for _, p := range list {
 				k := key{group, p.ClientId}
 				if found[k] == nil {
-					found[k] = &Producer{Group: group, Member: Member{
+					found[k] = &Producer{Group: c.ns.Unwrap(group), Member: Member{
 						ClientID: p.ClientId, Addr: strings.TrimPrefix(p.RemoteIP, "/"), Language: p.Language, Version: p.Version,
 					}}
 				}

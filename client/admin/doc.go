@@ -22,7 +22,7 @@
 //
 // # Files
 //
-//	client.go    connections and calls; errors.go
+//	client.go    connections and calls; errors.go, namespace.go
 //	cluster.go   brokers and routes
 //	topics.go, groups.go, offsets.go, messages.go, track.go, trace.go, transactions.go, runtime.go, clients.go    what it can do
 package admin

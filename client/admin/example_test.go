@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/testserver"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -20,9 +19,9 @@ func check(err error) {
 
 // A topic of our servers that stores each message once.
 func Example() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t).Addr()
+	srv := metaqtest.New()
+	defer srv.Close()
+	server := srv.Addr()
 
 	ctx := context.Background()
 	a, err := admin.Connect(ctx, server, admin.Options{})
@@ -41,9 +40,8 @@ func Example() {
 
 // A group is to read a topic again from the beginning. The plan says what that means; nothing has happened until it is applied.
 func ExampleClient_PlanReset() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t)
+	server := metaqtest.New()
+	defer server.Close()
 	server.CreateTopic("orders", 1)
 	for range 3 {
 		server.Send(metaqtest.Message{Topic: "orders"})
@@ -66,9 +64,8 @@ func ExampleClient_PlanReset() {
 
 // Messages are found by what the producer has given them as keys.
 func ExampleClient_ByKey() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t)
+	server := metaqtest.New()
+	defer server.Close()
 	for _, order := range []string{"order-6", "order-7"} {
 		server.Send(metaqtest.Message{Topic: "orders", Keys: order + " customer-1", Body: []byte(order)})
 	}
@@ -87,9 +84,8 @@ func ExampleClient_ByKey() {
 
 // What waits for its time can be seen, and need not come.
 func ExampleClient_RecallTimer() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t)
+	server := metaqtest.New()
+	defer server.Close()
 	due := time.Now().Add(time.Hour).UnixMilli()
 	server.Send(metaqtest.Message{Topic: "reminders", Properties: map[string]string{"TIMER_DELIVER_MS": fmt.Sprint(due)}})
 

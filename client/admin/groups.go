@@ -60,6 +60,10 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 			return nil, err
 		}
 		for name, config := range w.SubscriptionGroupTable {
+			if !c.ns.Has(name) {
+				continue
+			}
+			name = c.ns.Unwrap(name)
 			g := byName[name]
 			if g == nil {
 				g = &Group{Name: name, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}
@@ -83,7 +87,7 @@ func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 		return Group{}, err
 	}
 	for _, g := range groups {
-		if g.Name == name {
+		if g.Name == c.ns.Unwrap(name) {
 			return g, nil
 		}
 	}
@@ -99,7 +103,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 		return err
 	}
 	g := config.all
-	g.GroupName = name
+	g.GroupName = c.ns.Wrap(name)
 	g.ConsumeEnable, g.ConsumeFromMinEnable, g.ConsumeBroadcastEnable = config.ConsumeEnable, config.FromMinEnable, config.BroadcastEnable
 	g.ConsumeMessageOrderly, g.RetryQueueNums, g.RetryMaxTimes = config.Orderly, config.RetryQueues, config.RetryMaxTimes
 	g.NotifyConsumerIdsChangedEnable, g.ConsumeTimeoutMinute = config.NotifyChanges, config.TimeoutMinutes
@@ -199,7 +203,7 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 			members[key].Brokers = append(members[key].Brokers, b.Name)
 		}
 		for topic, s := range cc.SubscriptionTable {
-			topics[topic] = Subscription{Topic: topic, Expression: s.SubString, Type: cmp.Or(s.ExpressionType, protocol.ExpressionTag)}
+			topics[topic] = Subscription{Topic: c.ns.Unwrap(topic), Expression: s.SubString, Type: cmp.Or(s.ExpressionType, protocol.ExpressionTag)}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
@@ -249,7 +253,7 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 				topics[q.Topic] = t
 			}
 			progress = append(progress, QueueProgress{
-				Queue:     Queue{Topic: q.Topic, Broker: cmp.Or(q.BrokerName, b.Name), ID: q.QueueId, addr: b.Addr},
+				Queue:     Queue{Topic: c.ns.Unwrap(q.Topic), Broker: cmp.Or(q.BrokerName, b.Name), ID: q.QueueId, addr: b.Addr},
 				Committed: o.ConsumerOffset, Max: o.BrokerOffset, Lag: o.BrokerOffset - o.ConsumerOffset,
 				Lost:     max(0, topics[q.Topic].OffsetTable[q].MinOffset-o.ConsumerOffset),
 				InFlight: max(0, o.PullOffset-o.ConsumerOffset), Last: o.LastTimestamp,

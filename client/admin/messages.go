@@ -161,7 +161,7 @@ func ToMessage(broker string, r *message.Record) Message {
 }
 
 // parseMessages reads a run of records.
-func parseMessages(broker string, b []byte) (messages []Message, err error) {
+func (c *Client) parseMessages(broker string, b []byte) (messages []Message, err error) {
 	var r message.Record
 	for len(b) > 0 {
 		n, err := r.Parse(b)
@@ -172,7 +172,9 @@ func parseMessages(broker string, b []byte) (messages []Message, err error) {
 			return messages, fmt.Errorf("message %d of queue %d: %w", r.QueueOffset, r.QueueID, err)
 		}
 		b = b[n:]
-		messages = append(messages, ToMessage(broker, &r))
+		m := ToMessage(broker, &r)
+		m.Topic = c.ns.Unwrap(m.Topic)
+		messages = append(messages, m)
 	}
 	return messages, nil
 }
@@ -219,7 +221,7 @@ func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags st
 	}
 	p := Pulled{Next: r.NextBeginOffset, Min: r.MinOffset, Max: r.MaxOffset}
 	if answer.Code == protocol.RespSuccess {
-		p.Messages, err = parseMessages(q.Broker, answer.Body)
+		p.Messages, err = c.parseMessages(q.Broker, answer.Body)
 	}
 	return p, err
 }
@@ -274,7 +276,7 @@ func (c *Client) at(ctx context.Context, b Broker, topic string, p message.Posit
 	if err != nil {
 		return Message{}, err
 	}
-	found, err := parseMessages(b.Name, answer.Body)
+	found, err := c.parseMessages(b.Name, answer.Body)
 	if err != nil {
 		return Message{}, err
 	}
@@ -301,7 +303,7 @@ func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n in
 		if answer.Code == protocol.RespQueryNotFound {
 			continue
 		}
-		messages, err := parseMessages(b.Name, answer.Body)
+		messages, err := c.parseMessages(b.Name, answer.Body)
 		if err != nil {
 			return nil, err
 		}

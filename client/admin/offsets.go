@@ -57,7 +57,7 @@ func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, 
 			return nil, err
 		}
 		for name := range all.OffsetTable {
-			if id, ok := strings.CutPrefix(name, topic+"@"+MemberOf(group, "")); ok {
+			if id, ok := strings.CutPrefix(name, c.ns.Wrap(topic)+"@"+MemberOf(c.ns.Wrap(group), "")); ok {
 				ids = append(ids, id)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/protocol"
@@ -38,8 +39,10 @@ type timerPage struct {
 
 func (c *Client) timerPage(ctx context.Context, b Broker, query url.Values) (p timerPage, err error) {
 	err = c.get(ctx, b, "timers", query, &p)
+	p.Timers = slices.DeleteFunc(p.Timers, func(t Timer) bool { return !c.ns.Has(t.Topic) })
 	for i := range p.Timers {
-		p.Timers[i].Broker, p.Timers[i].addr = b.Name, b.Addr
+		t := &p.Timers[i]
+		t.Broker, t.addr, t.Topic = b.Name, b.Addr, c.ns.Unwrap(t.Topic)
 	}
 	return p, err
 }
@@ -54,7 +57,7 @@ func (c *Client) Timers(ctx context.Context, topic string, limit int) (list []Ti
 	for _, b := range brokers {
 		query := url.Values{}
 		if topic != "" {
-			query.Set("topic", topic)
+			query.Set("topic", c.ns.Wrap(topic))
 		}
 		for left, pages := limit, 0; left > 0 && (pages == 0 || query.Get("from") != ""); pages++ {
 			query.Set("limit", strconv.Itoa(min(left, pageSize)))

@@ -50,7 +50,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 	topic := func(name string) *Topic {
 		t := byName[name]
 		if t == nil {
-			t = &Topic{Name: name}
+			t = &Topic{Name: c.ns.Unwrap(name)}
 			byName[name] = t
 		}
 		return t
@@ -76,11 +76,14 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		}
 	}
 	topics := make([]Topic, 0, len(byName))
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		t := byName[name]
+	for name, t := range byName {
+		if !c.ns.Has(name) {
+			continue
+		}
 		t.System = message.IsSystemTopic(name) || system[name]
 		topics = append(topics, *t)
 	}
+	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
 	return topics, nil
 }
 
@@ -208,7 +211,7 @@ func (c *Client) TopicStats(ctx context.Context, name string) ([]QueueStats, err
 		}
 		for q, o := range t.OffsetTable {
 			stats = append(stats, QueueStats{
-				Queue: Queue{Topic: q.Topic, Broker: cmp.Or(q.BrokerName, b.Name), ID: q.QueueId, addr: b.Addr},
+				Queue: Queue{Topic: c.ns.Unwrap(q.Topic), Broker: cmp.Or(q.BrokerName, b.Name), ID: q.QueueId, addr: b.Addr},
 				Min:   o.MinOffset, Max: o.MaxOffset, Last: o.LastUpdateTimestamp,
 			})
 		}

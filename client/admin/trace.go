@@ -219,6 +219,7 @@ func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]Trace
 				if host, _, err := net.SplitHostPort(m.BornHost); err == nil {
 					e.Client = cmp.Or(e.Client, host)
 				}
+				e.Topic, e.Group = c.ns.Unwrap(e.Topic), c.ns.Unwrap(e.Group)
 				events = append(events, e)
 			}
 		}

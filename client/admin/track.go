@@ -48,7 +48,10 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	slices.Sort(list.GroupList)
 	tracks := make([]Track, 0, len(list.GroupList))
 	for _, group := range slices.Compact(list.GroupList) {
-		t, err := c.track(ctx, brokers[0], &m, group)
+		if !c.ns.Has(group) {
+			continue
+		}
+		t, err := c.track(ctx, brokers[0], &m, c.ns.Unwrap(group))
 		if err != nil {
 			return nil, err
 		}
@@ -72,7 +75,7 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 		return t, err
 	}
 	for q, o := range stats.OffsetTable {
-		if q.Topic == m.Topic && q.QueueId == m.Queue.ID && (q.BrokerName == "" || q.BrokerName == m.Broker) {
+		if q.Topic == c.ns.Wrap(m.Topic) && q.QueueId == m.Queue.ID && (q.BrokerName == "" || q.BrokerName == m.Broker) {
 			t.Committed, t.Pulled = o.ConsumerOffset, max(o.PullOffset, o.ConsumerOffset)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/protocol"
@@ -70,11 +71,13 @@ func (c *Client) Transactions(ctx context.Context, group string, limit int) (lis
 func (c *Client) transactionPage(ctx context.Context, b Broker, group string, after int64, limit int) (p transactionPage, err error) {
 	query := url.Values{"after": {strconv.FormatInt(after, 10)}, "limit": {strconv.Itoa(limit)}}
 	if group != "" {
-		query.Set("group", group)
+		query.Set("group", c.ns.Wrap(group))
 	}
 	err = c.get(ctx, b, "transactions", query, &p)
+	p.Transactions = slices.DeleteFunc(p.Transactions, func(t Transaction) bool { return !c.ns.Has(t.Group) })
 	for i := range p.Transactions {
-		p.Transactions[i].Broker, p.Transactions[i].addr = b.Name, b.Addr
+		t := &p.Transactions[i]
+		t.Broker, t.addr, t.Topic, t.Group = b.Name, b.Addr, c.ns.Unwrap(t.Topic), c.ns.Unwrap(t.Group)
 	}
 	return p, err
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/prom"
-	"github.com/metaqio/metaq/internal/testserver"
+	"github.com/metaqio/metaq/metaqtest"
 )
 
 // Sends and handlers are timed, by topic and group.
@@ -17,8 +17,11 @@ func Example() {
 	m := prom.New()
 	registry := prometheus.NewRegistry() // or the default one: prometheus.MustRegister(m)
 	registry.MustRegister(m)
-	c, end := testserver.Connect(client.WithObserver(m))
-	defer end()
+	srv := metaqtest.New()
+	defer srv.Close()
+	c, err := client.New(srv.Addr(), client.WithObserver(m))
+	check(err)
+	defer c.Close()
 	m.Watch(c)
 
 	p, err := c.Producer()

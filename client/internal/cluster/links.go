@@ -164,8 +164,8 @@ func (l *Links) Ask(ctx context.Context, k *Link, code int32, h Header, body []b
 	return answer, nil
 }
 
-// callInto is Call for an answer whose body is JSON.
-func (l *Links) callInto(ctx context.Context, addr string, code int32, h Header, body []byte, into any) error {
+// CallInto is Call for an answer whose body is JSON.
+func (l *Links) CallInto(ctx context.Context, addr string, code int32, h Header, body []byte, into any) error {
 	answer, err := l.Call(ctx, addr, code, h, body)
 	if err != nil {
 		return err

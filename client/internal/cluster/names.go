@@ -57,7 +57,7 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 	for i := range r.servers {
 		at := (int(start) + i) % len(r.servers)
 		try, cancel := context.WithTimeout(ctx, r.links.o.Timeout/time.Duration(len(r.servers)))
-		err := r.links.callInto(try, r.servers[at], code, h, nil, into)
+		err := r.links.CallInto(try, r.servers[at], code, h, nil, into)
 		cancel()
 		if err == nil || errors.Is(err, ErrNoTopic) {
 			r.first.Store(int32(at))

@@ -39,3 +39,12 @@ func splitPrefix(name string) (prefix, rest string) {
 	}
 	return "", name
 }
+
+// Has tells whether a name of the servers can be reached from the namespace: it is in it, or belongs to the servers themselves.
+func (ns Name) Has(name string) bool { return ns.Wrap(name) == name }
+
+// Of is the namespace that a name of the servers is in.
+func Of(name string) Name {
+	_, rest := splitPrefix(name)
+	return Name(rest[:max(strings.IndexByte(rest, '%'), 0)])
+}

@@ -1,0 +1,158 @@
+package client
+
+import "time"
+
+// batcher feeds a BatchHandler. Each queue that has had messages has a goroutine which collects them, across pulls.
+type batcher struct {
+	c    *Consumer
+	room chan struct{} // taken by handlers that run
+}
+
+// item is one message of a pull.
+type item struct {
+	*batch
+	i int
+}
+
+func (w *batcher) add(l *lane, _ *batch) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.grown == nil {
+		l.grown = make(chan struct{}, 1)
+		go w.run(l)
+	}
+	signal(l.grown)
+}
+
+// run has the messages of a queue handled until it is not ours any more.
+func (w *batcher) run(l *lane) {
+	for l.awaitBatch() && w.enter(l) {
+		items := l.takeBatch() // only now: more may have come while all workers were busy
+		if !l.m.o.ordered {
+			go w.anyOrder(l, items)
+			continue
+		}
+		for items = w.inOrder(l, items); len(items) > 0; items = w.inOrder(l, items) {
+			if !w.enter(l) {
+				return
+			}
+		}
+	}
+}
+
+// enter waits until a handler may begin. It is false when the queue is over.
+func (w *batcher) enter(l *lane) bool {
+	select {
+	case w.room <- struct{}{}:
+	case <-l.ctx.Done():
+		return false
+	}
+	if l.still() && l.enter() {
+		return true
+	}
+	<-w.room
+	return false
+}
+
+func (w *batcher) exit(l *lane) {
+	l.exit()
+	<-w.room
+}
+
+// anyOrder has messages handled, and exits.
+func (w *batcher) anyOrder(l *lane, items []item) {
+	defer w.exit(l)
+	for len(items) > 0 {
+		for _, err := range w.consume(l, items) {
+			w.c.settle(items[0].batch, items[0].i, err)
+			items = items[1:]
+		}
+	}
+}
+
+// inOrder has messages handled, and exits. It gives those that are not done, when it is time for their next attempt.
+func (w *batcher) inOrder(l *lane, items []item) []item {
+	var wait time.Duration
+	defer func() {
+		if w.exit(l); wait > 0 {
+			_ = pause(l.ctx, wait) // enter looks whether the queue is over
+		}
+	}()
+	if len(items) == 0 || l.void(items[0].batch) {
+		return nil
+	}
+	done := 0
+	for n, err := range w.consume(l, items) {
+		it, goOn := items[n], false
+		if n > done { // behind one that comes again
+			if err != nil {
+				w.c.m.stats.failed.Add(1)
+				it.msgs[it.i].Attempt++
+			}
+		} else if wait, goOn = w.c.settleInOrder(it.batch, it.i, err); goOn && wait == 0 {
+			done++
+		}
+	}
+	return items[done:]
+}
+
+// consume tells what became of the first messages, at least one: those before a body that cannot be read are handled without it.
+func (w *batcher) consume(l *lane, items []item) []error {
+	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
+	for _, it := range items {
+		d := &it.msgs[it.i]
+		if err := w.c.open(l, d); err != nil {
+			if len(ds) == 0 {
+				return []error{err}
+			}
+			break
+		}
+		_, done := l.m.watched(l.ctx, d)
+		ds, observers = append(ds, d), append(observers, done)
+	}
+	results := w.c.handleAll.results(l.ctx, ds)
+	for i, done := range observers {
+		done(results[i])
+	}
+	return results
+}
+
+// awaitBatch waits until there are enough messages, or some have waited long enough. It is false when the queue is over.
+func (l *lane) awaitBatch() bool {
+	var due <-chan time.Time
+	for {
+		l.mu.Lock()
+		n := l.count
+		for _, b := range l.batches {
+			n -= int(b.taken.Load())
+		}
+		enough := n >= l.m.o.batch || n > 0 && (l.m.o.batchWait == 0 || l.full())
+		l.mu.Unlock()
+		if enough {
+			return true
+		}
+		if n > 0 && due == nil {
+			due = time.After(l.m.o.batchWait)
+		}
+		select {
+		case <-l.grown:
+		case <-due:
+			return true
+		case <-l.ctx.Done():
+			return false
+		}
+	}
+}
+
+// takeBatch takes the oldest messages that nobody has begun with. After a seek there may be none.
+func (l *lane) takeBatch() []item {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	items := make([]item, 0, min(l.m.o.batch, l.count))
+	for _, b := range l.batches {
+		for len(items) < cap(items) && int(b.taken.Load()) < len(b.msgs) {
+			items = append(items, item{b, b.take()})
+		}
+	}
+	return items
+}
