@@ -25,6 +25,8 @@ var floors = []room{
 	{path: "internal/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/doctest", floor: 0, onlyBy: "nobody"}, // tests only
 
+	{path: "client/internal/compress", floor: 1},
+	{path: "client/internal/namespace", floor: 1},
 	{path: "internal/entry", floor: 1},
 	{path: "internal/protocol", floor: 1},
 	{path: "internal/commitlog", floor: 1},
@@ -35,11 +37,13 @@ var floors = []room{
 	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/doctor"},
 
 	{path: "internal/remoting", floor: 2},
+	{path: "client/internal/progress", floor: 2},
 	{path: "internal/raftlog", floor: 2},
 	{path: "internal/catalog", floor: 2},
 	{path: "internal/filter", floor: 2},
 
 	{path: "internal/shard", floor: 3},
+	{path: "client/internal/cluster", floor: 3},
 	{path: "client/admin", floor: 3},
 	{path: "internal/bench", floor: 3, onlyBy: "cmd"},
 
@@ -74,8 +78,8 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":       {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/admin", "internal/filter", "internal/filter/sql"},
-	"client/admin": {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "internal/filter", "internal/filter/sql"},
+	"client":       {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client/admin": {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/internal/namespace", "internal/filter", "internal/filter/sql"},
 }
 
 // An owner is a big library and the packages that may import it.
