@@ -12,7 +12,6 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/outbox/outboxfile"
-	"github.com/metaqio/metaq/internal/testserver"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -25,9 +24,8 @@ func check(err error) {
 
 // The service is away, and the order is not lost: it waits in a file.
 func Example() {
-	t := new(testserver.T)
-	defer t.End()
-	server := metaqtest.Start(t)
+	server := metaqtest.New()
+	defer server.Close()
 	dir, err := os.MkdirTemp("", "outbox-")
 	check(err)
 	defer os.RemoveAll(dir)

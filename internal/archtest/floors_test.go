@@ -71,7 +71,6 @@ var floors = []room{
 	{path: ".", floor: 8},
 	{path: "metaqtest", floor: 8},
 	{path: "cmd/*", floor: 8, onlyBy: "nobody"},
-	{path: "internal/testserver", floor: 9, onlyBy: "nobody"}, // tests only
 	{path: "test/...", floor: 9, onlyBy: "nobody"},
 	{path: "examples/*", floor: 9, onlyBy: "nobody"},
 }
