@@ -70,7 +70,6 @@ linters:
         - (*database/sql.Conn).Close
         - (*database/sql.Rows).Close
         - (*github.com/metaqio/metaq/client/outbox/outboxfile.Store).Close
-        - (*github.com/minio/minio-go/v7.Object).Close
         - golang.org/x/sys/unix.Close
         - golang.org/x/sys/unix.Shutdown
         - (net/http.ResponseWriter).Write

@@ -50,6 +50,17 @@ func ExampleS3() {
 	// Prints: film <nil>
 }
 
+// Temporary keys are asked for with each request, so they can change.
+func ExampleNewBucket() {
+	keys := func(context.Context) (bodies.Keys, error) { // ask your cloud's SDK here
+		return bodies.Keys{Access: "access key", Secret: "secret key", Token: "session token"}, nil
+	}
+	store, err := bodies.NewBucket("http://127.0.0.1:9000/large?region=eu-west-1", bodies.WithKeys(keys))
+	check(err)
+	fmt.Println(store.Put(context.Background(), "7F0000010000", []byte("film")))
+	// Prints: 7F0000010000 <nil>
+}
+
 // check stands for what a program does with its errors.
 func check(err error) {
 	if err != nil {

@@ -3,14 +3,16 @@ package bodies
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // Bucket keeps each body in an object of a bucket.
@@ -19,45 +21,96 @@ type Bucket struct {
 	name string
 }
 
-// S3 is a bucket of S3 or of a service that speaks like it: https://host/bucket. The bucket has to be there.
+// S3 is [NewBucket] with keys that never change.
 func S3(address, accessKey, secretKey string) (*Bucket, error) {
-	u, err := url.Parse(address)
-	if err != nil {
-		return nil, fmt.Errorf("address of bucket: %w", err)
-	}
-	name := strings.Trim(u.Path, "/")
-	if u.Host == "" || name == "" || strings.Contains(name, "/") || u.Scheme != "https" && u.Scheme != "http" {
-		return nil, fmt.Errorf("address of bucket: %q is not https://host/bucket", address)
-	}
-	s3, err := minio.New(u.Host, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Secure: u.Scheme == "https", BucketLookup: minio.BucketLookupPath})
-	if err != nil {
-		return nil, fmt.Errorf("address of bucket: %w", err)
-	}
-	return &Bucket{s3, name}, nil
+	return NewBucket(address, WithKeys(func(context.Context) (Keys, error) { return Keys{Access: accessKey, Secret: secretKey}, nil }))
 }
 
-// Put stores a body.
-func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, err error) {
-	_, err = b.s3.PutObject(ctx, b.name, id, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
+// NewBucket is a bucket of S3 or of a service that speaks like it. The bucket has to be there; no request is made yet. Keys come from [WithKeys]
+// alone, never from the environment or a cloud's metadata service.
+//
+// The address is https://host/bucket or https://bucket.host, and requests have the same form, except that Alibaba OSS, Tencent COS and Huawei OBS
+// always get the second. It may have parameters:
+//
+//   - style=virtual or style=path sets the form. https://bucket.host needs the first, unless host begins with s3, oss, cos or obs.
+//   - region=NAME is the region to sign for. Without it, an Amazon host tells, or the service is asked once.
+func NewBucket(address string, opts ...Option) (*Bucket, error) {
+	at, err := locate(address)
 	if err != nil {
-		return "", fmt.Errorf("store body in bucket %s: %w", b.name, err)
+		return nil, fmt.Errorf("address of bucket: %w", err)
+	}
+	o := options{s3: minio.Options{Secure: at.secure, Region: at.region, BucketLookup: minio.BucketLookupPath}}
+	if at.virtual {
+		o.s3.BucketLookup = minio.BucketLookupDNS
+	}
+	WithKeys(nil)(&o)
+	for _, set := range opts {
+		set(&o)
+	}
+	s3, err := minio.New(at.endpoint, &o.s3)
+	if err != nil {
+		return nil, fmt.Errorf("address of bucket: %w", err)
+	}
+	return &Bucket{s3, at.bucket}, nil
+}
+
+// plainKey is a name that every service keeps as it is, even one that makes files of objects.
+var plainKey = regexp.MustCompile(`^[\w-][\w.-]{0,254}$`)
+
+// Put stores a body. The object is named by the id, or by its hash if it has more than 255 letters, digits, dots, hyphens and underscores, or anything else.
+func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, err error) {
+	if !plainKey.MatchString(id) {
+		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
+	}
+	_, err = b.s3.PutObject(ctx, b.name, id, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{
+		DisableMultipart:     true, // parts of an interrupted upload would stay, and cost
+		DisableContentSha256: true, // it comes as aws-chunked, which some services refuse
+		SendContentMd5:       true, // so the service checks the body; buckets with Object Lock demand it
+	})
+	if err != nil {
+		return "", fmt.Errorf("store body in bucket %s: %w", b.name, explain(err, "s3:PutObject"))
 	}
 	return id, nil
 }
 
-// Get reads a body.
+// Get reads a body. The error wraps fs.ErrNotExist only if the service itself says that the bucket has no such object.
 func (b *Bucket) Get(ctx context.Context, ref string) ([]byte, error) {
-	object, err := b.s3.GetObject(ctx, b.name, ref, minio.GetObjectOptions{})
+	body, err := b.read(ctx, ref)
 	if err != nil {
-		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, err)
-	}
-	defer object.Close()
-	body, err := io.ReadAll(object)
-	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
-		return nil, fmt.Errorf("read body from bucket %s: %w: %w", b.name, fs.ErrNotExist, err)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, err)
+		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, explain(err, "s3:GetObject, and s3:ListBucket to learn that a body is gone"))
 	}
 	return body, nil
+}
+
+func (b *Bucket) read(ctx context.Context, ref string) ([]byte, error) {
+	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve it
+		return nil, fmt.Errorf("the reference %q leads out of the bucket", ref)
+	}
+	object, _, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.name, ref, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	body, err := io.ReadAll(object)
+	return body, errors.Join(err, object.Close())
+}
+
+// explain adds the remedy to the error of a request that needs some permissions, and decides whether a body is gone for good.
+func explain(err error, needs string) error {
+	if errors.Is(err, fs.ErrNotExist) { // a file with keys or certificates, not the body
+		return errors.New(err.Error())
+	}
+	switch answer := minio.ToErrorResponse(err); answer.Code {
+	case minio.NoSuchKey:
+		if answer.XMLName.Local == "" { // the library has made the code up
+			return errors.New("404 Not Found, but not from S3: check the address, and proxies on the way")
+		}
+		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	case minio.AccessDenied:
+		return fmt.Errorf("%w (the keys need %s)", err, needs)
+	case minio.AuthorizationHeaderMalformed, minio.InvalidRegion, "PermanentRedirect":
+		return fmt.Errorf("%w (check the host, and give the bucket's region in the address: ?region=NAME)", err)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
+		return fmt.Errorf("%w (add ?style=virtual to the address)", err)
+	}
+	return err
 }

@@ -1,0 +1,60 @@
+package bodies
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+)
+
+// Keys sign requests. Without any, requests are anonymous.
+type Keys struct {
+	Access, Secret string
+	Token          string // of temporary keys
+}
+
+// Option is a setting of a [Bucket].
+type Option func(*options)
+
+type options struct{ s3 minio.Options }
+
+// WithKeys has get called for the keys of each request, so that temporary ones can be renewed. It should cache them. Its context ends after
+// 30 s. If it fails, so does the request.
+func WithKeys(get func(context.Context) (Keys, error)) Option {
+	return func(o *options) { o.s3.Creds = credentials.New(keySource(get)) }
+}
+
+// WithTransport sends the requests through t, which may know a private certificate authority or a proxy. The default has the system's authorities and
+// obeys HTTPS_PROXY.
+func WithTransport(t http.RoundTripper) Option { return func(o *options) { o.s3.Transport = t } }
+
+// keySource is a credentials.Provider that keeps nothing. If it is nil, there are no keys.
+type keySource func(context.Context) (Keys, error)
+
+func (keySource) IsExpired() bool { return true }
+
+func (get keySource) Retrieve() (credentials.Value, error) { return get.RetrieveWithCredContext(nil) }
+
+func (get keySource) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	anonymous := credentials.Value{SignerType: credentials.SignatureAnonymous}
+	if get == nil {
+		return anonymous, nil
+	}
+	ctx := context.Background()
+	if cc != nil && cc.Context != nil {
+		ctx = cc.Context
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // requests share one call, so none of them can end it
+	defer cancel()
+	keys, err := get(ctx)
+	switch {
+	case err != nil || keys == Keys{}:
+		return anonymous, err
+	case keys.Access == "" || keys.Secret == "":
+		return anonymous, errors.New("the access key or the secret key is empty: give both")
+	}
+	return credentials.Value{AccessKeyID: keys.Access, SecretAccessKey: keys.Secret, SessionToken: keys.Token, SignerType: credentials.SignatureV4}, nil
+}
