@@ -2,11 +2,13 @@ package oteltrace
 
 import (
 	"context"
+	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/propagation"
+	semconv "go.opentelemetry.io/otel/semconv/v1.44.0"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/metaqio/metaq/client"
@@ -14,8 +16,9 @@ import (
 
 // Observer makes spans. It is a [client.Observer].
 type Observer struct {
-	tracer trace.Tracer
-	carry  propagation.TextMapPropagator
+	tracer    trace.Tracer
+	carry     propagation.TextMapPropagator
+	namespace string
 }
 
 // Option is a setting of an [Observer].
@@ -23,18 +26,23 @@ type Option func(*Observer)
 
 // WithProvider makes the spans with a tracer provider: default the global one.
 func WithProvider(p trace.TracerProvider) Option {
-	return func(o *Observer) { o.tracer = p.Tracer(scope) }
+	return func(o *Observer) { o.tracer = tracer(p) }
 }
 
 // WithPropagator writes contexts into messages in another form: default that of the W3C, with baggage.
 func WithPropagator(p propagation.TextMapPropagator) Option { return func(o *Observer) { o.carry = p } }
 
-const scope = "github.com/metaqio/metaq/client/oteltrace"
+// WithNamespace is the value of messaging.rocketmq.namespace: give it what client.WithNamespace has. Default: empty.
+func WithNamespace(ns string) Option { return func(o *Observer) { o.namespace = ns } }
+
+func tracer(p trace.TracerProvider) trace.Tracer {
+	return p.Tracer("github.com/metaqio/metaq/client/oteltrace", trace.WithSchemaURL(semconv.SchemaURL))
+}
 
 // New makes an observer.
 func New(opts ...Option) *Observer {
 	o := &Observer{
-		tracer: otel.GetTracerProvider().Tracer(scope),
+		tracer: tracer(otel.GetTracerProvider()),
 		carry:  propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}),
 	}
 	for _, set := range opts {
@@ -62,43 +70,52 @@ func (in incoming) Keys() (names []string) {
 	return names
 }
 
-func about(operation, topic, group string) []attribute.KeyValue {
-	return []attribute.KeyValue{
-		attribute.String("messaging.system", "rocketmq"), attribute.String("messaging.operation.type", operation),
-		attribute.String("messaging.destination.name", topic), attribute.String("messaging.consumer.group.name", group),
-	}
-}
-
 func end(span trace.Span, err error) {
 	if err != nil {
 		span.RecordError(err)
-		span.SetStatus(codes.Error, err.Error())
+		span.SetAttributes(errorType(err))
+		span.SetStatus(codes.Error, text(err.Error()))
 	}
 	span.End()
 }
 
+// creation is the context that a message carries. It is invalid if there is none.
+func (o *Observer) creation(properties propagation.TextMapCarrier) trace.SpanContext {
+	return trace.SpanContextFromContext(o.carry.Extract(context.Background(), properties))
+}
+
 // Sending makes a span of a send.
 func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set func(name, value string)) func(client.Sent, error) {
-	ctx, span := o.tracer.Start(ctx, "send "+m.Topic, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(about("send", m.Topic, "")[:3]...))
-	span.SetAttributes(attribute.Int("messaging.message.body.size", len(m.Body)))
-	if m.Tag != "" {
-		span.SetAttributes(attribute.String("messaging.rocketmq.message.tag", m.Tag))
+	kind, own := trace.SpanKindProducer, o.creation(propagation.MapCarrier(m.Properties))
+	var links []trace.Link
+	if own.IsValid() {
+		kind, links = trace.SpanKindClient, []trace.Link{{SpanContext: own}}
 	}
-	o.carry.Inject(ctx, outgoing(set))
+	about := o.describe(semconv.MessagingOperationTypeSend, m, time.Now())
+	ctx, span := o.tracer.Start(ctx, "send "+m.Topic, trace.WithSpanKind(kind), trace.WithAttributes(about...), trace.WithLinks(links...))
+	if !own.IsValid() {
+		o.carry.Inject(ctx, outgoing(set))
+	}
 	return func(sent client.Sent, err error) {
-		if err == nil {
-			span.SetAttributes(attribute.String("messaging.message.id", sent.ID), attribute.Int("messaging.destination.partition.id", sent.Queue.ID))
-		}
+		span.SetAttributes(appendPlace(nil, sent.ID, sent.Queue)...)
 		end(span, err)
 	}
 }
 
 // Handling makes a span of what a handler does.
 func (o *Observer) Handling(ctx context.Context, group string, d *client.Delivery) (context.Context, func(error)) {
+	around := trace.LinkFromContext(ctx)
 	ctx = o.carry.Extract(ctx, incoming{d})
-	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(about("process", d.Topic, group)...))
-	span.SetAttributes(
-		attribute.String("messaging.message.id", d.ID()), attribute.Int("messaging.message.body.size", len(d.Body)), attribute.Int("metaq.attempt", d.Attempt),
-	)
+	var links []trace.Link
+	if created := trace.LinkFromContext(ctx); !created.SpanContext.Equal(around.SpanContext) {
+		links = append(links, created)
+		if around.SpanContext.IsValid() {
+			links = append(links, around)
+		}
+	}
+	m := asSent(d)
+	about := appendPlace(o.describe(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
+	about = append(about, semconv.MessagingConsumerGroupName(group), attribute.Int("metaq.attempt", d.Attempt))
+	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(about...), trace.WithLinks(links...))
 	return ctx, func(err error) { end(span, err) }
 }
