@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -44,7 +45,7 @@ func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 		attribute, value, _ := strings.Cut(a, "=")
 		t.Attributes["+"+attribute] = value
 	}
-	if err := s.broker().PutTopic(context.Background(), t, "metaqtest"); err != nil {
+	if err := s.broker().Admin(caller).PutTopic(context.Background(), t); err != nil {
 		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
 	}
 }
@@ -66,9 +67,9 @@ func (s *Server) Send(m Message) {
 		props = message.AppendProperty(props, name, all[name])
 	}
 	at := s.gate.ln.Addr().(*net.TCPAddr).AddrPort()
-	_, _, err := s.broker().ColdSend(context.Background(), &broker.SendRequest{
+	_, err := s.broker().Send(context.Background(), &broker.Caller{Addr: at, Host: at}, &sending.Request{
 		Topic: []byte(m.Topic), DefaultTopic: []byte(message.TopicAutoCreate), DefaultQueues: int32(m.Queue) + 1, QueueID: int32(m.Queue),
-		BornTime: s.clock.now().UnixMilli(), BornHost: at, StoreHost: at, MaxReconsume: -1, Properties: props, Body: m.Body,
+		BornTime: s.clock.now().UnixMilli(), MaxReconsume: -1, Properties: props, Body: m.Body,
 	})
 	if err != nil {
 		s.t.Fatalf("metaqtest: send to topic %s: %v", m.Topic, err)
@@ -84,12 +85,12 @@ func (s *Server) Messages(topic string) []Message {
 	t, _ := b.Topic(topic)
 	for queue := range max(t.ReadQueues, t.WriteQueues) {
 		for next := int64(0); ; {
-			p, err := b.Peek(context.Background(), topic, queue, next, 1000, "")
+			p, err := b.Admin(caller).Peek(context.Background(), topic, queue, next, 1000, "")
 			if err != nil {
 				s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
 			}
 			for _, e := range p.Entries {
-				raw, err := b.RawRecordAt(e.Position)
+				raw, err := b.Admin(caller).Record(e.Position)
 				if err != nil {
 					s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
 				}
@@ -129,7 +130,7 @@ func (s *Server) WaitLag(group, topic string, messages int) {
 	s.t.Helper()
 	lag := int64(-1)
 	ok := s.wait(func() bool {
-		queues, err := s.broker().Progress(context.Background(), group, []string{topic})
+		queues, err := s.broker().Admin(caller).Progress(context.Background(), group, []string{topic})
 		if err != nil {
 			return false
 		}
@@ -178,3 +179,6 @@ func (s *Server) RefuseConnections(refuse bool) {
 	defer s.gate.mu.Unlock()
 	s.gate.refuses = refuse
 }
+
+// caller is how the log names the test.
+var caller = &broker.Caller{User: "metaqtest"}

@@ -13,6 +13,7 @@ const module = "github.com/metaqio/metaq"
 type room struct {
 	path   string // below the module, whose own package is "."; "x/*" stands for each direct child of x, "x/..." for x and all below
 	floor  int    // a package imports lower floors only
+	step   int    // of the broker's packages, which share a floor: from 1; they import lower steps too
 	onlyBy string // when set, the only folders whose packages may import this one, with spaces between
 }
 
@@ -56,8 +57,30 @@ var floors = []room{
 	{path: "client/outbox", floor: 5},
 	{path: "client/dedup", floor: 5},
 	{path: "client/txoffset", floor: 5},
-	{path: "internal/broker", floor: 5},
 	{path: "internal/nameserver", floor: 5},
+
+	{path: "internal/broker/refusal", floor: 5, step: 1},
+	{path: "internal/broker/config", floor: 5, step: 1},
+	{path: "internal/broker/clock", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/pool", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/longpoll", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/store", floor: 5, step: 2},
+	{path: "internal/broker/registry", floor: 5, step: 3},
+	{path: "internal/broker/metrics", floor: 5, step: 3},
+	{path: "internal/broker/clients", floor: 5, step: 3},
+	{path: "internal/broker/match", floor: 5, step: 3, onlyBy: "internal/broker"},
+	{path: "internal/broker/search", floor: 5, step: 3},
+	{path: "internal/broker/store/storetest", floor: 5, step: 3, onlyBy: "nobody"}, // tests only
+	{path: "internal/broker/sending", floor: 5, step: 4},
+	{path: "internal/broker/pulling", floor: 5, step: 4},
+	{path: "internal/broker/retention", floor: 5, step: 4, onlyBy: "internal/broker"},
+	{path: "internal/broker/retries", floor: 5, step: 5},
+	{path: "internal/broker/replies", floor: 5, step: 5},
+	{path: "internal/broker/timers", floor: 5, step: 5},
+	{path: "internal/broker/transactions", floor: 5, step: 5},
+	{path: "internal/broker/popping", floor: 5, step: 6},
+	{path: "internal/broker/admin", floor: 5, step: 7},
+	{path: "internal/broker", floor: 5, step: 8},
 
 	{path: "client/outbox/*", floor: 6},
 	{path: "client/dedup/*", floor: 6},
@@ -94,7 +117,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/commitlog", "internal/kv", "internal/raftlog", "internal/shard", "internal/nameserver", "internal/server", "internal/daemon", "metaqtest"},
+		by:  []string{"internal/commitlog", "internal/kv", "internal/raftlog", "internal/shard", "internal/nameserver", "internal/server", "internal/daemon", "internal/broker/store/storetest", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/kv"}, why: "the key-value store stays behind the door of kv"},
@@ -221,7 +244,7 @@ func checkFloors(pkgs []pkg) (problems []string) {
 }
 
 func checkImport(from, to string, fromRoom, toRoom room) (problems []string) {
-	if toRoom.floor >= fromRoom.floor {
+	if stepsDown := 0 < toRoom.step && toRoom.step < fromRoom.step; toRoom.floor >= fromRoom.floor && !stepsDown {
 		why := "imports point down only"
 		if strings.HasPrefix(from, "internal/view/") && strings.HasPrefix(to, "internal/view/") {
 			why = "views never know each other; the broker combines them"

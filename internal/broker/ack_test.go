@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
@@ -14,45 +16,44 @@ import (
 type leased struct {
 	*Broker
 	t       *testing.T
-	receipt AckRequest
+	receipt popping.Receipt
 }
 
 func newLeased(t *testing.T) *leased {
 	b, send := benchBroker(t), benchSend()
-	require.NoError(t, b.sendInternal(t.Context(), &send))
-	p := b.coldPass()
+	b.mustSend(t, &send)
+	p := b.testPass()
 	p.Begin(passBatch())
-	got, err := p.Pop(&PopRequest{Group: []byte("G"), Topic: []byte("T"), Max: 1, Invisible: hour})
-	batch, _ := p.Finish()
+	got, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 1, Invisible: hour})
+	batch := p.finish()
 	require.NoError(t, err)
-	require.NoError(t, b.shard.Do(t.Context(), batch))
-	return &leased{b, t, AckRequest{Group: []byte("G"), Topic: []byte("T"), Time: got.Time, Invisible: hour, Bits: 1}}
+	require.NoError(t, b.store.Shard.Do(t.Context(), batch))
+	return &leased{b, t, popping.Receipt{Group: []byte("G"), Topic: []byte("T"), Time: got.Time, Invisible: hour, Bits: 1}}
 }
 
-func (l *leased) ack(p *Pass) (Receipts, error) {
-	a, _, err := p.Ack(&l.receipt)
+func (l *leased) ack(p *testPass) (popping.Acked, error) {
+	a, _, err := p.pop.Ack(&l.receipt)
 	return a, err
 }
 
-func (l *leased) extend(p *Pass) (Receipts, error) {
-	a, _, err := p.Hide(&HideRequest{AckRequest: l.receipt, For: 3 * hour})
-	return a, err
+func (l *leased) extend(p *testPass) (popping.Acked, error) {
+	return p.pop.Hide(&l.receipt, 3*hour)
 }
 
-// check serves requests in one pass. store stores it, and says which of them are late.
-func (l *leased) check(requests ...func(*leased, *Pass) (Receipts, error)) (store func() (late []bool)) {
-	p := l.coldPass()
+// check serves requests in one pass. submit stores it, and says which of them are late.
+func (l *leased) check(requests ...func(*leased, *testPass) (popping.Acked, error)) (submit func() (late []bool)) {
+	p := l.testPass()
 	p.Begin(&shard.Batch{})
-	var receipts []Receipts
+	var receipts []popping.Acked
 	for _, request := range requests {
 		a, err := request(l, p)
-		a.Void = err != nil && AsError(err).Reason == BadReceipt
+		a.Void = err != nil && refusal.Of(err).Reason == refusal.BadReceipt
 		receipts = append(receipts, a)
 	}
-	batch, full := p.Finish()
+	batch := p.finish()
 	return func() (late []bool) {
-		if batch.Done = func(*shard.Batch) { l.Landed(batch, nil, receipts) }; full {
-			require.NoError(l.t, l.shard.Do(l.t.Context(), batch))
+		if batch.Done = func(*shard.Batch) { l.popping.Landed(batch, nil, receipts) }; !batch.Empty() {
+			require.NoError(l.t, l.store.Shard.Do(l.t.Context(), batch))
 		}
 		for _, a := range receipts {
 			late = append(late, a.Void)
@@ -63,25 +64,25 @@ func (l *leased) check(requests ...func(*leased, *Pass) (Receipts, error)) (stor
 
 // A request is checked (c) and stored (s); the time ends (e) and the message is returned (r). These are all their orders.
 func TestWhatComesAsTheTimeEndsCountsOrIsLate(t *testing.T) {
-	for name, request := range map[string]func(*leased, *Pass) (Receipts, error){"ack": (*leased).ack, "extend": (*leased).extend} {
+	for name, request := range map[string]func(*leased, *testPass) (popping.Acked, error){"ack": (*leased).ack, "extend": (*leased).extend} {
 		for _, order := range []string{"cser", "cesr", "cers", "ecsr", "ecrs", "ercs"} {
 			t.Run(name+" "+order, func(t *testing.T) {
 				l := newLeased(t)
-				var store func() []bool
+				var submit func() []bool
 				var late bool
 				for _, step := range order {
 					switch step {
 					case 'c':
-						store = l.check(request)
+						submit = l.check(request)
 					case 's':
-						late = store()[0]
+						late = submit()[0]
 					case 'e':
-						require.NoError(t, l.do(t.Context(), &entry.EndPops{Before: l.receipt.Time + hour + 1}))
+						require.NoError(t, l.store.Do(t.Context(), &entry.EndPops{Before: l.receipt.Time + hour + 1}))
 					case 'r':
-						require.NoError(t, l.returnPops(t.Context()))
+						require.NoError(t, l.popping.Tend(t.Context()))
 					}
 				}
-				_, again := l.Topic(message.PopRetryTopicV2("G", "T"))
+				_, again := l.store.Topic(message.PopRetryTopicV2("G", "T"))
 				require.Equal(t, order != "cser", again)
 				require.Equal(t, again, late)
 				require.Equal(t, name == "ack" && !late, l.Stats.PopAcks.Load() == 1)
@@ -100,7 +101,7 @@ func TestAnAckCountsThoughAChangeBehindItIsLate(t *testing.T) {
 func TestAReceiptIsGoodThoughTheClockWasSetBack(t *testing.T) {
 	l := newLeased(t)
 	earlier := l.receipt.Time - 1000
-	require.NoError(t, l.do(t.Context(), &entry.HidePop{Group: "G", Topic: "T", Was: l.receipt.Time, Time: earlier, Invisible: hour}))
+	require.NoError(t, l.store.Do(t.Context(), &entry.HidePop{Group: "G", Topic: "T", Was: l.receipt.Time, Time: earlier, Invisible: hour}))
 	l.receipt.Time = earlier
 	require.Equal(t, []bool{false}, l.check((*leased).ack)())
 	require.Zero(t, l.pops.Len())

@@ -3,35 +3,54 @@ package broker
 import (
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/longpoll"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
 // benchBroker is a broker in memory with topic T and group G.
-func benchBroker(tb testing.TB) *Broker {
+func benchBroker(tb testing.TB) *Broker { return brokerWith(tb, nil) }
+
+// clockedBroker is one whose clock stands at a time (ms) until it is set.
+func clockedBroker(tb testing.TB, start int64) (b *Broker, set func(int64)) {
+	var now atomic.Int64
+	now.Store(start)
+	b = brokerWith(tb, now.Load)
+	return b, func(ms int64) {
+		now.Store(ms)
+		b.store.Clock.Set()
+	}
+}
+
+func brokerWith(tb testing.TB, now func() int64) *Broker {
 	tb.Helper()
 	conf := Defaults()
 	b, _, err := Open(Options{
-		Shard:  shard.Options{FS: vfs.NewMem(), Dir: "shard", Durability: shard.Async, SlowSync: time.Hour, SegmentBytes: 64 << 20, RingBytes: 16 << 20},
+		Shard:  shard.Options{FS: vfs.NewMem(), Dir: "shard", Durability: shard.Async, SlowSync: time.Hour, SegmentBytes: 64 << 20, RingBytes: 16 << 20, Now: now},
 		Config: conf,
 	})
 	require.NoError(tb, err)
 	tb.Cleanup(func() { require.NoError(tb, b.Close()) })
-	require.NoError(tb, b.PutTopic(tb.Context(), entry.Topic{Name: "T", ReadQueues: 4, WriteQueues: 4, Perm: 6}, "bench"))
-	require.NoError(tb, b.PutGroup(tb.Context(), entry.DefaultGroup("G"), "bench"))
+	require.NoError(tb, b.Admin(tester).PutTopic(tb.Context(), entry.Topic{Name: "T", ReadQueues: 4, WriteQueues: 4, Perm: 6}))
+	require.NoError(tb, b.Admin(tester).PutGroup(tb.Context(), entry.DefaultGroup("G")))
 	return b
 }
 
-func benchSend() SendRequest {
+func benchSend() sending.Request {
 	host := netip.MustParseAddrPort("10.0.0.1:5000")
-	return SendRequest{
+	return sending.Request{
 		Topic: []byte("T"), BornTime: 1700000000000, BornHost: host, StoreHost: host, MaxReconsume: -1, Body: make([]byte, 128),
 		Properties: []byte("UNIQ_KEY\x01C00002020BB04E0E2F2A93FBE0940000\x02WAIT\x01true\x02TAGS\x01TagA\x02"),
 	}
@@ -52,7 +71,7 @@ func BenchmarkSend64(b *testing.B) { benchmarkSend(b, 64) }
 
 func benchmarkSend(b *testing.B, n int) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	sent := 0
 	b.ReportAllocs()
 	for b.Loop() {
@@ -61,7 +80,7 @@ func benchmarkSend(b *testing.B, n int) {
 			p.Begin(batch)
 		}
 		r.QueueID = int32(sent & 3)
-		if _, err := p.Send(&r); err != nil {
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 		if sent++; sent%n == 0 {
@@ -76,14 +95,14 @@ func benchmarkSend(b *testing.B, n int) {
 // BenchmarkEncode is what a message costs in the pass alone: checks, look-ups, encoding.
 func BenchmarkEncode(b *testing.B) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	p.Begin(batch)
 	b.ReportAllocs()
 	for b.Loop() {
 		if len(batch.Msgs) == 64 {
 			batch.Msgs, batch.Records, batch.Keys = batch.Msgs[:0], batch.Records[:0], batch.Keys[:0]
 		}
-		if _, err := p.Send(&r); err != nil {
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -94,25 +113,25 @@ func BenchmarkEncode(b *testing.B) {
 // BenchmarkPull32 is a pull that finds 32 messages in the log's memory, with its commit.
 func BenchmarkPull32(b *testing.B) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	p.Begin(batch)
 	for range 2048 {
-		_, err := p.Send(&r)
+		_, err := p.send.Send(&r)
 		require.NoError(b, err)
 	}
 	p.End()
-	pull := PullRequest{Group: []byte("G"), Topic: []byte("T"), Max: 32, HasExpression: true, Expression: []byte("*"), ExpressionType: []byte("TAG")}
+	pull := pulling.Request{Group: []byte("G"), Topic: []byte("T"), Max: 32, HasExpression: true, Expression: []byte("*"), ExpressionType: []byte("TAG")}
 	var out []byte
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
 		pull.Commit = pull.Offset
-		res, err := p.Pull(&pull)
+		res, err := p.pull.Pull(&pull)
 		if err != nil || res.Count != 32 {
 			b.Fatal(res, err)
 		}
-		if out, err = p.AppendRecords(out[:0]); err != nil {
+		if out, err = res.AppendRecords(out[:0]); err != nil {
 			b.Fatal(err)
 		}
 		pull.Offset = res.Next % 2016
@@ -123,44 +142,44 @@ func BenchmarkPull32(b *testing.B) {
 
 // BenchmarkPullByTag is the same with a filter that every second message passes.
 func BenchmarkPullByTag(b *testing.B) {
-	benchmarkFilteredPull(b, Subscription{Topic: "T", Expression: "TagA"}, 32)
+	benchmarkFilteredPull(b, clients.Subscription{Topic: "T", Expression: "TagA"}, 32)
 }
 
 // BenchmarkPullBySQL is the same with a condition over properties.
 func BenchmarkPullBySQL(b *testing.B) {
-	benchmarkFilteredPull(b, Subscription{Topic: "T", Type: "SQL92", Expression: "TAGS = 'TagA' AND n >= 0"}, 32)
+	benchmarkFilteredPull(b, clients.Subscription{Topic: "T", Type: "SQL92", Expression: "TAGS = 'TagA' AND n >= 0"}, 32)
 }
 
 // BenchmarkScanBySQL looks at 800 messages and finds nothing.
 func BenchmarkScanBySQL(b *testing.B) {
-	benchmarkFilteredPull(b, Subscription{Topic: "T", Type: "SQL92", Expression: "n < 0 OR TAGS = 'TagC'"}, 0)
+	benchmarkFilteredPull(b, clients.Subscription{Topic: "T", Type: "SQL92", Expression: "n < 0 OR TAGS = 'TagC'"}, 0)
 }
 
-func benchmarkFilteredPull(b *testing.B, s Subscription, want int) {
+func benchmarkFilteredPull(b *testing.B, s clients.Subscription, want int) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	p.Begin(batch)
 	for i := range 2048 {
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01C00002020BB04E0E2F2A93FBE0940000\x02WAIT\x01true\x02n\x01%d\x02TAGS\x01Tag%c\x02", i, 'A'+i%2)
-		_, err := p.Send(&r)
+		_, err := p.send.Send(&r)
 		require.NoError(b, err)
 	}
 	p.End()
-	c := &Client{ID: "c", Peer: quiet{}}
+	c := &clients.Client{ID: "c", Peer: quiet{}}
 	p.Begin(batch)
-	p.Beat(c, &Heartbeat{Consumers: []*Consumer{{Group: "G", Model: Broadcasting, Subscriptions: []Subscription{s}}}})
+	p.b.Clients.Beat(c, &clients.Heartbeat{Consumers: []*clients.Consumer{{Group: "G", Model: clients.Broadcasting, Subscriptions: []clients.Subscription{s}}}})
 	p.End()
-	pull := PullRequest{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, Client: c, ExpressionType: []byte(s.Type)}
+	pull := pulling.Request{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, Client: c, ExpressionType: []byte(s.Type)}
 	var out []byte
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.Pull(&pull)
+		res, err := p.pull.Pull(&pull)
 		if err != nil || res.Count != want {
 			b.Fatal(res, err)
 		}
-		if out, err = p.AppendRecords(out[:0]); err != nil {
+		if out, err = res.AppendRecords(out[:0]); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
@@ -172,7 +191,7 @@ func benchmarkFilteredPull(b *testing.B, s Subscription, want int) {
 func BenchmarkScanByTag(b *testing.B) {
 	const messages = 10_000
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	for i := range messages {
 		if i%1000 == 0 {
 			batch.Reset()
@@ -183,24 +202,24 @@ func BenchmarkScanByTag(b *testing.B) {
 			tag = "A"
 		}
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01C00002020BB04E0E2F2A93FBE0940000\x02WAIT\x01true\x02TAGS\x01%s\x02", tag)
-		_, err := p.Send(&r)
+		_, err := p.send.Send(&r)
 		require.NoError(b, err)
 		if i%1000 == 999 {
 			p.End()
 		}
 	}
-	pull := PullRequest{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, HasExpression: true, Expression: []byte("A"), ExpressionType: []byte("TAG")}
+	pull := pulling.Request{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, HasExpression: true, Expression: []byte("A"), ExpressionType: []byte("TAG")}
 	var out []byte
 	passed := 0
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.Pull(&pull)
+		res, err := p.pull.Pull(&pull)
 		if err != nil {
 			b.Fatal(err)
 		}
-		if out, err = p.AppendRecords(out[:0]); err != nil {
+		if out, err = res.AppendRecords(out[:0]); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
@@ -215,21 +234,21 @@ func BenchmarkScanByTag(b *testing.B) {
 // BenchmarkTransaction is a half message and its commit, in a pass each.
 func BenchmarkTransaction(b *testing.B) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	r.Properties = append(r.Properties, "TRAN_MSG\x01true\x02PGROUP\x01P\x02"...)
-	end := EndRequest{Group: "P", Decision: entry.Commit, Actor: "p at 10.0.0.1:5000"}
+	end := transactions.EndRequest{Group: "P", Decision: entry.Commit, Actor: "p at 10.0.0.1:5000"}
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		if _, err := p.Send(&r); err != nil {
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
 		end.Half, end.Offset = batch.Position(0), batch.Msgs[0].Offset
 		batch.Reset()
 		p.Begin(batch)
-		if put, err := p.EndTransaction(&end); err != nil || !put {
+		if put, err := p.txn.End(&end); err != nil || !put {
 			b.Fatal(put, err)
 		}
 		p.End()
@@ -239,16 +258,16 @@ func BenchmarkTransaction(b *testing.B) {
 // BenchmarkCommit is a commit in a pass of its own.
 func BenchmarkCommit(b *testing.B) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
-	commit := CommitRequest{Group: []byte("G"), Topic: []byte("T"), QueueID: 0}
+	p, batch, r := br.testPass(), passBatch(), benchSend()
+	commit := pulling.CommitRequest{Group: []byte("G"), Topic: []byte("T"), QueueID: 0}
 	b.ReportAllocs()
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		if _, err := p.Send(&r); err != nil { // so that there is something to commit
+		if _, err := p.send.Send(&r); err != nil { // so that there is something to commit
 			b.Fatal(err)
 		}
-		if _, err := p.Commit(&commit); err != nil {
+		if _, err := p.pull.Commit(&commit); err != nil {
 			b.Fatal(err)
 		}
 		commit.Offset++
@@ -256,30 +275,47 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
+// benchPoll is a pull that waits, and only tells where to go on.
+type benchPoll struct {
+	pull  pulling.Waiting
+	p     *testPass
+	polls *longpoll.List
+	next  *message.QueueOffset
+}
+
+func (w *benchPoll) Retry(due bool) {
+	if got, _ := w.p.pull.Again(&w.pull, due); got != nil {
+		*w.next = got.Next
+		w.polls.Remove(&w.pull.Poll)
+	}
+}
+
 // BenchmarkParkAndWake is a long poll: parked, woken by a send, answered.
 func BenchmarkParkAndWake(b *testing.B) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
-	pull := PullRequest{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, HasExpression: true, Suspend: time.Minute}
+	p, batch, r := br.testPass(), passBatch(), benchSend()
+	pull := pulling.Request{Group: []byte("G"), Topic: []byte("T"), Max: 32, Commit: -1, HasExpression: true, Suspend: time.Minute}
 	b.ReportAllocs()
-	answers := Answers{Pull: func(_ *Waiting, res PullResult, _ bool, _ error) bool { pull.Offset = res.Next; return true }}
+	polls := br.polls.NewList(func() {})
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.Pull(&pull)
-		if err != nil || res.Status != OffsetOverflowOne && res.Status != NoMessageInQueue {
+		res, err := p.pull.Pull(&pull)
+		if err != nil || res.Status != pulling.OffsetOverflowOne && res.Status != pulling.NoMessageInQueue {
 			b.Fatal(res, err)
 		}
-		if _, ok := p.Park(&pull, res, nil); !ok {
+		w := &benchPoll{p: p, polls: polls, next: &pull.Offset}
+		if !polls.Add(&w.pull.Poll, w, pull.Suspend, 1) {
 			b.Fatal("not parked")
 		}
-		if _, err := p.Send(&r); err != nil {
+		p.pull.Park(&w.pull, &pull)
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
 		batch.Reset()
 		p.Begin(batch)
-		p.Woken(&answers)
+		polls.Serve()
 		p.End()
 	}
 	if pull.Offset == message.QueueOffset(0) {
@@ -295,7 +331,7 @@ func BenchmarkLevelSend64(b *testing.B) { benchmarkTimedSend(b, "DELAY\x0118\x02
 
 func benchmarkTimedSend(b *testing.B, properties string) {
 	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	r.Properties = append(r.Properties, properties...)
 	sent := 0
 	b.ReportAllocs()
@@ -304,7 +340,7 @@ func benchmarkTimedSend(b *testing.B, properties string) {
 			batch.Reset()
 			p.Begin(batch)
 		}
-		if _, err := p.Send(&r); err != nil {
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 		if sent++; sent%64 == 0 {
@@ -318,22 +354,21 @@ func benchmarkTimedSend(b *testing.B, properties string) {
 
 // BenchmarkDeliver is a delayed message that is due, among many: read, copied, stored, folded.
 func BenchmarkDeliver(b *testing.B) {
-	br := benchBroker(b)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	now := time.Now().UnixMilli()
+	br, setClock := clockedBroker(b, now)
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	r.Properties = append(r.Properties, "TIMER_DELAY_SEC\x013600\x02"...)
-	now := br.clock()
-	t := newTimers(br)
 	b.ReportAllocs()
 	b.ResetTimer()
 	for left := b.N; left > 0; {
 		b.StopTimer()
-		br.clock = func() int64 { return now }
+		setClock(now)
 		n := min(left, 1<<15)
 		for sent := 0; sent < n; {
 			batch.Reset()
 			p.Begin(batch)
 			for range min(64, n-sent) {
-				if _, err := p.Send(&r); err != nil {
+				if _, err := p.send.Send(&r); err != nil {
 					b.Fatal(err)
 				}
 				sent++
@@ -341,9 +376,9 @@ func BenchmarkDeliver(b *testing.B) {
 			p.End()
 		}
 		left -= n
-		br.clock = func() int64 { return now + 3700_000 }
+		setClock(now + 3700_000)
 		b.StartTimer()
-		if _, err := t.tend(b.Context(), nil); err != nil {
+		if err := br.delays.Tend(b.Context()); err != nil {
 			b.Fatal(err)
 		}
 		if br.timers.Len() > 0 {

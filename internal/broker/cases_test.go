@@ -6,6 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -17,7 +21,7 @@ func TestC028EachCauseHasItsOwnText(t *testing.T) {
 	causes := map[string]error{"disk": shard.ErrFull, "shutting down": shard.ErrStopped, "lead": shard.ErrNotLeader, "busy": shard.ErrBusy, "limit": shard.ErrTooLarge}
 	causes["limit"] = fmt.Errorf("%w: the limit", shard.ErrTooLarge)
 	for word, err := range causes {
-		e := AsError(err)
+		e := refusal.Of(err)
 		require.Contains(t, e.Text, word)
 		for other := range causes {
 			if other != word {
@@ -25,20 +29,20 @@ func TestC028EachCauseHasItsOwnText(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, Unavailable, AsError(shard.ErrFull).Reason)
+	require.Equal(t, refusal.Unavailable, refusal.Of(shard.ErrFull).Reason)
 	b := benchBroker(t)
 	c := *b.Config()
 	c.DiskStopUse = -1
 	b.Configure(c)
-	b.watchDisk()
-	_, _, err := b.ColdSend(t.Context(), &SendRequest{Topic: []byte("T"), MaxReconsume: -1})
+	b.retention.WatchDisk()
+	_, err := b.sending.Send(t.Context(), &sending.Request{Topic: []byte("T"), MaxReconsume: -1})
 	require.ErrorContains(t, err, "the disk of the broker is")
 	c.DiskStopUse = 2
-	c.Permission = permRead
+	c.Permission = config.PermRead
 	b.Configure(c)
-	b.watchDisk()
-	require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "Ordered", ReadQueues: 1, WriteQueues: 1, Perm: 6, Order: true}, "test"))
-	_, _, err = b.ColdSend(t.Context(), &SendRequest{Topic: []byte("Ordered"), MaxReconsume: -1})
+	b.retention.WatchDisk()
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "Ordered", ReadQueues: 1, WriteQueues: 1, Perm: 6, Order: true}))
+	_, err = b.sending.Send(t.Context(), &sending.Request{Topic: []byte("Ordered"), MaxReconsume: -1})
 	require.ErrorContains(t, err, "sending message is forbidden")
 	require.NotContains(t, err.Error(), "disk")
 }
@@ -53,21 +57,21 @@ func TestC111AHeartbeatCostsWhatIsInIt(t *testing.T) {
 		}
 		for len(commands) > 0 {
 			n := min(len(commands), 500)
-			require.NoError(t, b.do(t.Context(), commands[:n]...))
+			require.NoError(t, b.store.Do(t.Context(), commands[:n]...))
 			commands = commands[n:]
 		}
 		beat := func(id int, group string) func() {
-			client := &Client{ID: fmt.Sprint("c", id), Peer: quiet{}}
+			client := &clients.Client{ID: fmt.Sprint("c", id), Peer: quiet{}}
 			return func() {
-				h := &Heartbeat{Producers: []string{"P"}, Consumers: []*Consumer{{Group: group}}}
+				h := &clients.Heartbeat{Producers: []string{"P"}, Consumers: []*clients.Consumer{{Group: group}}}
 				for i := range 5 {
-					h.Consumers[0].Subscriptions = append(h.Consumers[0].Subscriptions, Subscription{
+					h.Consumers[0].Subscriptions = append(h.Consumers[0].Subscriptions, clients.Subscription{
 						Topic: fmt.Sprint("T", i), Type: "SQL92", Expression: "a > 1 AND b = 'x'", Version: 1,
 					})
 				}
-				p := b.coldPass()
+				p := b.testPass()
 				p.Begin(&shard.Batch{})
-				p.Beat(client, h)
+				p.b.Clients.Beat(client, h)
 				p.End()
 			}
 		}

@@ -42,7 +42,7 @@ func killed(t *testing.T) vfs.FS {
 		r := benchSend()
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01last-%d\x02", i) // the topic may store each key once
 		r.Topic, r.QueueID, r.Body = []byte("T0"), int32(i%3), fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", i%200))
-		_, _, err := b.ColdSend(t.Context(), &r)
+		_, err := b.sending.Send(t.Context(), &r)
 		require.NoError(t, err)
 	}
 	left := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
@@ -92,16 +92,16 @@ func damageBytes(t *testing.T, fs vfs.FS, name string, n int, rng *rand.Rand) st
 func stored(t *testing.T, b *Broker, topics map[string]bool) (all map[shard.Lost]string, err error) {
 	all = map[shard.Lost]string{}
 	for name := range topics {
-		b.shard.RLock()
-		topic := b.queues.Topic([]byte(name))
-		b.shard.RUnlock()
+		b.store.Shard.RLock()
+		topic := b.store.Queues.Topic([]byte(name))
+		b.store.Shard.RUnlock()
 		if topic == nil {
 			continue
 		}
 		for _, q := range topic.Queues {
 			var entries [64]queue.Entry
 			for off := q.Min(); off < q.End(); {
-				found, err := b.entries(q, off, entries[:])
+				found, err := b.store.Entries(q, off, entries[:])
 				if errors.Is(err, kv.ErrDamaged) {
 					return nil, err
 				}
@@ -111,7 +111,7 @@ func stored(t *testing.T, b *Broker, topics map[string]bool) (all map[shard.Lost
 				}
 				for _, e := range found {
 					off = e.Offset + 1
-					r, err := b.record(e)
+					r, err := b.store.Record(e)
 					if errors.Is(err, commitlog.ErrDamaged) {
 						continue
 					}
@@ -191,7 +191,7 @@ func TestAnyDamagedByteIsSurvived(t *testing.T) {
 			named, err := shard.LostIn(fs, "shard/log", rec.Gaps, func(float64) {})
 			require.NoError(t, err)
 			noteEach(lost, named...)
-			found, err := b.shard.CheckNow(t.Context())
+			found, err := b.store.Shard.CheckNow(t.Context())
 			require.NoError(t, err)
 			require.True(t, n > 1 || len(found) == 0, "one byte is always known")
 			noteEach(lost, found)
@@ -238,7 +238,7 @@ func TestViewsThatLackAPartOfTheIndexAreFoldedAgain(t *testing.T) {
 	for round := range 2 {
 		b, _, err := openQuietly(fs)
 		require.NoError(t, err)
-		require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+		require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 		b.sendN(t, "T", 3)
 		if round == 1 {
 			fs = fs.CrashClone(vfs.CrashCloneCfg{})

@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
@@ -54,7 +56,7 @@ var dayTopics = []string{"T", "U"}
 // sent is a message of the day.
 type sent struct {
 	id, tag   int
-	place     QueueID
+	place     clients.QueueID
 	offset    message.QueueOffset // known once it was consumed
 	committed bool                // it is no transaction, or one that was decided so
 	consumed  int
@@ -77,7 +79,7 @@ type day struct {
 	rng    *rand.Rand
 	fs     *vfs.MemFS
 	b      *Broker
-	p      *Pass
+	p      *testPass
 	counts map[string]int
 	story  []string // of this hour
 
@@ -95,9 +97,9 @@ func (d *day) play() {
 	d.open()
 	defer func() { require.NoError(d.t, d.b.Close()) }()
 	for _, name := range dayTopics {
-		require.NoError(d.t, d.b.PutTopic(d.t.Context(), entry.Topic{Name: name, ReadQueues: dayQueues, WriteQueues: dayQueues, Perm: 6}, "test"))
+		require.NoError(d.t, d.b.Admin(tester).PutTopic(d.t.Context(), entry.Topic{Name: name, ReadQueues: dayQueues, WriteQueues: dayQueues, Perm: 6}))
 	}
-	require.NoError(d.t, d.b.EnsureGroups(d.t.Context(), []string{"G"}))
+	require.NoError(d.t, d.b.Registry.EnsureGroups(d.t.Context(), []string{"G"}))
 	d.now = &release{[]int{1}, dayTopics}
 	for i := range d.producers {
 		d.producers[i] = &dayProducer{d: d, id: fmt.Sprint("p", i)}
@@ -115,7 +117,7 @@ func (d *day) play() {
 		d.rest()
 		d.calm = false
 		<-end
-		d.b.retireSubgroups(d.t.Context())
+		d.b.Clients.RetireSubgroups(d.t.Context())
 	}
 	var want, got []int
 	for _, m := range d.messages {
@@ -133,11 +135,11 @@ func (d *day) play() {
 func (d *day) open() {
 	b, _, err := Open(Options{Shard: shard.Options{FS: d.fs, Dir: "shard", SlowSync: time.Hour, SegmentBytes: 256 << 10, RingBytes: 1 << 20}, Config: Defaults()})
 	require.NoError(d.t, err)
-	d.b, d.p = b, b.NewPass(func() {})
+	d.b, d.p = b, b.testPass()
 }
 
 // pass does something as a door would.
-func (d *day) pass(do func(p *Pass)) *shard.Batch {
+func (d *day) pass(do func(p *testPass)) *shard.Batch {
 	batch := passBatch()
 	d.p.Begin(batch)
 	func() {
@@ -164,7 +166,7 @@ func (d *day) second(traffic bool) {
 	for _, p := range d.producers {
 		p.step(traffic)
 	}
-	require.NoError(d.t, d.b.tendTransactions(d.t.Context()))
+	require.NoError(d.t, d.b.transactions.Tend(d.t.Context()))
 	for _, i := range d.rng.Perm(len(d.members)) {
 		d.members[i].step()
 	}
@@ -239,7 +241,7 @@ func (d *day) event(ending bool) {
 }
 
 // replay notes that a queue is to be consumed again from an offset on, and has to be up to another, as far as releases want it.
-func (d *day) replay(q QueueID, from, to message.QueueOffset, by ...*release) {
+func (d *day) replay(q clients.QueueID, from, to message.QueueOffset, by ...*release) {
 	d.events++
 	for _, m := range d.messages {
 		if m.place == q && m.consumed > 0 && m.offset >= from {
@@ -253,18 +255,18 @@ func (d *day) replay(q QueueID, from, to message.QueueOffset, by ...*release) {
 
 // reset takes a queue back to before everything that is still to be consumed.
 func (d *day) reset() {
-	q := QueueID{"T", d.rng.Int32N(dayQueues)}
+	q := clients.QueueID{Topic: "T", Queue: d.rng.Int32N(dayQueues)}
 	to := d.b.end(q.Topic, q.Queue)
-	d.pass(func(p *Pass) {
-		for _, name := range d.b.offsets.Groups() {
-			if t := d.b.offsets.Named(name, q.Topic); t != nil {
+	d.pass(func(p *testPass) {
+		for _, name := range d.b.store.Offsets.Groups() {
+			if t := d.b.store.Offsets.Named(name, q.Topic); t != nil {
 				to = min(to, t.At(q.Queue))
 			}
 		}
 	})
 	to = max(to-message.QueueOffset(d.rng.IntN(10)), 0)
 	d.note("resets", q, to)
-	_, err := d.b.ResetGroup(d.t.Context(), &ResetRequest{Group: "G", Topic: q.Topic, QueueID: q.Queue, Offset: int64(to), Actor: "test"})
+	_, err := d.b.Admin(tester).ResetGroup(d.t.Context(), &admin.ResetRequest{Group: "G", Topic: q.Topic, QueueID: q.Queue, Offset: int64(to)})
 	require.NoError(d.t, err)
 	d.replay(q, to, d.b.end(q.Topic, q.Queue), d.old, d.now)
 }
@@ -299,16 +301,16 @@ func (d *day) rest() {
 		for _, m := range d.messages {
 			m.again = false
 		}
-		require.NoError(d.t, d.b.PutGroup(d.t.Context(), entry.DefaultGroup("other"), "test")) // it takes the last commits to the disk, as time would
+		require.NoError(d.t, d.b.Admin(tester).PutGroup(d.t.Context(), entry.DefaultGroup("other"))) // it takes the last commits to the disk, as time would
 		return
 	}
-	d.fail("no rest: lag %d, offsets %v", d.lag(), d.b.Offsets())
+	d.fail("no rest: lag %d, offsets %v", d.lag(), d.b.Admin(tester).Offsets())
 }
 
 func (d *day) lag() (sum int64) {
 	for _, m := range d.members {
 		for _, topic := range m.release.topics {
-			n, _, _ := d.b.lag("G", topic)
+			n, _, _ := d.b.store.Lag("G", topic)
 			sum += n
 		}
 	}

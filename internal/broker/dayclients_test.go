@@ -12,6 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,12 +27,12 @@ type dayPeer struct {
 	quiet
 	addr    netip.AddrPort
 	changed atomic.Bool
-	checks  []*TransactionCheck
+	checks  []*clients.TransactionCheck
 }
 
-func (p *dayPeer) Addr() netip.AddrPort                 { return p.addr }
-func (p *dayPeer) ConsumersChanged(string)              { p.changed.Store(true) }
-func (p *dayPeer) CheckTransaction(c *TransactionCheck) { p.checks = append(p.checks, c) }
+func (p *dayPeer) Addr() netip.AddrPort                         { return p.addr }
+func (p *dayPeer) ConsumersChanged(string)                      { p.changed.Store(true) }
+func (p *dayPeer) CheckTransaction(c *clients.TransactionCheck) { p.checks = append(p.checks, c) }
 
 func (d *day) connect() *dayPeer {
 	d.events++
@@ -43,7 +47,7 @@ type received struct {
 
 // taken is a queue that a member has.
 type taken struct {
-	QueueID
+	clients.QueueID
 	next   message.QueueOffset
 	buffer []received
 }
@@ -61,7 +65,7 @@ type dayMember struct {
 	id      string
 	release *release
 	peer    *dayPeer
-	client  *Client // nil: it is not connected
+	client  *clients.Client // nil: it is not connected
 	queues  []*taken
 	late    []*taken // that it has lost, and whose last commits are on their way
 }
@@ -76,15 +80,15 @@ func (d *day) join(r *release) {
 func (m *dayMember) beat() {
 	if m.client == nil {
 		m.peer = m.d.connect()
-		m.client = &Client{ID: m.id, Version: version5, Peer: m.peer}
+		m.client = &clients.Client{ID: m.id, Version: 513, Peer: m.peer}
 	}
-	c := &Consumer{Group: "G", Type: "CONSUME_PASSIVELY", Model: Clustering}
+	c := &clients.Consumer{Group: "G", Type: "CONSUME_PASSIVELY", Model: clients.Clustering}
 	tags := strings.ReplaceAll(strings.Trim(fmt.Sprint(m.release.tags), "[]"), " ", "||")
 	for _, topic := range m.release.topics {
-		c.Subscriptions = append(c.Subscriptions, Subscription{Topic: topic, Type: "TAG", Expression: tags})
+		c.Subscriptions = append(c.Subscriptions, clients.Subscription{Topic: topic, Type: "TAG", Expression: tags})
 	}
-	m.d.pass(func(p *Pass) {
-		_, err := p.Beat(m.client, &Heartbeat{Consumers: []*Consumer{c}})
+	m.d.pass(func(p *testPass) {
+		_, _, err := p.b.Clients.Beat(m.client, &clients.Heartbeat{Consumers: []*clients.Consumer{c}})
 		require.NoError(m.d.t, err)
 	})
 	m.peer.changed.Store(true)
@@ -92,7 +96,7 @@ func (m *dayMember) beat() {
 
 func (m *dayMember) disconnect() {
 	if m.client != nil {
-		m.d.b.Gone(m.client)
+		m.d.b.Clients.Gone(m.client)
 	}
 	m.client, m.late = nil, nil
 }
@@ -103,7 +107,7 @@ func (m *dayMember) leave(dies bool) {
 	} else {
 		m.d.note("members left", m.id)
 		m.commit(m.queues...)
-		m.d.b.Unregister(m.client, m.id, "", "G")
+		m.d.b.Clients.Unregister(m.client, m.id, "", "G")
 	}
 	m.disconnect()
 	m.d.members = slices.DeleteFunc(m.d.members, func(o *dayMember) bool { return o == m })
@@ -143,11 +147,11 @@ func (m *dayMember) step() {
 
 func (m *dayMember) rebalance() {
 	m.commit(m.late...) // a connection keeps the order
-	ids, had := m.d.b.Partners("G", m.client), m.queues
+	ids, had := m.d.b.Clients.Partners("G", m.client), m.queues
 	m.queues = nil
 	for _, topic := range m.release.topics {
 		for id := slices.Index(ids, m.id); id < dayQueues; id += len(ids) {
-			q := &taken{QueueID: QueueID{topic, int32(id)}}
+			q := &taken{QueueID: clients.QueueID{Topic: topic, Queue: int32(id)}}
 			if i := slices.IndexFunc(had, func(o *taken) bool { return o.QueueID == q.QueueID }); i >= 0 {
 				q = had[i]
 				had = slices.Delete(had, i, i+1)
@@ -160,22 +164,22 @@ func (m *dayMember) rebalance() {
 	m.late = had
 }
 
-func (m *dayMember) offset(q QueueID) (at message.QueueOffset) {
+func (m *dayMember) offset(q clients.QueueID) (at message.QueueOffset) {
 	var err error
-	m.d.pass(func(p *Pass) { at, err = p.Offset([]byte("G"), []byte(q.Topic), q.Queue, true, m.client) })
-	if errors.Is(err, ErrCold) {
-		at, err = m.d.b.ColdOffset(q.Topic, q.Queue)
+	m.d.pass(func(p *testPass) { at, err = p.pull.Offset([]byte("G"), []byte(q.Topic), q.Queue, true, m.client) })
+	if errors.Is(err, store.ErrCold) {
+		at, err = m.d.b.store.FirstOffset(q.Topic, q.Queue)
 	}
 	require.NoError(m.d.t, err)
 	return at
 }
 
 func (m *dayMember) commit(queues ...*taken) {
-	m.d.pass(func(p *Pass) {
+	m.d.pass(func(p *testPass) {
 		for _, q := range queues {
-			outcome, err := p.Commit(&CommitRequest{Group: []byte("G"), Topic: []byte(q.Topic), QueueID: q.Queue, Offset: q.done(), Client: m.client})
+			outcome, err := p.pull.Commit(&pulling.CommitRequest{Group: []byte("G"), Topic: []byte(q.Topic), QueueID: q.Queue, Offset: q.done(), Client: m.client})
 			require.NoError(m.d.t, err)
-			if outcome == CommitLate {
+			if outcome == pulling.CommitLate {
 				m.d.counts["late commits"]++
 			}
 		}
@@ -193,20 +197,23 @@ func (m *dayMember) pullAll() {
 // pull is false when the member has had to drop the queue.
 func (m *dayMember) pull(q *taken) bool {
 	d := m.d
-	r := &PullRequest{Group: []byte("G"), Topic: []byte(q.Topic), QueueID: q.Queue, Offset: q.next, Max: 4, Commit: q.done(), Client: m.client}
-	var res PullResult
+	r := &pulling.Request{Group: []byte("G"), Topic: []byte(q.Topic), QueueID: q.Queue, Offset: q.next, Max: 4, Commit: q.done(), Client: m.client}
+	var got *pulling.Pulled
 	var body []byte
 	var err error
-	d.pass(func(p *Pass) {
-		if res, err = p.Pull(r); err == nil && res.Status == Found {
-			body, err = p.AppendRecords(nil)
+	d.pass(func(p *testPass) {
+		if got, err = p.pull.Pull(r); err == nil {
+			body, err = got.AppendRecords(nil)
 		}
 	})
-	if errors.Is(err, ErrCold) {
-		body, res, err = d.b.ColdPull(d.t.Context(), r, nil)
+	if errors.Is(err, store.ErrCold) {
+		got, err = d.b.pulling.Pull(d.t.Context(), r)
+		require.NoError(d.t, err)
+		body, err = got.AppendRecords(nil)
 	}
 	require.NoError(d.t, err)
-	if res.Status == OffsetReset {
+	res := got.Result
+	if res.Status == pulling.OffsetReset {
 		m.commit(q) // its timer comes before it has understood
 		q.next, q.buffer = res.Next, nil
 		m.queues, m.late = slices.DeleteFunc(m.queues, func(o *taken) bool { return o == q }), append(m.late, q)
@@ -249,7 +256,7 @@ func (m *dayMember) seek() {
 // local is the local part of a transaction.
 type local struct {
 	sent *sent
-	end  EndRequest
+	end  transactions.EndRequest
 	due  time.Time
 }
 
@@ -258,7 +265,7 @@ type dayProducer struct {
 	d       *day
 	id      string
 	peer    *dayPeer
-	conn    *Conn // nil: it is not connected
+	conn    *Caller // nil: it is not connected
 	running []local
 }
 
@@ -267,12 +274,8 @@ func (p *dayProducer) step(traffic bool) {
 	if p.conn == nil {
 		if d.rng.IntN(2) == 0 {
 			p.peer = d.connect()
-			p.conn = &Conn{Peer: p.peer}
-			d.pass(func(pass *Pass) {
-				pass.Identify(p.conn, p.id)
-				_, err := pass.Beat(&Client{ID: p.id, Peer: p.peer}, &Heartbeat{Producers: []string{"P"}})
-				require.NoError(d.t, err)
-			})
+			p.conn = &Caller{Addr: p.peer.addr, Peer: p.peer}
+			require.NoError(d.t, d.b.Heartbeat(d.t.Context(), p.conn, &clients.Heartbeat{ClientID: p.id, Producers: []string{"P"}}))
 		}
 		return
 	}
@@ -294,7 +297,7 @@ func (p *dayProducer) step(traffic bool) {
 		id, err := strconv.Atoi(c.Key)
 		require.NoError(d.t, err)
 		if !slices.ContainsFunc(p.running, func(l local) bool { return l.sent.id == id }) {
-			p.decide(d.messages[id], EndRequest{Half: c.Half, Offset: c.Offset, Answer: true})
+			p.decide(d.messages[id], transactions.EndRequest{Half: c.Half, Offset: c.Offset, Answer: true})
 		}
 	}
 	p.peer.checks = nil
@@ -310,12 +313,12 @@ func (d *day) publish(m *sent) {
 	}
 }
 
-func (p *dayProducer) decide(m *sent, end EndRequest) {
+func (p *dayProducer) decide(m *sent, end transactions.EndRequest) {
 	end.Group, end.Actor, end.Decision = "P", p.id, entry.Rollback
 	if m.committed {
 		end.Decision = entry.Commit
 	}
-	if err := p.d.b.EndTransaction(p.d.t.Context(), &end); err != nil {
+	if err := p.d.b.transactions.End(p.d.t.Context(), &end); err != nil {
 		p.d.fail("%s cannot decide %+v: %v", p.id, *m, err)
 	}
 }
@@ -325,25 +328,25 @@ func (p *dayProducer) send() {
 	if d.old != nil && d.rng.IntN(2) == 0 {
 		to = d.old
 	}
-	m := &sent{id: len(d.messages), place: QueueID{to.topics[d.rng.IntN(len(to.topics))], d.rng.Int32N(dayQueues)}, again: !d.calm}
+	m := &sent{id: len(d.messages), place: clients.QueueID{Topic: to.topics[d.rng.IntN(len(to.topics))], Queue: d.rng.Int32N(dayQueues)}, again: !d.calm}
 	if d.rng.IntN(8) > 0 {
 		m.tag = to.tags[d.rng.IntN(len(to.tags))]
 	}
 	d.messages = append(d.messages, m)
 	r := benchSend()
-	r.Topic, r.QueueID, r.Body, r.BornHost, r.Conn = []byte(m.place.Topic), m.place.Queue, fmt.Append(nil, m.id), p.peer.addr, p.conn
+	r.Topic, r.QueueID, r.Body, r.BornHost, r.Caller = []byte(m.place.Topic), m.place.Queue, fmt.Append(nil, m.id), p.peer.addr, p.conn
 	r.Properties = fmt.Appendf(nil, "TAGS\x01%d\x02UNIQ_KEY\x01%d\x02", m.tag, m.id)
 	half := d.rng.IntN(6) == 0
 	if half {
 		r.Properties = append(r.Properties, "TRAN_MSG\x01true\x02PGROUP\x01P\x02"...)
 	}
-	stored, batch, err := d.b.ColdSend(d.t.Context(), &r)
+	stored, err := d.b.sending.Send(d.t.Context(), &r)
 	require.NoError(d.t, err)
 	if !half {
 		d.publish(m)
 		return
 	}
 	d.counts["transactions"]++
-	end := EndRequest{Half: batch.Position(stored.First), Offset: batch.Msgs[stored.First].Offset}
+	end := transactions.EndRequest{Half: stored.Positions[0], Offset: stored.Offset}
 	p.running = append(p.running, local{m, end, time.Now().Add(time.Duration(d.rng.IntN(10)) * time.Second)})
 }

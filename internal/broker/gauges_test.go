@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -10,18 +9,22 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
 // quiet is a client that is never told anything.
-type quiet struct{ AdminPeer }
+type quiet struct{ clients.AdminPeer }
 
-func (quiet) ConsumersChanged(string)                       {}
-func (quiet) CheckTransaction(*TransactionCheck)            {}
-func (quiet) Addr() netip.AddrPort                          { return netip.AddrPort{} }
-func (quiet) PushReply(context.Context, *PushedReply) error { return nil }
+func (quiet) ConsumersChanged(string)                               {}
+func (quiet) CheckTransaction(*clients.TransactionCheck)            {}
+func (quiet) Addr() netip.AddrPort                                  { return netip.AddrPort{} }
+func (quiet) PushReply(context.Context, *clients.PushedReply) error { return nil }
 
 func TestLagsAndGauges(t *testing.T) {
 	b, _, err := Open(Options{Shard: shard.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1 << 20, RingBytes: 1 << 20}, Config: Defaults()})
@@ -31,28 +34,28 @@ func TestLagsAndGauges(t *testing.T) {
 	base := b.Gauges()
 	for i := range 3 {
 		topic := fmt.Sprint("T", i)
-		require.NoError(t, b.PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 2, WriteQueues: 2, Perm: 6}, "test"))
+		require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 		for k := range 10 * (i + 1) {
-			_, _, err := b.ColdSend(ctx, &SendRequest{Topic: []byte(topic), QueueID: int32(k % 2), Body: []byte("x"), MaxReconsume: -1})
+			_, err := b.sending.Send(ctx, &sending.Request{Topic: []byte(topic), QueueID: int32(k % 2), Body: []byte("x"), MaxReconsume: -1})
 			require.NoError(t, err)
 		}
 	}
-	require.NoError(t, b.EnsureGroups(ctx, []string{"G", "H"}))
+	require.NoError(t, b.Registry.EnsureGroups(ctx, []string{"G", "H"}))
 	commit(t, b, "G", "T0", 0, 5)
 	commit(t, b, "G", "T1", 0, 4)
 	commit(t, b, "H", "T2", 1, 15)
-	p := b.coldPass()
+	p := b.testPass()
 	p.Begin(&shard.Batch{})
-	p.Beat(&Client{ID: "c", Peer: quiet{}}, &Heartbeat{Producers: []string{"P"}, Consumers: []*Consumer{{Group: "G"}}})
+	p.b.Clients.Beat(&clients.Client{ID: "c", Peer: quiet{}}, &clients.Heartbeat{Producers: []string{"P"}, Consumers: []*clients.Consumer{{Group: "G"}}})
 	p.End()
 
-	list, left := b.Lags(10)
+	list, left := b.Admin(tester).Lags(10)
 	require.Zero(t, left)
-	require.Equal(t, []GroupLag{{"G", "T0", 5, 1, 0}, {"G", "T1", 16, 1, 0}, {"H", "T2", 15, 0, 0}}, list, "the second queue of each counts from its beginning")
-	list, left = b.Lags(2)
+	require.Equal(t, []admin.GroupLag{{Group: "G", Topic: "T0", Messages: 5, Members: 1, Lost: 0}, {Group: "G", Topic: "T1", Messages: 16, Members: 1, Lost: 0}, {Group: "H", Topic: "T2", Messages: 15, Members: 0, Lost: 0}}, list, "the second queue of each counts from its beginning")
+	list, left = b.Admin(tester).Lags(2)
 	require.Equal(t, 1, left)
-	require.Equal(t, []GroupLag{{"G", "T1", 16, 1, 0}, {"H", "T2", 15, 0, 0}}, list, "the largest, by name")
-	list, left = b.Lags(-1)
+	require.Equal(t, []admin.GroupLag{{Group: "G", Topic: "T1", Messages: 16, Members: 1, Lost: 0}, {Group: "H", Topic: "T2", Messages: 15, Members: 0, Lost: 0}}, list, "the largest, by name")
+	list, left = b.Admin(tester).Lags(-1)
 	require.Empty(t, list)
 	require.Equal(t, 3, left)
 
@@ -61,10 +64,10 @@ func TestLagsAndGauges(t *testing.T) {
 	require.Equal(t, base.Queues+8, g.Queues)
 	require.Equal(t, base.Groups+2, g.Groups)
 	require.Equal(t, [4]int{1, 1, 1, 1}, [4]int{g.Clients, g.Consumers, g.ConsumerGroups, g.ProducerGroups})
-	require.NoError(t, b.DeleteTopic(ctx, "T0", "test"))
+	require.NoError(t, b.Admin(tester).DeleteTopic(ctx, "T0"))
 	require.Equal(t, g.Queues-2, b.Gauges().Queues)
 
-	b.refusing.Store(&Error{Unavailable, "no room"})
+	b.store.Refusing.Store(&refusal.Error{Reason: refusal.Unavailable, Text: "no room"})
 	require.EqualError(t, b.Ready(), "no room")
 	require.NoError(t, b.Close())
 	require.ErrorIs(t, b.Ready(), errFailed)
@@ -72,19 +75,6 @@ func TestLagsAndGauges(t *testing.T) {
 
 func commit(t *testing.T, b *Broker, group, topic string, queue int32, at int64) {
 	t.Helper()
-	err := b.do(context.Background(), &entry.CommitOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: message.QueueOffset(at)}}})
+	err := b.store.Do(context.Background(), &entry.CommitOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: message.QueueOffset(at)}}})
 	require.NoError(t, err)
-}
-
-func TestReasonsHaveNames(t *testing.T) {
-	seen := map[string]bool{}
-	for r := range Reasons {
-		name := Reason(r).String()
-		require.NotEmpty(t, name)
-		require.False(t, seen[name], name)
-		seen[name] = true
-	}
-	require.Equal(t, "internal", Reason(200).String())
-	require.Equal(t, Busy, AsError(fmt.Errorf("x: %w", shard.ErrBusy)).Reason)
-	require.Equal(t, Internal, AsError(errors.New("x")).Reason)
 }

@@ -11,9 +11,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,7 +30,7 @@ func newKeeping(t *testing.T) *keeping {
 	k := &keeping{t: t, fs: vfs.NewCrashableMem()}
 	k.now.Store(1_800_000_000_000)
 	k.open()
-	require.NoError(t, k.b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+	require.NoError(t, k.b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	return k
 }
 
@@ -56,23 +57,20 @@ func (k *keeping) send(body int, props string) message.Position {
 	k.t.Helper()
 	r := benchSend()
 	r.Topic, r.QueueID, r.Body, r.Properties = []byte("T"), 0, make([]byte, body), []byte(props)
-	sent, batch, err := k.b.ColdSend(k.t.Context(), &r)
+	sent, err := k.b.sending.Send(k.t.Context(), &r)
 	require.NoError(k.t, err)
-	return batch.Position(sent.First)
+	return sent.Positions[0]
 }
 
 // drop gives up all segments but the newest.
 func (k *keeping) drop() {
-	segments := k.b.shard.Log().Segments()
-	require.NoError(k.t, k.b.do(k.t.Context(), &entry.DropLog{Before: segments[len(segments)-1].Start, Reason: "test"}))
-	k.b.shard.CheckpointNow()
+	segments := k.b.store.Shard.Log().Segments()
+	require.NoError(k.t, k.b.store.Do(k.t.Context(), &entry.DropLog{Before: segments[len(segments)-1].Start, Reason: "test"}))
+	k.b.store.Shard.CheckpointNow()
 }
 
-// tend does what runTimers does.
-func (k *keeping) tend(t *timers) {
-	_, err := t.tend(k.t.Context(), nil)
-	require.NoError(k.t, err)
-}
+// tend delivers what is due.
+func (k *keeping) tend() { require.NoError(k.t, k.b.delays.Tend(k.t.Context())) }
 
 // architecture §3: segments go although delayed and half messages lie in them; those are delivered and committed all the
 // same, once, after power cuts at any time, and nothing is left of them then.
@@ -92,30 +90,30 @@ func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 					k.send(100_000, "")
 				}
 				k.drop()
-				require.Greater(t, k.b.shard.Log().Start(), h.Half)
+				require.Greater(t, k.b.store.Shard.Log().Start(), h.Half)
 				if rng.IntN(2) == 0 {
 					k.crash(rng)
 				}
 			}
 			require.Equal(t, n, k.b.timers.Len())
 			end := k.b.end("T", 0)
-			list, err := k.b.Timers(TimerQuery{Limit: 3})
+			list, err := k.b.delays.List(timers.Query{Limit: 3})
 			require.NoError(t, err)
 			require.Equal(t, "D0", list.Timers[0].Key)
 			k.now.Add(1_000_000 + n/2*1000)
 			if rng.IntN(2) == 0 {
 				k.crash(rng)
 			}
-			k.tend(newTimers(k.b))
-			require.NoError(t, k.b.EndTransaction(t.Context(), &h))
+			k.tend()
+			require.NoError(t, k.b.transactions.End(t.Context(), &h))
 			k.crash(rng)
 			k.now.Add(n * 1000)
-			k.tend(newTimers(k.b))
+			k.tend()
 			require.Zero(t, k.b.timers.Len())
 			require.Equal(t, end+n+1, k.b.end("T", 0))
 			k.send(10, "")
-			k.b.shard.CheckpointNow()
-			_, err = k.b.shard.ReadKept(nil, h.Half)
+			k.b.store.Shard.CheckpointNow()
+			_, err = k.b.store.Shard.ReadKept(nil, h.Half)
 			require.Error(t, err, "what is not needed any more is gone")
 		})
 	}
@@ -126,7 +124,7 @@ func TestC086C087ARecallInTheLastMomentHasOneOutcome(t *testing.T) {
 	b := benchBroker(t)
 	ctx, cancel := testContext(t)
 	ended := make(chan error, 1)
-	go func() { ended <- b.runTimers(ctx) }()
+	go func() { ended <- b.delays.Run(ctx) }()
 	defer func() { cancel(); require.NoError(t, <-ended) }()
 	before := b.end("T", 0)
 	const n = 200
@@ -135,22 +133,19 @@ func TestC086C087ARecallInTheLastMomentHasOneOutcome(t *testing.T) {
 		r := benchSend()
 		r.Topic, r.QueueID = []byte("T"), 0
 		r.Properties = []byte("TIMER_DELAY_MS\x01" + strconv.Itoa(20+i%10) + "\x02UNIQ_KEY\x01" + strconv.Itoa(i) + "\x02")
-		sent, batch, err := b.ColdSend(t.Context(), &r)
+		sent, err := b.sending.Send(t.Context(), &r)
 		require.NoError(t, err)
-		parked := batch.Position(sent.First)
-		_, rec, err := b.recordAt(parked)
-		require.NoError(t, err)
-		due, ok := dueOf(&rec)
-		require.True(t, ok)
-		at := timer.Place{Due: due, Position: parked}
-		time.AfterFunc(time.Duration(20+i%12)*time.Millisecond, func() { results <- b.recallAt(ctx, at, "test") })
+		time.AfterFunc(time.Duration(20+i%12)*time.Millisecond, func() {
+			_, err := b.Recall(ctx, tester, &timers.RecallRequest{Topic: "T", Handle: string(sent.Handle)})
+			results <- err
+		})
 	}
 	recalled := 0
 	for range n {
 		if err := <-results; err == nil {
 			recalled++
 		} else {
-			require.Equal(t, IllegalOperation, AsError(err).Reason, err)
+			require.Equal(t, refusal.IllegalOperation, refusal.Of(err).Reason, err)
 		}
 	}
 	require.Eventually(t, func() bool { return b.Gauges().Timers == 0 }, 10*time.Second, time.Millisecond)

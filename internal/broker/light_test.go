@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -9,42 +8,31 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
-// pullAll pulls a queue from an offset to its end, as a client does: hot, or cold when that is asked for. It returns the bodies, and
+// pullAll pulls a queue from an offset to its end. It returns the bodies, and
 // checks that the messages say in what order they came.
 func pullAll(t *testing.T, b *Broker, topic string, from message.QueueOffset) (bodies []string) {
 	t.Helper()
 	last := message.QueueOffset(-1)
 	for {
-		r := PullRequest{Group: []byte("G"), Topic: []byte(topic), Offset: from, Max: 32, Commit: -1, HasExpression: true, Expression: []byte("*")}
-		p := b.coldPass()
-		p.Begin(&shard.Batch{Done: func(*shard.Batch) {}})
-		res, err := p.Pull(&r)
-		var records []byte
-		if err == nil && res.Status == Found {
-			records, err = p.AppendRecords(nil)
-		}
-		p.End()
-		if errors.Is(err, ErrCold) {
-			records, res, err = b.ColdPull(t.Context(), &r, nil)
-		}
+		r := pulling.Request{Group: []byte("G"), Topic: []byte(topic), Offset: from, Max: 32, Commit: -1, HasExpression: true, Expression: []byte("*")}
+		res, records, err := b.Pull(t.Context(), tester, &r)
 		require.NoError(t, err)
-		for len(records) > 0 {
-			var rec message.Record
-			n, err := rec.Parse(records)
-			require.NoError(t, err)
-			records = records[n:]
+		for _, rec := range records {
 			require.Greater(t, rec.QueueOffset, last)
 			require.GreaterOrEqual(t, rec.QueueOffset, from)
 			require.Less(t, rec.QueueOffset, res.Next)
 			last = rec.QueueOffset
 			bodies = append(bodies, string(rec.Body))
 		}
-		if res.Next >= res.Max || res.Status == OffsetOverflowOne {
+		if res.Next >= res.Max || res.Status == pulling.OffsetOverflowOne {
 			return bodies
 		}
 		require.Greater(t, res.Next, from, "%+v", res)
@@ -56,7 +44,7 @@ func pullAll(t *testing.T, b *Broker, topic string, from message.QueueOffset) (b
 func (k *keeping) sendTo(body, lights, more string) error {
 	r := benchSend()
 	r.Topic, r.QueueID, r.Body, r.Properties = []byte("T"), 0, []byte(body), []byte(message.PropertyMultiDispatch+"\x01"+lights+"\x02"+more)
-	_, _, err := k.b.ColdSend(k.t.Context(), &r)
+	_, err := k.b.sending.Send(k.t.Context(), &r)
 	return err
 }
 
@@ -78,12 +66,12 @@ func TestAMessageStandsInLightQueues(t *testing.T) {
 		default:
 			r := benchSend()
 			r.QueueID, r.Body = 0, []byte(body)
-			_, _, err := k.b.ColdSend(t.Context(), &r)
+			_, err := k.b.sending.Send(t.Context(), &r)
 			require.NoError(t, err)
 		}
 		switch i {
 		case 50:
-			k.b.shard.CheckpointNow()
+			k.b.store.Shard.CheckpointNow()
 		case 120:
 			require.NoError(t, k.b.Close())
 			k.open()
@@ -94,23 +82,23 @@ func TestAMessageStandsInLightQueues(t *testing.T) {
 		require.Equal(t, a, pullAll(t, k.b, "%LMQ%a", 0))
 		require.Equal(t, b, pullAll(t, k.b, "%LMQ%b", 0))
 		require.Equal(t, b[7:], pullAll(t, k.b, "%LMQ%b", 7))
-		at, err := k.b.SearchOffset(t.Context(), "%LMQ%b", 0, k.now.Load()+1, false)
+		at, err := k.b.store.SearchOffset(t.Context(), "%LMQ%b", 0, k.now.Load()+1, false)
 		require.NoError(t, err)
 		require.Equal(t, len(b), int(at))
-		k.b.shard.CheckpointNow()
+		k.b.store.Shard.CheckpointNow()
 	}
-	require.Equal(t, 2, k.b.queues.Lights())
+	require.Equal(t, 2, k.b.store.Queues.Lights())
 	commit(t, k.b, "%LMQ%g", "%LMQ%b", 0, 9)
-	p := k.b.coldPass()
+	p := k.b.testPass()
 	p.Begin(&shard.Batch{Done: func(*shard.Batch) {}})
-	at, err := p.Offset([]byte("%LMQ%g"), []byte("%LMQ%b"), 0, false, nil)
+	at, err := p.pull.Offset([]byte("%LMQ%g"), []byte("%LMQ%b"), 0, false, nil)
 	p.End()
 	require.NoError(t, err)
 	require.Equal(t, message.QueueOffset(9), at)
-	_, ok := k.b.Topic(message.RetryTopic("%LMQ%g"))
+	_, ok := k.b.store.Topic(message.RetryTopic("%LMQ%g"))
 	require.False(t, ok, "such groups have nothing of their own but offsets")
 
-	require.NoError(t, k.b.DeleteTopic(t.Context(), "%LMQ%b", "test"))
+	require.NoError(t, k.b.Admin(tester).DeleteTopic(t.Context(), "%LMQ%b"))
 	require.NoError(t, k.sendTo("again", "%LMQ%b", ""))
 	require.Equal(t, []string{"again"}, pullAll(t, k.b, "%LMQ%b", 0))
 }
@@ -123,14 +111,14 @@ func TestLightQueuesAndTime(t *testing.T) {
 	require.NoError(t, k.sendTo("now", "%LMQ%a", ""))
 	require.Equal(t, []string{"now"}, pullAll(t, k.b, "%LMQ%a", 0))
 	k.now.Add(20_000)
-	k.tend(newTimers(k.b))
+	k.tend()
 	require.Equal(t, []string{"now", "later"}, pullAll(t, k.b, "%LMQ%a", 0))
 	for range 12 {
 		k.send(100_000, "")
 	}
 	require.NoError(t, k.sendTo("young", "%LMQ%a", ""))
 	k.drop()
-	require.True(t, k.b.trim())
+	require.True(t, k.b.retention.Trim())
 	low, high := k.b.bounds("%LMQ%a")
 	require.Equal(t, message.QueueOffset(2), low)
 	require.Equal(t, message.QueueOffset(3), high)
@@ -138,45 +126,24 @@ func TestLightQueuesAndTime(t *testing.T) {
 }
 
 func (b *Broker) bounds(topic string) (low, high message.QueueOffset) {
-	b.shard.RLock()
-	defer b.shard.RUnlock()
-	q := b.queues.Topic([]byte(topic)).Queues[0]
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	q := b.store.Queues.Topic([]byte(topic)).Queues[0]
 	return q.Min(), q.End()
 }
 
 // Who waits for the first message of a light queue that nobody has used yet gets it.
 func TestWaitingForALightQueue(t *testing.T) {
 	b := benchBroker(t)
-	pull := PullRequest{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 32, Commit: -1, HasExpression: true, Suspend: 1 << 40}
-	p := b.NewPass(func() {})
-	batch := passBatch()
-	p.Begin(batch)
-	_, err := p.Pull(&pull)
-	p.End()
-	require.ErrorIs(t, err, ErrNewGroup)
-	require.NoError(t, b.EnsureLights(t.Context(), pull.Topic))
-	p.Begin(batch)
-	res, err := p.Pull(&pull)
-	require.NoError(t, err)
-	require.Equal(t, NoMessageInQueue, res.Status)
-	_, ok := p.Park(&pull, res, nil)
-	require.True(t, ok)
-	p.End()
+	pull := pulling.Request{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 32, Commit: -1, HasExpression: true, Suspend: 1 << 40}
+	answer := b.parkPull(t, tester, &pull)
 	r := benchSend()
 	r.Properties = []byte(message.PropertyMultiDispatch + "\x01%LMQ%a\x02")
-	_, _, err = b.ColdSend(t.Context(), &r)
+	b.mustSend(t, &r)
+	res, err := answer()
 	require.NoError(t, err)
-	p.Begin(batch)
-	woken := 0
-	p.Woken(&Answers{Pull: func(_ *Waiting, res PullResult, _ bool, err error) bool {
-		woken++
-		require.NoError(t, err)
-		require.Equal(t, Found, res.Status)
-		require.Equal(t, 1, res.Count)
-		return true
-	}})
-	p.End()
-	require.Equal(t, 1, woken)
+	require.Equal(t, pulling.Found, res.Status)
+	require.Equal(t, 1, res.Count)
 }
 
 func TestLightQueuesThatCannotBe(t *testing.T) {
@@ -197,15 +164,15 @@ func TestLightQueuesThatCannotBe(t *testing.T) {
 	} {
 		require.ErrorContains(t, k.sendTo("m", lights, ""), why)
 	}
-	require.LessOrEqual(t, k.b.queues.Lights(), 3)
-	require.ErrorContains(t, k.b.PutTopic(t.Context(), entry.Topic{Name: "%LMQ%x", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"), "light queues")
+	require.LessOrEqual(t, k.b.store.Queues.Lights(), 3)
+	require.ErrorContains(t, k.b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "%LMQ%x", ReadQueues: 1, WriteQueues: 1, Perm: 6}), "light queues")
 	require.NoError(t, k.sendTo("m", "%LMQ%a", ""))
-	p := k.b.coldPass()
+	p := k.b.testPass()
 	p.Begin(passBatch())
-	_, err := p.Pop(&PopRequest{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 1})
+	_, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 1})
 	p.End()
 	require.ErrorContains(t, err, "pulled, not popped")
-	require.ErrorContains(t, k.b.SendBack(t.Context(), &SendBackRequest{Group: "%LMQ%g", MaxReconsume: -1}), "no retries")
+	require.ErrorContains(t, k.b.retries.SendBack(t.Context(), &retries.Request{Group: "%LMQ%g", MaxReconsume: -1}), "no retries")
 }
 
 // BenchmarkLightQueues has 100,000 light queues that get a message now and then, two at a time.
@@ -219,10 +186,10 @@ func BenchmarkLightQueues(b *testing.B) {
 	var before, after runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	require.NoError(b, br.EnsureLights(b.Context(), names...))
+	require.NoError(b, br.Registry.EnsureLights(b.Context(), names...))
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	p, batch, r := br.NewPass(func() {}), passBatch(), benchSend()
+	p, batch, r := br.testPass(), passBatch(), benchSend()
 	props := append([]byte(nil), r.Properties...)
 	i := 0
 	b.ReportAllocs()
@@ -232,7 +199,7 @@ func BenchmarkLightQueues(b *testing.B) {
 			p.Begin(batch)
 		}
 		r.Properties = fmt.Appendf(props, "%s\x01%s,%s\x02", message.PropertyMultiDispatch, names[i*7919%n], names[(i*7919+1)%n])
-		if _, err := p.Send(&r); err != nil {
+		if _, err := p.send.Send(&r); err != nil {
 			b.Fatal(err)
 		}
 		if i++; i%64 == 0 {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -15,27 +16,27 @@ func TestACommitThatDoesNotArriveIsForgotten(t *testing.T) {
 	send := benchSend()
 	send.QueueID = 1
 	for range 9 {
-		_, _, err := b.ColdSend(t.Context(), &send)
+		_, err := b.sending.Send(t.Context(), &send)
 		require.NoError(t, err)
 	}
 	commit(t, b, "G", "T", 1, 2)
-	p := b.NewPass(func() {})
+	p := b.testPass()
 	known, done := make(chan struct{}), make(chan struct{})
 	batch := &shard.Batch{Done: func(failed *shard.Batch) {
 		<-known
-		b.Landed(failed, nil, nil)
+		b.store.Landed(failed)
 		close(done)
 	}}
 	at := func() message.QueueOffset {
 		p.Begin(passBatch())
 		defer p.End()
-		off, err := p.Offset([]byte("G"), []byte("T"), 1, false, nil)
+		off, err := p.pull.Offset([]byte("G"), []byte("T"), 1, false, nil)
 		require.NoError(t, err)
 		return off
 	}
 
 	p.Begin(batch)
-	_, err := p.Pull(&PullRequest{Group: []byte("G"), Topic: []byte("T"), QueueID: 1, Offset: 7, Commit: 7, Max: 1, HasExpression: true, Expression: []byte("*")})
+	_, err := p.pull.Pull(&pulling.Request{Group: []byte("G"), Topic: []byte("T"), QueueID: 1, Offset: 7, Commit: 7, Max: 1, HasExpression: true, Expression: []byte("*")})
 	require.NoError(t, err)
 	batch.Term = 1000 // another leader's
 	require.True(t, p.End())

@@ -14,6 +14,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/kv"
@@ -74,9 +80,9 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	ctx, cancel := testContext(t)
 	ended := make(chan error, 1)
 	go func() { ended <- b.Run(ctx) }()
-	p := b.NewPass(func() {})
+	p := b.testPass()
 	p.Begin(&shard.Batch{})
-	p.Beat(&Client{ID: "p", Peer: quiet{}}, &Heartbeat{Producers: []string{"P0"}})
+	p.b.Clients.Beat(&clients.Client{ID: "p", Peer: quiet{}}, &clients.Heartbeat{Producers: []string{"P0"}})
 	p.End()
 	x := &randomTransactions{b: b, rng: rng}
 	for range 1500 {
@@ -85,56 +91,56 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		switch rng.IntN(40) {
 		case 0:
 			mode := []string{"off", "unique-key", "unique-key", "key:ID"}[rng.IntN(4)]
-			require.NoError(t, b.PutTopic(ctx, entry.Topic{
+			require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{
 				Name: name, ReadQueues: 1 + rng.Int32N(4), WriteQueues: 1 + rng.Int32N(4), Perm: 6,
 				Attributes: map[string]string{"+" + dedup.AttributeMode: mode, "+" + dedup.AttributeCount: fmt.Sprint(1000 + rng.IntN(2))},
-			}, "test"))
+			}))
 		case 1:
-			require.NoError(t, b.DeleteTopic(ctx, name, "test"))
+			require.NoError(t, b.Admin(tester).DeleteTopic(ctx, name))
 		case 2:
-			require.NoError(t, b.EnsureGroups(ctx, []string{g}))
+			require.NoError(t, b.Registry.EnsureGroups(ctx, []string{g}))
 		case 3:
-			require.NoError(t, b.DeleteGroup(ctx, g, rng.IntN(2) == 0, "test"))
+			require.NoError(t, b.Admin(tester).DeleteGroup(ctx, g, rng.IntN(2) == 0))
 		case 4:
-			_, _ = b.ResetGroup(ctx, &ResetRequest{Group: g, Topic: name, QueueID: -1, Offset: -1, Timestamp: -1, Actor: "test"})
+			_, _ = b.Admin(tester).ResetGroup(ctx, &admin.ResetRequest{Group: g, Topic: name, QueueID: -1, Offset: -1, Timestamp: -1})
 		case 5:
-			_ = b.SendBack(ctx, &SendBackRequest{Group: g, Position: message.Position(rng.Int64N(int64(b.shard.Applied()))), DelayLevel: rng.Int32N(4) - 1, MaxReconsume: -1})
+			_ = b.retries.SendBack(ctx, &retries.Request{Group: g, Position: message.Position(rng.Int64N(int64(b.store.Shard.Applied()))), DelayLevel: rng.Int32N(4) - 1, MaxReconsume: -1})
 		case 6:
-			_ = b.ColdCommit(ctx, &CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(300))})
+			_, _ = b.Commit(ctx, tester, &pulling.CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(300))})
 		case 7:
 			x.cold(t, ctx)
 		case 8:
-			require.NoError(t, b.NoteSettings(ctx, map[string]string{"a": name}, "test"))
-			require.NoError(t, b.Note(ctx, "test", name, "test"))
-			_ = b.SetPopMode(ctx, &entry.PopMode{Group: g, Topic: name, Pop: true})
+			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
+			require.NoError(t, b.Admin(tester).Note(ctx, "test", name))
+			_ = b.popping.SetPopMode(ctx, &entry.PopMode{Group: g, Topic: name, Pop: true})
 		case 9: // of the first segment, so that it stays
-			require.NoError(t, b.do(ctx, &entry.DropLog{Before: min(b.shard.Applied()/message.Position(2+rng.IntN(20)), segment-1)}))
+			require.NoError(t, b.store.Do(ctx, &entry.DropLog{Before: min(b.store.Shard.Applied()/message.Position(2+rng.IntN(20)), segment-1)}))
 		case 10:
-			_ = b.do(ctx, &entry.TrimQueues{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
+			_ = b.store.Do(ctx, &entry.TrimQueues{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
 		case 11:
 			light := fmt.Sprint(message.LightPrefix, rng.IntN(20))
 			if rng.IntN(4) == 0 {
-				require.NoError(t, b.DeleteTopic(ctx, light, "test"))
+				require.NoError(t, b.Admin(tester).DeleteTopic(ctx, light))
 			}
-			require.NoError(t, b.EnsureLights(ctx, []byte(light)))
+			require.NoError(t, b.Registry.EnsureLights(ctx, []byte(light)))
 		case 12:
 			randomCompaction(t, b, ctx, rng)
 		case 13:
-			client, queue := fmt.Sprint("c", rng.IntN(2)), []QueueID{{name, rng.Int32N(4)}}
-			b.UnlockQueues(g, fmt.Sprint("c", rng.IntN(2)), queue)
+			client, queue := fmt.Sprint("c", rng.IntN(2)), []clients.QueueID{{Topic: name, Queue: rng.Int32N(4)}}
+			b.Clients.Locks.UnlockQueues(g, fmt.Sprint("c", rng.IntN(2)), queue)
 			p.Begin(&shard.Batch{})
-			p.LockQueues(g, client, queue)
+			b.Clients.Locks.LockQueues(p.tx, g, client, queue)
 			p.End()
-			require.NoError(t, b.StoreOwners(ctx))
+			require.NoError(t, b.Clients.Locks.StoreOwners(ctx))
 		default:
 			randomPass(p, rng, name, g, x)
 		}
 	}
-	require.NotZero(t, b.shard.Stats.Duplicates.Load())
+	require.NotZero(t, b.store.Shard.Stats.Duplicates.Load())
 	require.NotZero(t, x.inLights())
 	require.NotZero(t, b.Stats.Ended[entry.Commit].Load()*b.Stats.Ended[entry.Resume].Load(), "some transactions of each kind")
-	require.NoError(t, b.EnsureGroups(ctx, []string{"G0"}))
-	require.NoError(t, b.PutTopic(ctx, entry.Topic{Name: "T0", ReadQueues: 4, WriteQueues: 4, Perm: 6}, "test"))
+	require.NoError(t, b.Registry.EnsureGroups(ctx, []string{"G0"}))
+	require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{Name: "T0", ReadQueues: 4, WriteQueues: 4, Perm: 6}))
 	require.Eventually(t, func() bool { // chance may have acknowledged all that was popped
 		randomPass(p, rng, "T0", "G0", x)
 		return b.Stats.PopRetries.Load() > 0
@@ -149,28 +155,28 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 func randomCompaction(t *testing.T, b *Broker, ctx context.Context, rng *rand.Rand) {
 	const name = "C"
 	if rng.IntN(5) == 0 {
-		require.NoError(t, b.DeleteTopic(ctx, name, "test"))
+		require.NoError(t, b.Admin(tester).DeleteTopic(ctx, name))
 	}
-	if _, ok := b.Topic(name); !ok {
-		require.NoError(t, b.PutTopic(ctx, entry.Topic{
+	if _, ok := b.store.Topic(name); !ok {
+		require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{
 			Name: name, ReadQueues: 2, WriteQueues: 2, Perm: 6, Attributes: map[string]string{"+" + entry.AttributeCleanup: entry.Compaction},
-		}, "test"))
+		}))
 	}
 	for range 20 {
 		r := benchSend()
 		r.Topic, r.QueueID, r.Properties = []byte(name), rng.Int32N(2), fmt.Appendf(nil, "KEYS\x01%d\x02", rng.IntN(8))
-		_, _, err := b.ColdSend(ctx, &r)
+		_, err := b.sending.Send(ctx, &r)
 		require.NoError(t, err)
 	}
-	require.NoError(t, b.compactTopic(ctx, name))
+	require.NoError(t, b.retention.CompactTopic(ctx, name))
 }
 
 // randomPass sends, pulls and commits in one pass.
-func randomPass(p *Pass, rng *rand.Rand, name, g string, x *randomTransactions) {
-	var halves []Sent
+func randomPass(p *testPass, rng *rand.Rand, name, g string, x *randomTransactions) {
+	var halves []int
 	done := make(chan struct{})
-	var pops []*Popped
-	var receipts []Receipts
+	var pops []*popping.Popped
+	var receipts []popping.Acked
 	batch := &shard.Batch{Done: func(b *shard.Batch) { // with Run, somebody else may hold the tail
 		x.pops.landed(p, b, pops, receipts)
 		close(done)
@@ -201,36 +207,36 @@ func randomPass(p *Pass, rng *rand.Rand, name, g string, x *randomTransactions) 
 			}
 		case 5, 6:
 			r.Properties = message.AppendProperty(message.AppendProperty(r.Properties, message.PropertyHalf, "true"), message.PropertyProducerGroup, fmt.Sprint("P", rng.IntN(2)))
-			if sent, err := p.Send(&r); err == nil {
-				halves = append(halves, sent)
+			if _, err := p.send.Send(&r); err == nil {
+				halves = append(halves, len(batch.Msgs)-1)
 			}
 			continue
 		}
-		_, _ = p.Send(&r)
+		_, _ = p.send.Send(&r)
 	}
 	for range rng.IntN(3) {
 		if r, ok := x.any(); ok {
-			_, _ = p.EndTransaction(&r)
+			_, _ = p.txn.End(&r)
 		}
 	}
-	pull := PullRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(100)), Max: 32, Commit: message.QueueOffset(rng.Int64N(100)), HasExpression: true}
-	_, _ = p.Pull(&pull)
-	_, _ = p.Commit(&CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(200))})
+	pull := pulling.Request{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(100)), Max: 32, Commit: message.QueueOffset(rng.Int64N(100)), HasExpression: true}
+	_, _ = p.pull.Pull(&pull)
+	_, _ = p.pull.Commit(&pulling.CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(200))})
 	pops, receipts = x.pops.pass(p, rng, name, g)
 	if p.End() {
 		<-done
 	}
 	for _, h := range halves {
-		x.sent = append(x.sent, EndRequest{Half: batch.Position(h.First), Offset: batch.Msgs[h.First].Offset})
+		x.sent = append(x.sent, transactions.EndRequest{Half: batch.Position(h), Offset: batch.Msgs[h].Offset})
 	}
 }
 
 // inLights counts the messages in light queues.
 func (x *randomTransactions) inLights() (n int) {
-	x.b.shard.RLock()
-	defer x.b.shard.RUnlock()
+	x.b.store.Shard.RLock()
+	defer x.b.store.Shard.RUnlock()
 	for i := range 20 {
-		if t := x.b.queues.Topic(fmt.Append(nil, message.LightPrefix, i)); t != nil {
+		if t := x.b.store.Queues.Topic(fmt.Append(nil, message.LightPrefix, i)); t != nil {
 			n += int(t.Queues[0].End())
 		}
 	}
@@ -241,21 +247,21 @@ func (x *randomTransactions) inLights() (n int) {
 type randomTransactions struct {
 	b    *Broker
 	rng  *rand.Rand
-	sent []EndRequest
+	sent []transactions.EndRequest
 	pops randomPops
 }
 
 // randomPops are receipts of what was popped.
-type randomPops struct{ out []AckRequest }
+type randomPops struct{ out []popping.Receipt }
 
 // pass pops, acknowledges and hides.
-func (x *randomPops) pass(p *Pass, rng *rand.Rand, name, g string) (pops []*Popped, receipts []Receipts) {
+func (x *randomPops) pass(p *testPass, rng *rand.Rand, name, g string) (pops []*popping.Popped, receipts []popping.Acked) {
 	for range rng.IntN(3) {
-		r := PopRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4) - 1, Max: rng.Int32N(33), Invisible: rng.Int64N(80), Order: g == "G3", Attempt: fmt.Append(nil, rng.IntN(2))}
+		r := popping.Request{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4) - 1, Max: rng.Int32N(33), Invisible: rng.Int64N(80), Order: g == "G3", Attempt: fmt.Append(nil, rng.IntN(2))}
 		if rng.IntN(3) == 0 {
 			r.ExpressionType, r.Expression = []byte("TAG"), []byte("a")
 		}
-		if got, err := p.Pop(&r); err == nil && got.Count() > 0 {
+		if got, err := p.pop.Pop(&r); err == nil && got.Count() > 0 {
 			pops = append(pops, got)
 		}
 	}
@@ -266,37 +272,37 @@ func (x *randomPops) pass(p *Pass, rng *rand.Rand, name, g string) (pops []*Popp
 		r := x.out[rng.IntN(len(x.out))]
 		if rng.IntN(4) == 0 {
 			r.Bits = 1
-			if a, _, err := p.Hide(&HideRequest{AckRequest: r, For: rng.Int64N(100)}); err == nil {
+			if a, err := p.pop.Hide(&r, rng.Int64N(100)); err == nil {
 				receipts = append(receipts, a)
 			}
-		} else if a, put, _ := p.Ack(&r); put {
+		} else if a, put, _ := p.pop.Ack(&r); put {
 			receipts = append(receipts, a)
 		}
 	}
 	return pops, receipts
 }
 
-func (x *randomPops) landed(p *Pass, b *shard.Batch, pops []*Popped, receipts []Receipts) {
+func (x *randomPops) landed(p *testPass, b *shard.Batch, pops []*popping.Popped, receipts []popping.Acked) {
 	if len(pops)+len(receipts) > 0 {
-		p.b.Landed(b, pops, receipts)
+		p.b.popping.Landed(b, pops, receipts)
 	}
 	for _, got := range pops {
-		for i, part := range got.Parts {
+		for i := range got.Parts {
 			for _, off := range got.Offsets(i) {
-				x.out = append(x.out, AckRequest{
-					Group: []byte(got.by.group), Topic: got.by.names[part.Kind], Queue: part.Queue, Time: got.Time, Invisible: got.Invisible, Base: off, Bits: 1 + 2*uint64(off%2), Order: got.Order,
-				})
+				r := got.Receipt(i, off)
+				r.Bits += 2 * uint64(off%2)
+				x.out = append(x.out, r)
 			}
 		}
-		p.Spare(got)
+		p.pop.Spare(got)
 	}
 	x.out = x.out[max(0, len(x.out)-200):]
 }
 
 // any is some decision of some half message, which may be decided already.
-func (x *randomTransactions) any() (EndRequest, bool) {
+func (x *randomTransactions) any() (transactions.EndRequest, bool) {
 	if len(x.sent) == 0 {
-		return EndRequest{}, false
+		return transactions.EndRequest{}, false
 	}
 	r := x.sent[max(0, len(x.sent)-1-x.rng.IntN(20))]
 	r.Decision, r.Group, r.Answer = entry.Decision(1+x.rng.IntN(2)), fmt.Sprint("P", x.rng.IntN(2)), x.rng.IntN(2) == 0
@@ -307,24 +313,24 @@ func (x *randomTransactions) any() (EndRequest, bool) {
 func (x *randomTransactions) cold(t *testing.T, ctx context.Context) {
 	b := x.b
 	if r, ok := x.any(); ok {
-		_ = b.EndTransaction(ctx, &r)
+		_ = b.transactions.End(ctx, &r)
 	}
 	if r, ok := x.any(); ok { // the broker itself begins to ask after a second
-		require.NoError(t, b.do(ctx, &entry.CheckTransaction{Half: r.Half, Checks: 1 + x.rng.Int32N(3), Next: b.now() + x.rng.Int64N(1000)}))
+		require.NoError(t, b.store.Do(ctx, &entry.CheckTransaction{Half: r.Half, Checks: 1 + x.rng.Int32N(3), Next: b.store.Now() + x.rng.Int64N(1000)}))
 	}
-	b.shard.RLock()
+	b.store.Shard.RLock()
 	o, ok := b.txns.Oldest()
-	q := b.queues.Topic([]byte(message.TopicTransactionStale)).Queues[0]
+	q := b.store.Queues.Topic([]byte(message.TopicTransactionStale)).Queues[0]
 	var e [1]queue.Entry
 	n, err := q.Read(max(0, q.End()-1), e[:])
-	b.shard.RUnlock()
+	b.store.Shard.RUnlock()
 	if ok {
-		rec, err := b.record(queue.Entry{Position: o.Position, Size: o.Size})
+		rec, err := b.store.Record(queue.Entry{Position: o.Position, Size: o.Size})
 		require.NoError(t, err)
-		require.NoError(t, b.giveUp(ctx, &o, &rec, "test"))
+		require.NoError(t, b.transactions.GiveUp(ctx, &o, &rec, "test"))
 	}
 	if err == nil && n == 1 {
-		_ = b.ResumeTransaction(ctx, e[0].Position, "test")
+		_ = b.transactions.Resume(ctx, e[0].Position, "test")
 	}
 }
 

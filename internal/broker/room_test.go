@@ -8,6 +8,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
@@ -16,13 +19,13 @@ import (
 // Older versions took properties that leave no room.
 func TestAMessageWithoutRoomIsNotStuck(t *testing.T) {
 	for free, to := range map[int]string{0: "%DLQ%G", 100: message.TopicSchedule} {
-		b, r := benchBroker(t), benchSend()
-		r.internal, r.Properties = true, append(r.Properties, *b.ownProperties.Load()...)
+		b, r := benchBroker(t), *sending.Copy(&message.Record{}, []byte("T"), 0)
+		r.Properties = append(benchSend().Properties, "MSG_REGION\x01DefaultRegion\x02TRACE_ON\x01true\x02CLUSTER\x01DefaultCluster\x02"...)
 		big := strings.Repeat("v", message.MaxProperties-free-len(r.Properties)-len("big\x01\x02"))
 		r.Properties = message.AppendProperty(r.Properties, "big", big)
-		_, batch, err := b.ColdSend(t.Context(), &r)
+		sent, err := b.sending.Send(t.Context(), &r)
 		require.NoError(t, err)
-		require.NoError(t, b.SendBack(t.Context(), &SendBackRequest{Group: "G", Position: batch.Position(0), DelayLevel: 1, MaxReconsume: -1}))
+		require.NoError(t, b.retries.SendBack(t.Context(), &retries.Request{Group: "G", Position: sent.Positions[0], DelayLevel: 1, MaxReconsume: -1}))
 		key, _ := message.Property(r.Properties, message.PropertyUniqueKey)
 		require.Equal(t, 1, b.copiesOf(t, to, string(key)))
 	}
@@ -37,23 +40,23 @@ func TestAMessageThatIsTooLargeForASmallerRingWaitsAlone(t *testing.T) {
 		f(b)
 	}
 	run(4<<20, func(b *Broker) {
-		require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
-		require.NoError(t, b.PutGroup(t.Context(), entry.DefaultGroup("G"), "test"))
+		require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
+		require.NoError(t, b.Admin(tester).PutGroup(t.Context(), entry.DefaultGroup("G")))
 		for _, size := range []int{200_000, 1} {
 			r := benchSend()
 			r.Body = make([]byte, size)
-			require.NoError(t, b.sendInternal(t.Context(), &r))
+			b.mustSend(t, &r)
 		}
-		p := b.coldPass()
+		p := b.testPass()
 		p.Begin(passBatch())
-		_, err := p.Pop(&PopRequest{Group: []byte("G"), Topic: []byte("T"), Max: 2})
-		batch, _ := p.Finish()
+		_, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 2})
+		batch := p.finish()
 		require.NoError(t, err)
-		require.NoError(t, b.shard.Do(t.Context(), batch))
+		require.NoError(t, b.store.Shard.Do(t.Context(), batch))
 	})
 	for i, ring := range []int{1 << 20, 4 << 20} {
 		run(ring, func(b *Broker) {
-			require.NoError(t, b.returnPops(t.Context()))
+			require.NoError(t, b.popping.Tend(t.Context()))
 			require.Equal(t, message.QueueOffset(i+1), b.end(message.PopRetryTopicV2("G", "T"), 0))
 		})
 	}

@@ -20,7 +20,7 @@ func TestEachChangeOfTopicsIsTold(t *testing.T) {
 	b.OnTopics(func(names []string) {
 		for _, name := range names {
 			state := "-"
-			if topic, ok := b.Topic(name); ok {
+			if topic, ok := b.store.Topic(name); ok {
 				state = string('0' + byte(topic.WriteQueues))
 			}
 			told = append(told, name+state)
@@ -32,20 +32,20 @@ func TestEachChangeOfTopicsIsTold(t *testing.T) {
 		return now
 	}
 	put := func(queues int32) error {
-		return b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: queues, WriteQueues: queues, Perm: 6}, "test")
+		return b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: queues, WriteQueues: queues, Perm: 6})
 	}
 	require.NoError(t, put(1))
 	require.NoError(t, put(2))
 	require.NoError(t, put(2))
 	require.Equal(t, []string{"T1", "T2"}, next(), "the same again is no change")
-	require.NoError(t, b.EnsureGroups(t.Context(), []string{"A", "B"}))
+	require.NoError(t, b.Registry.EnsureGroups(t.Context(), []string{"A", "B"}))
 	require.Equal(t, []string{message.RetryTopic("A") + "1", message.RetryTopic("B") + "1"}, next())
-	g, ok := b.Group("A")
+	g, ok := b.store.Group("A")
 	require.True(t, ok)
 	g.RetryQueues = 3
-	require.NoError(t, b.PutGroup(t.Context(), g, "test"))
+	require.NoError(t, b.Admin(tester).PutGroup(t.Context(), g))
 	require.Equal(t, []string{message.RetryTopic("A") + "3"}, next())
-	require.NoError(t, b.DeleteTopic(t.Context(), "T", "test"))
+	require.NoError(t, b.Admin(tester).DeleteTopic(t.Context(), "T"))
 	require.Equal(t, []string{"T-"}, next())
 	require.NoError(t, b.Close())
 }

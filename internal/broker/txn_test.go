@@ -7,12 +7,17 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -22,10 +27,10 @@ import (
 // asked keeps what a producer is asked.
 type asked struct {
 	quiet
-	checks []*TransactionCheck
+	checks []*clients.TransactionCheck
 }
 
-func (a *asked) CheckTransaction(c *TransactionCheck) { a.checks = append(a.checks, c) }
+func (a *asked) CheckTransaction(c *clients.TransactionCheck) { a.checks = append(a.checks, c) }
 
 // keys are the keys of the transactions that were asked about.
 func (a *asked) keys() (out []string) {
@@ -36,27 +41,27 @@ func (a *asked) keys() (out []string) {
 }
 
 // halfOf sends a half message of group P and returns a commit of it.
-func halfOf(t testing.TB, b *Broker, topic, key string) EndRequest {
+func halfOf(t testing.TB, b *Broker, topic, key string) transactions.EndRequest {
 	t.Helper()
 	r := benchSend()
 	r.Topic, r.Properties = []byte(topic), []byte("TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x01"+key+"\x02")
-	sent, batch, err := b.ColdSend(t.Context(), &r)
+	sent, err := b.sending.Send(t.Context(), &r)
 	require.NoError(t, err)
-	return EndRequest{Half: batch.Position(sent.First), Offset: batch.Msgs[sent.First].Offset, Group: "P", Decision: entry.Commit, Actor: "test"}
+	return transactions.EndRequest{Half: sent.Positions[0], Offset: sent.Offset, Group: "P", Decision: entry.Commit, Actor: "test"}
 }
 
-func (b *Broker) produce(peer Peer, id, group string) {
-	p := b.coldPass()
+func (b *Broker) produce(peer clients.Peer, id, group string) {
+	p := b.testPass()
 	p.Begin(&shard.Batch{})
-	p.Beat(&Client{ID: id, Peer: peer}, &Heartbeat{Producers: []string{group}})
+	p.b.Clients.Beat(&clients.Client{ID: id, Peer: peer}, &clients.Heartbeat{Producers: []string{group}})
 	p.End()
 }
 
 // end is the number of messages in a queue.
 func (b *Broker) end(topic string, id int32) message.QueueOffset {
-	b.shard.RLock()
-	defer b.shard.RUnlock()
-	return b.queues.Topic([]byte(topic)).Queues[id].End()
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	return b.store.Queues.Topic([]byte(topic)).Queues[id].End()
 }
 
 // C093: half messages that cannot be read are passed over, and come again later; the others are asked about.
@@ -73,21 +78,21 @@ func TestC093ABadHalfMessageStopsNobody(t *testing.T) {
 		_, err := shard.FoldBytes(b.txns, shard.At{Position: 1<<40 + message.Position(i)*1000, Time: 1}, bad)
 		require.NoError(t, err)
 	}
-	require.NoError(t, b.tendTransactions(t.Context()))
+	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Equal(t, []string{"first"}, peer.keys())
 	o, ok := b.txns.Get(1 << 40)
 	require.True(t, ok, "it is kept for an operator")
 	require.Zero(t, o.Checks, "nobody was asked")
-	require.Greater(t, o.Next, b.now()+15*time.Minute.Milliseconds())
-	list := b.Transactions(first.Half, "P", 10)
+	require.Greater(t, o.Next, b.store.Now()+15*time.Minute.Milliseconds())
+	list := b.transactions.List(first.Half, "P", 10)
 	require.Equal(t, 4, list.Open)
 	require.Len(t, list.Transactions, 3)
 	require.NotEmpty(t, list.Transactions[0].Problem)
 
-	require.NoError(t, b.tendTransactions(t.Context()))
+	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Len(t, peer.checks, 1, "a minute later again")
 	next, _ := b.txns.Get(first.Half)
-	require.InDelta(t, b.now()+time.Minute.Milliseconds(), next.Next, 10_000)
+	require.InDelta(t, b.store.Now()+time.Minute.Milliseconds(), next.Next, 10_000)
 }
 
 // A group is asked about a bounded number of bytes at a time, about one message at least.
@@ -102,18 +107,18 @@ func TestProducersAreNotFlooded(t *testing.T) {
 		r := benchSend()
 		r.Body = make([]byte, 600_000)
 		r.Properties = []byte("TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x01" + strconv.Itoa(i) + "\x02")
-		_, _, err := b.ColdSend(t.Context(), &r)
+		_, err := b.sending.Send(t.Context(), &r)
 		require.NoError(t, err)
 	}
 	for i := range 5 {
-		require.NoError(t, b.tendTransactions(t.Context()))
+		require.NoError(t, b.transactions.Tend(t.Context()))
 		require.Len(t, peer.checks, i+1)
 	}
 	require.Equal(t, []string{"0", "1", "2", "3", "4"}, peer.keys())
 
 	var keys []string
 	for next, page := message.Position(-1), 0; page == 0 || next != 0; page++ {
-		list := b.Transactions(next, "P", 2)
+		list := b.transactions.List(next, "P", 2)
 		require.LessOrEqual(t, len(list.Transactions), 2)
 		for _, one := range list.Transactions {
 			keys = append(keys, one.Key)
@@ -121,27 +126,24 @@ func TestProducersAreNotFlooded(t *testing.T) {
 		next = list.Next
 	}
 	require.Equal(t, peer.keys(), keys)
-	require.Empty(t, b.Transactions(-1, "Q", 2).Transactions)
+	require.Empty(t, b.transactions.List(-1, "Q", 2).Transactions)
 }
 
 // What nobody has decided for longer than messages are kept is given up, and nothing is lost.
 func TestOldHalfMessagesAreGivenUp(t *testing.T) {
-	b := benchBroker(t)
+	var ahead atomic.Int64
+	b := brokerWith(t, func() int64 { return time.Now().UnixMilli() + ahead.Load() })
 	h := halfOf(t, b, "T", "kept")
-	require.NoError(t, b.giveUpOld(t.Context()))
+	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Equal(t, 1, b.txns.Len())
-	conf, read := *b.conf.Load(), b.steady.read
-	b.steady.read = func() (wall, real int64) {
-		wall, real = read()
-		return wall + conf.RetentionTime.Milliseconds() + 1000, real
-	}
-	require.NoError(t, b.giveUpOld(t.Context()))
+	ahead.Store(b.Config().RetentionTime.Milliseconds() + 1000)
+	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Equal(t, 1, b.txns.Len(), "the clock may be wrong")
-	b.steady.set()
-	require.NoError(t, b.giveUpOld(t.Context()))
+	b.store.Clock.Set()
+	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Zero(t, b.txns.Len())
 	require.Equal(t, message.QueueOffset(1), b.end(message.TopicTransactionStale, 0))
-	require.ErrorContains(t, b.EndTransaction(t.Context(), &h), "was given up")
+	require.ErrorContains(t, b.transactions.End(t.Context(), &h), "was given up")
 }
 
 // The power fails while transactions are decided from all sides. What was acknowledged is so afterwards; nothing has two
@@ -164,9 +166,9 @@ func openOn(t *testing.T, fs vfs.FS) *Broker {
 func powerCut(t *testing.T, rng *rand.Rand) {
 	fs := vfs.NewCrashableMem()
 	b := openOn(t, fs)
-	require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	const halves = 60
-	var all []EndRequest
+	var all []transactions.EndRequest
 	for i := range halves {
 		all = append(all, halfOf(t, b, "T", strconv.Itoa(i)))
 	}
@@ -181,7 +183,7 @@ func powerCut(t *testing.T, rng *rand.Rand) {
 			for _, i := range pick.Perm(halves) {
 				r := all[i]
 				r.Decision = entry.Decision(1 + pick.IntN(2))
-				if b.EndTransaction(ctx, &r) != nil {
+				if b.transactions.End(ctx, &r) != nil {
 					continue
 				}
 				mu.Lock()
@@ -213,7 +215,7 @@ func powerCut(t *testing.T, rng *rand.Rand) {
 			require.Equal(t, map[entry.Decision]int{entry.Commit: 1, entry.Rollback: 0}[d], copies, "half message %d was %v", i, d)
 		case open:
 			require.Zero(t, copies)
-			require.NoError(t, b.EndTransaction(t.Context(), &h))
+			require.NoError(t, b.transactions.End(t.Context(), &h))
 			require.Equal(t, 1, b.copiesOf(t, "T", strconv.Itoa(i)))
 		default:
 			e, ok := b.txns.Ended(h.Half)
@@ -228,17 +230,17 @@ func (b *Broker) copiesOf(t *testing.T, topic, key string) (n int) {
 	t.Helper()
 	for off := range b.end(topic, 0) {
 		var e [1]queue.Entry
-		b.shard.RLock()
-		q := b.queues.Topic([]byte(topic)).Queues[0]
+		b.store.Shard.RLock()
+		q := b.store.Queues.Topic([]byte(topic)).Queues[0]
 		found, err := q.Read(off, e[:])
 		stored := q.Stored()
-		b.shard.RUnlock()
+		b.store.Shard.RUnlock()
 		if err != nil {
 			found, err = stored.Read(off, e[:])
 		}
 		require.NoError(t, err)
 		require.Equal(t, 1, found)
-		rec, err := b.record(e[0])
+		rec, err := b.store.Record(e[0])
 		require.NoError(t, err)
 		if k, _ := message.Property(rec.Properties, message.PropertyUniqueKey); string(k) == key {
 			n++
@@ -251,22 +253,22 @@ func (b *Broker) copiesOf(t *testing.T, topic, key string) (n int) {
 func TestADecisionBelongsToItsTerm(t *testing.T) {
 	b := benchBroker(t)
 	h := halfOf(t, b, "T", "K")
-	p, batch := b.coldPass(), passBatch()
+	p, batch := b.testPass(), passBatch()
 	p.Begin(batch)
-	p.term++ // as if the views were those of another leadership
-	put, err := p.EndTransaction(&h)
+	p.tx.Term++ // as if the views were those of another leadership
+	put, err := p.txn.End(&h)
 	require.NoError(t, err)
 	require.True(t, put)
 	require.True(t, p.End())
 	require.ErrorIs(t, batch.Err, shard.ErrNotLeader)
 	require.Equal(t, 1, b.txns.Len())
 	require.Zero(t, b.end("T", 0))
-	require.NoError(t, b.EndTransaction(t.Context(), &h), "it is free again")
+	require.NoError(t, b.transactions.End(t.Context(), &h), "it is free again")
 	batch.Reset()
 	p.Begin(batch)
-	p.term = 0
-	_, err = p.EndTransaction(&h)
-	require.Equal(t, NotLeading, AsError(err).Reason)
+	p.tx.Term = 0
+	_, err = p.txn.End(&h)
+	require.Equal(t, refusal.NotLeading, refusal.Of(err).Reason)
 	require.False(t, p.End())
 }
 
@@ -276,21 +278,21 @@ func TestDecisionsOfOnePassWaitForEachOther(t *testing.T) {
 	h := halfOf(t, b, "T", "K")
 	again := h
 	again.Decision = entry.Rollback
-	p, batch := b.coldPass(), passBatch()
+	p, batch := b.testPass(), passBatch()
 	p.Begin(batch)
-	put, err := p.EndTransaction(&h)
+	put, err := p.txn.End(&h)
 	require.NoError(t, err)
 	require.True(t, put)
-	_, err = p.EndTransaction(&again)
-	require.ErrorIs(t, err, ErrCold)
+	_, err = p.txn.End(&again)
+	require.ErrorIs(t, err, store.ErrCold)
 	waits := make(chan error, 1)
-	go func() { waits <- b.EndTransaction(t.Context(), &again) }()
+	go func() { waits <- b.transactions.End(t.Context(), &again) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, b.EndTransaction(ctx, &again), context.Canceled)
+	require.ErrorIs(t, b.transactions.End(ctx, &again), context.Canceled)
 	require.True(t, p.End())
 	require.NoError(t, batch.Err)
-	require.Equal(t, IllegalOperation, AsError(<-waits).Reason)
+	require.Equal(t, refusal.IllegalOperation, refusal.Of(<-waits).Reason)
 	require.Equal(t, message.QueueOffset(1), b.end("T", 0))
-	require.Empty(t, b.deciding.busy)
+	require.NoError(t, b.transactions.End(ctx, &h), "it is free again, so nothing is waited for")
 }

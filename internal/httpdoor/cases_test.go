@@ -11,8 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -22,15 +25,16 @@ import (
 func TestC166EachGroupHasItsOwnNumbers(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	for range 101 {
-		_, _, err := b.ColdSend(t.Context(), &broker.SendRequest{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
+		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 	left := map[string]int{"One": 0, "Two": 0, "Three": 60}
 	for group, lag := range left {
 		at := message.QueueOffset(101 - lag)
-		require.NoError(t, b.ColdCommit(t.Context(), &broker.CommitRequest{Group: []byte(group), Topic: []byte("T"), Offset: at}))
+		_, err := b.Commit(t.Context(), tester, &pulling.CommitRequest{Group: []byte(group), Topic: []byte("T"), Offset: at})
+		require.NoError(t, err)
 	}
 	text := ask(newDoor(b, Config{MaxLags: 10}), http.MethodGet, "/metrics").Body.String()
 	for group, lag := range left {
@@ -47,11 +51,12 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 	d := newDoor(b, Config{MaxLags: 50})
 	for i := range 20 {
 		topic := fmt.Sprint("T", i)
-		require.NoError(t, b.PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+		require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 		for k := range 100 {
 			group := fmt.Sprint("G", k)
-			require.NoError(t, b.EnsureGroups(ctx, []string{group}))
-			require.NoError(t, b.ResetOffset(ctx, group, topic, []entry.QueueAt{{Queue: 0, Offset: 0}}, false, "test"))
+			require.NoError(t, b.Registry.EnsureGroups(ctx, []string{group}))
+			_, err := b.Admin(tester).ResetGroup(ctx, &admin.ResetRequest{Group: group, Topic: topic, Offset: 0})
+			require.NoError(t, err)
 		}
 	}
 	series := func() string { return ask(d, http.MethodGet, "/metrics").Body.String() }
@@ -63,11 +68,11 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 
 	for i := range 20 {
 		if i != 7 {
-			require.NoError(t, b.DeleteTopic(ctx, fmt.Sprint("T", i), "test"))
+			require.NoError(t, b.Admin(tester).DeleteTopic(ctx, fmt.Sprint("T", i)))
 		}
 	}
 	for k := range 99 {
-		require.NoError(t, b.DeleteGroup(ctx, fmt.Sprint("G", k), true, "test"))
+		require.NoError(t, b.Admin(tester).DeleteGroup(ctx, fmt.Sprint("G", k), true))
 	}
 	text = series()
 	require.Equal(t, 1, strings.Count(text, "\nmetaq_group_lag_messages{"))
@@ -76,18 +81,15 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 }
 
 // deaf is the connection of a member that does not mind changes.
-type deaf struct{ broker.Peer }
+type deaf struct{ clients.Peer }
 
 func (deaf) ConsumersChanged(string) {}
 
 // differ connects two members of a group with a topic each, and returns one of them.
-func differ(t *testing.T, b *broker.Broker, group string) (last *broker.Client) {
+func differ(t *testing.T, b *broker.Broker, group string) (last *broker.Caller) {
 	for _, topic := range []string{"T", "U"} {
-		last = &broker.Client{ID: topic, Peer: deaf{}}
-		p := b.NewPass(func() {})
-		p.Begin(&shard.Batch{})
-		_, err := p.Beat(last, &broker.Heartbeat{Consumers: []*broker.Consumer{{Group: group, Subscriptions: []broker.Subscription{{Topic: topic}}}}})
-		p.End()
+		last = &broker.Caller{Peer: deaf{}}
+		err := b.Heartbeat(t.Context(), last, &clients.Heartbeat{ClientID: topic, Consumers: []*clients.Consumer{{Group: group, Subscriptions: []clients.Subscription{{Topic: topic}}}}})
 		require.NoError(t, err)
 	}
 	return last
@@ -99,6 +101,6 @@ func TestC040MembersThatDifferAreInTheMetrics(t *testing.T) {
 	last := differ(t, b, "G")
 	d := newDoor(b, Config{MaxLags: 10})
 	require.Contains(t, ask(d, http.MethodGet, "/metrics").Body.String(), `metaq_group_conflicts{group="G",kind="topics",shard="broker-a"} 1`)
-	b.Gone(last)
+	b.Disconnect(last)
 	require.NotContains(t, ask(d, http.MethodGet, "/metrics").Body.String(), "metaq_group_conflicts{")
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/stats"
@@ -22,7 +23,7 @@ type sample struct {
 	segments  []commitlog.SegmentInfo
 	diskTotal int64
 	diskFree  int64
-	lags      []broker.GroupLag
+	lags      []admin.GroupLag
 	lagsLeft  int
 	conns     remoting.Stats
 }
@@ -31,7 +32,7 @@ func (d *Door) sample() *sample {
 	b := d.opts.Broker
 	s := &sample{door: d, broker: b, gauges: b.Gauges(), segments: b.Shard().Log().Segments(), conns: d.opts.Connections()}
 	s.diskTotal, s.diskFree = b.Shard().DiskSize()
-	s.lags, s.lagsLeft = b.Lags(d.conf.Load().MaxLags)
+	s.lags, s.lagsLeft = b.Admin(&broker.Caller{Protocol: "http"}).Lags(d.conf.Load().MaxLags)
 	return s
 }
 

@@ -23,6 +23,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/shard"
@@ -118,7 +121,7 @@ func TestHealthAndReadiness(t *testing.T) {
 	require.JSONEq(t, `{"status":"ok"}`, ask(d, http.MethodGet, "/readyz").Body.String())
 
 	broken.Store(true)
-	require.Error(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}, "test"))
+	require.Error(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	for _, path := range []string{"/healthz", "/readyz"} {
 		w := ask(d, http.MethodGet, path)
 		require.Equal(t, http.StatusServiceUnavailable, w.Code, path)
@@ -135,18 +138,18 @@ func TestHealthAndReadiness(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 2, WriteQueues: 2, Perm: 6}, "test"))
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 	for range 3 {
-		_, _, err := b.ColdSend(t.Context(), &broker.SendRequest{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
+		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 	for _, g := range []string{"G", "H"} {
-		require.NoError(t, b.EnsureGroups(t.Context(), []string{g}))
-		require.NoError(t, b.ResetOffset(t.Context(), g, "T", []entry.QueueAt{{Queue: 0, Offset: 1}}, false, "test"))
+		require.NoError(t, b.Registry.EnsureGroups(t.Context(), []string{g}))
+		_, err := b.Admin(tester).ResetGroup(t.Context(), &admin.ResetRequest{Group: g, Topic: "T", Offset: 1})
+		require.NoError(t, err)
 	}
 	differ(t, b, "Split")
-	b.Stats.Sends.Add(3)
-	b.Stats.RefusedFor[broker.Busy].Add(2)
+	b.Stats.RefusedFor[refusal.Busy].Add(2)
 	b.Stats.PullTime.ObserveN(3*time.Microsecond, 4)
 	d := newDoor(b, Config{MaxLags: 1})
 	w := ask(d, http.MethodGet, "/metrics")
@@ -350,3 +353,6 @@ func TestHTTP2ClientsOfGoSeeTheReason(t *testing.T) {
 	require.Error(t, err)
 	require.NotErrorIs(t, err, context.DeadlineExceeded)
 }
+
+// tester is who calls the broker past the door.
+var tester = &broker.Caller{User: "test"}

@@ -6,6 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -68,9 +70,9 @@ func concat(lists ...[]family) (all []family) {
 }
 
 // count is a counter that a broker keeps.
-func count(heading, name, help string, of func(*broker.Stats) *stats.Counter) family {
+func count(heading, name, help string, of func(*metrics.Stats) *stats.Counter) family {
 	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *sample) float64 {
-		return float64(of(&s.broker.Stats).Load())
+		return float64(of(s.broker.Stats).Load())
 	}}
 }
 
@@ -101,31 +103,31 @@ func position(name, help string, of func(sh *shard.Shard, l *commitlog.Log) floa
 func messageFamilies() []family {
 	return []family{
 		count(aboutMessages, "metaq_sent_messages_total", "Messages accepted from producers.",
-			func(s *broker.Stats) *stats.Counter { return &s.Sends }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Sends }),
 		count(aboutMessages, "metaq_sent_bytes_total", "Bytes of accepted messages as they are stored.",
-			func(s *broker.Stats) *stats.Counter { return &s.SendBytes }),
+			func(s *metrics.Stats) *stats.Counter { return &s.SendBytes }),
 		count(aboutMessages, "metaq_refused_sends_total", "Sends that were refused or failed, for any reason.",
-			func(s *broker.Stats) *stats.Counter { return &s.Refused }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Refused }),
 		{
 			heading: aboutMessages, name: "metaq_refused_requests_total", kind: counter, shard: true, labels: []string{"reason"},
 			help: "Rejected or failed requests, by reason; no-offset is normal for a new consumer group.",
 			each: func(s *sample, emit func(float64, ...string)) {
-				for r := range broker.Reasons {
-					emit(float64(s.broker.Stats.RefusedFor[r].Load()), broker.Reason(r).String())
+				for r := range refusal.Reasons {
+					emit(float64(s.broker.Stats.RefusedFor[r].Load()), refusal.Reason(r).String())
 				}
 			},
 		},
 		now(aboutMessages, "metaq_sends_accepted", "1 while sends are accepted, 0 when the disk is full or the shard has failed or is not the leader.",
 			func(s *sample) float64 { return oneIf(s.broker.Ready() == nil) }),
-		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *broker.Stats) *stats.Counter { return &s.Pulls }),
+		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *metrics.Stats) *stats.Counter { return &s.Pulls }),
 		count(aboutMessages, "metaq_empty_pulls_total", "Pulls answered without a message.",
-			func(s *broker.Stats) *stats.Counter { return &s.EmptyPulls }),
+			func(s *metrics.Stats) *stats.Counter { return &s.EmptyPulls }),
 		count(aboutMessages, "metaq_cold_pulls_total", "Pulls that had to read the disk, within the budget cold-read-bytes-per-second.",
-			func(s *broker.Stats) *stats.Counter { return &s.ColdPulls }),
+			func(s *metrics.Stats) *stats.Counter { return &s.ColdPulls }),
 		count(aboutMessages, "metaq_pulled_messages_total", "Messages given to consumers.",
-			func(s *broker.Stats) *stats.Counter { return &s.Pulled }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Pulled }),
 		count(aboutMessages, "metaq_pulled_bytes_total", "Bytes of messages given to consumers.",
-			func(s *broker.Stats) *stats.Counter { return &s.PulledBytes }),
+			func(s *metrics.Stats) *stats.Counter { return &s.PulledBytes }),
 		{
 			heading: aboutMessages, name: "metaq_pull_duration_seconds", kind: histogramOfSeconds, shard: true,
 			help:  "Time to serve a pull, excluding long polls.",
@@ -136,7 +138,7 @@ func messageFamilies() []family {
 		now(aboutMessages, "metaq_waiting_pulls_limit", "Maximum long-polling pulls and pops (max-waiters).",
 			func(s *sample) float64 { return float64(s.gauges.WaitingLimit) }),
 		count(aboutMessages, "metaq_replies_total", "Replies delivered to requesters.",
-			func(s *broker.Stats) *stats.Counter { return &s.Replies }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Replies }),
 		now(aboutMessages, "metaq_waiting_replies", "Replies that requesters have not confirmed yet.",
 			func(s *sample) float64 { return float64(s.gauges.Replies) }),
 		now(aboutMessages, "metaq_waiting_replies_limit", "Maximum replies in flight (max-replies).",
@@ -163,40 +165,40 @@ func timerFamilies() []family {
 		now(aboutTimers, "metaq_timers_pending", "Pending delayed messages.",
 			func(s *sample) float64 { return float64(s.gauges.Timers) }),
 		count(aboutTimers, "metaq_timers_delivered_total", "Delayed messages delivered to their topics.",
-			func(s *broker.Stats) *stats.Counter { return &s.Delivered }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Delivered }),
 		{
 			heading: aboutTimers, name: "metaq_timer_lateness_seconds", kind: histogramOfSeconds, shard: true,
 			help:  "Time from the due time of a delayed message to its delivery.",
 			times: func(s *sample) stats.Snapshot { return s.broker.Stats.Late.Snapshot() },
 		},
 		count(aboutTimers, "metaq_timers_recalled_total", "Delayed messages that were recalled before their time.",
-			func(s *broker.Stats) *stats.Counter { return &s.Recalled }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Recalled }),
 		count(aboutTimers, "metaq_timers_undelivered_total", "Delayed messages that went to TIMER_UNDELIVERED_TOPIC, because their topics were gone.",
-			func(s *broker.Stats) *stats.Counter { return &s.Undelivered }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Undelivered }),
 		count(aboutTimers, "metaq_timers_unread_total", "Times that a delayed message could not be read when it was due; it is tried again.",
-			func(s *broker.Stats) *stats.Counter { return &s.TimersUnread }),
+			func(s *metrics.Stats) *stats.Counter { return &s.TimersUnread }),
 		now(aboutTimers, "metaq_timer_overdue_seconds", "How long the earliest pending delayed message is overdue, 0 if none is.",
 			func(s *sample) float64 { return s.gauges.TimerOverdue.Seconds() }),
 		count(aboutTimers, "metaq_sent_back_messages_total", "Messages that consumers sent back to be consumed again.",
-			func(s *broker.Stats) *stats.Counter { return &s.SendBacks }),
+			func(s *metrics.Stats) *stats.Counter { return &s.SendBacks }),
 		count(aboutTimers, "metaq_dead_letters_total", "Messages that consumers sent back for the last time: they went to a dead-letter topic.",
-			func(s *broker.Stats) *stats.Counter { return &s.DeadLetters }),
+			func(s *metrics.Stats) *stats.Counter { return &s.DeadLetters }),
 	}
 }
 
 func popFamilies() []family {
 	return []family{
-		count(aboutPops, "metaq_pops_total", "Pop requests.", func(s *broker.Stats) *stats.Counter { return &s.Pops }),
+		count(aboutPops, "metaq_pops_total", "Pop requests.", func(s *metrics.Stats) *stats.Counter { return &s.Pops }),
 		count(aboutPops, "metaq_popped_messages_total", "Messages given to consumers that pop.",
-			func(s *broker.Stats) *stats.Counter { return &s.Popped }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Popped }),
 		count(aboutPops, "metaq_pop_acknowledged_messages_total", "Popped messages that were acknowledged.",
-			func(s *broker.Stats) *stats.Counter { return &s.PopAcks }),
+			func(s *metrics.Stats) *stats.Counter { return &s.PopAcks }),
 		now(aboutPops, "metaq_popped_messages", "Popped messages not yet acknowledged, excluding ordered pops.",
 			func(s *sample) float64 { return float64(s.gauges.Popped) }),
 		count(aboutPops, "metaq_pop_retries_total", "Popped messages that were retried after their invisible time expired.",
-			func(s *broker.Stats) *stats.Counter { return &s.PopRetries }),
+			func(s *metrics.Stats) *stats.Counter { return &s.PopRetries }),
 		count(aboutPops, "metaq_pop_dead_letters_total", "Popped messages moved to a dead-letter topic after their last attempt.",
-			func(s *broker.Stats) *stats.Counter { return &s.PopDead }),
+			func(s *metrics.Stats) *stats.Counter { return &s.PopDead }),
 	}
 }
 
@@ -207,7 +209,7 @@ func transactionFamilies() []family {
 		now(aboutTxns, "metaq_transaction_oldest_age_seconds", "Age of the oldest open transaction, 0 if there is none.",
 			func(s *sample) float64 { return s.gauges.TransactionAge.Seconds() }),
 		count(aboutTxns, "metaq_transaction_checks_total", "Transaction checks sent to producers.",
-			func(s *broker.Stats) *stats.Counter { return &s.Checks }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Checks }),
 		{
 			heading: aboutTxns, name: "metaq_transactions_ended_total", kind: counter, shard: true, labels: []string{"outcome"},
 			help: "Transactions that ended, by outcome; given-up ones went to TRANS_CHECK_MAX_TIME_TOPIC, resumed ones came back from there.",
@@ -311,7 +313,7 @@ func groupFamilies() []family {
 			},
 		},
 		count(aboutGroups, "metaq_overtaken_messages_total", "Messages that retention deleted before a group consumed them, summed over all groups.",
-			func(s *broker.Stats) *stats.Counter { return &s.Overtaken }),
+			func(s *metrics.Stats) *stats.Counter { return &s.Overtaken }),
 		now(aboutGroups, "metaq_group_lags_left_out", "Pairs of consumer group and topic that metaq_group_lag_messages leaves out.",
 			func(s *sample) float64 { return float64(s.lagsLeft) }),
 		now(aboutGroups, "metaq_group_lags_limit", "Pairs of consumer group and topic that metaq_group_lag_messages may have (metrics-max-lags).",
@@ -331,14 +333,14 @@ func groupFamilies() []family {
 			heading: aboutGroups, name: "metaq_group_conflicts", kind: gauge, shard: true, labels: []string{"group", "kind"},
 			help: "1 while the members of a group differ in topics, filters or model, or share a client_id; at most metrics-max-lags series.",
 			each: func(s *sample, emit func(float64, ...string)) {
-				all := s.broker.AllConflicts()
+				all := s.broker.Clients.AllConflicts()
 				for _, c := range all[:min(len(all), s.door.conf.Load().MaxLags)] {
 					emit(1, c.Group, c.Kind)
 				}
 			},
 		},
 		count(aboutGroups, "metaq_ignored_commits_total", "Offset commits that did not count, mostly from members that had lost the queue.",
-			func(s *broker.Stats) *stats.Counter { return &s.IgnoredCommits }),
+			func(s *metrics.Stats) *stats.Counter { return &s.IgnoredCommits }),
 		number("metaq_clients", "Clients that have sent a heartbeat and are connected.", func(g *broker.Gauges) int { return g.Clients }),
 		number("metaq_consumers", "Memberships of connected clients in consumer groups.", func(g *broker.Gauges) int { return g.Consumers }),
 		number("metaq_consumer_groups_online", "Consumer groups with connected members.", func(g *broker.Gauges) int { return g.ConsumerGroups }),

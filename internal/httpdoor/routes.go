@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/metaqio/metaq/internal/broker"
 )
 
 const profilePath = "/debug/pprof/"
@@ -171,4 +173,10 @@ func local(r *http.Request) bool {
 	}
 	to, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	return err == nil && to.Unmap().IsLoopback()
+}
+
+// callerOf is who makes a request.
+func callerOf(r *http.Request) *broker.Caller {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none where the listener is not TCP
+	return &broker.Caller{Protocol: "http", Addr: from}
 }

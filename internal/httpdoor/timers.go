@@ -6,7 +6,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/message"
 )
@@ -44,11 +45,11 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	b := d.opts.Broker
-	var found broker.TimerList
+	var found timers.List
 	if at < 0 {
-		found, err = b.Timers(q)
+		found, err = b.Admin(callerOf(r)).Timers(q)
 	} else {
-		found, err = b.Timer(at)
+		found, err = b.Admin(callerOf(r)).Timer(at)
 	}
 	if err != nil {
 		fail(w, http.StatusInternalServerError, "internal", err.Error())
@@ -68,12 +69,12 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request) {
 }
 
 // timerQuery reads the parameters; at is the position of the one that is asked for, or negative.
-func timerQuery(v url.Values) (q broker.TimerQuery, at message.Position, err error) {
+func timerQuery(v url.Values) (q timers.Query, at message.Position, err error) {
 	position, err := number(v.Get("position"), 0, 1<<62, -1)
 	if err != nil {
 		return q, at, fmt.Errorf("position: %w", err)
 	}
-	limit, err := number(v.Get("limit"), 1, broker.MaxListed, usualLimit)
+	limit, err := number(v.Get("limit"), 1, store.MaxListed, usualLimit)
 	if err != nil {
 		return q, at, fmt.Errorf("limit: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 )
 
@@ -18,7 +18,7 @@ func TestMessagesThatWaitAreListed(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
 	for _, name := range []string{"T", "U"} {
-		require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: name, ReadQueues: 2, WriteQueues: 2, Perm: 6}, "test"))
+		require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: name, ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 	}
 	d := newDoor(b, Config{})
 	list := func(query string) (l timerList) {
@@ -32,7 +32,7 @@ func TestMessagesThatWaitAreListed(t *testing.T) {
 
 	host := netip.MustParseAddrPort("10.0.0.1:5000")
 	for i := range 6 {
-		_, _, err := b.ColdSend(t.Context(), &broker.SendRequest{
+		_, err := b.Send(t.Context(), tester, &sending.Request{
 			Topic: []byte{'T' + byte(i%2)}, QueueID: 1, BornTime: 1700000000000, BornHost: host, StoreHost: host, MaxReconsume: -1, Body: []byte("x"),
 			Properties: fmt.Appendf(nil, "TIMER_DELAY_SEC\x01%d\x02UNIQ_KEY\x01K%d\x02KEYS\x01k\x02", 9000-i, i),
 		})

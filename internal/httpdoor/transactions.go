@@ -5,7 +5,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -48,12 +49,12 @@ func (d *Door) transactions(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusBadRequest, "bad-request", "after: "+err.Error())
 		return
 	}
-	limit, err := number(q.Get("limit"), 1, broker.MaxListed, usualLimit)
+	limit, err := number(q.Get("limit"), 1, store.MaxListed, usualLimit)
 	if err != nil {
 		fail(w, http.StatusBadRequest, "bad-request", "limit: "+err.Error())
 		return
 	}
-	found := d.opts.Broker.Transactions(message.Position(after), q.Get("group"), int(limit))
+	found := d.opts.Broker.Admin(callerOf(r)).Transactions(message.Position(after), q.Get("group"), int(limit))
 	list := transactionList{Shard: d.opts.Broker.Config().Name, Open: found.Open, Transactions: []transaction{}, Next: int64(found.Next)}
 	for i := range found.Transactions {
 		list.Transactions = append(list.Transactions, shownTransaction(&found.Transactions[i]))
@@ -61,7 +62,7 @@ func (d *Door) transactions(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, list)
 }
 
-func shownTransaction(t *broker.Transaction) transaction {
+func shownTransaction(t *transactions.Transaction) transaction {
 	s := transaction{
 		Position: int64(t.Position), QueueOffset: int64(t.Offset), Size: t.Size, Group: t.Group, Online: t.Online, Checks: t.Checks,
 		NextCheck: t.NextCheck, Stored: t.Stored, Topic: t.Topic, Queue: t.QueueID, ID: t.Key, Keys: t.Keys, Born: t.Born, Problem: t.Problem,

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,17 +25,17 @@ func sendHalf(t *testing.T, b *broker.Broker, group, key string, more ...string)
 		props = message.AppendProperty(props, p[i], p[i+1])
 	}
 	host := netip.MustParseAddrPort("10.0.0.1:5000")
-	sent, batch, err := b.ColdSend(t.Context(), &broker.SendRequest{
+	sent, err := b.Send(t.Context(), tester, &sending.Request{
 		Topic: []byte("T"), QueueID: 1, BornTime: 1700000000000, BornHost: host, StoreHost: host, MaxReconsume: -1, Properties: props, Body: []byte("x"),
 	})
 	require.NoError(t, err)
-	return batch.Position(sent.First)
+	return sent.Positions[0]
 }
 
 func TestOpenTransactionsAreListed(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	require.NoError(t, b.PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 2, WriteQueues: 2, Perm: 6}, "test"))
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 	d := newDoor(b, Config{})
 	list := func(query string) (l transactionList) {
 		t.Helper()
@@ -68,7 +70,7 @@ func TestOpenTransactionsAreListed(t *testing.T) {
 	require.Equal(t, 3, l.Open)
 	require.Equal(t, []string{"A", "C"}, []string{l.Transactions[0].ID, l.Transactions[1].ID})
 
-	require.NoError(t, b.EndTransaction(t.Context(), &broker.EndRequest{Half: at[0], Offset: 0, Group: "P", Decision: entry.Commit}))
+	require.NoError(t, b.End(t.Context(), tester, &transactions.EndRequest{Half: at[0], Offset: 0, Group: "P", Decision: entry.Commit}))
 	require.Equal(t, 2, list("").Open)
 	page := ask(d, http.MethodGet, "/metrics").Body.String()
 	for _, line := range []string{

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -16,10 +16,9 @@ import (
 
 // relay serves a request away from the pass and from the pool.
 func relay(serve func(context.Context, *request) *protocol.Command) handler {
-	return handler{hot: func(w *worker, s *remoting.Session, c *protocol.Command) {
-		if err := w.detach(s, c, serve, func(f func()) error { return w.d.b.GoReply(size(c), f) }); err != nil {
-			w.refuse(s, c, err)
-		}
+	return handler{hot: func(w *worker, conn *conn, c *protocol.Command) error {
+		w.loop.GoAsk(conn.reply(c, 0), size(c), conn.task(c, serve))
+		return nil
 	}}
 }
 
@@ -30,7 +29,7 @@ func runningInfo(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	told, err := r.d.b.RunningInfo(ctx, h.ConsumerGroup, h.ClientId, h.JstackEnable)
+	told, err := r.admin().RunningInfo(ctx, h.ConsumerGroup, h.ClientId, h.JstackEnable)
 	return r.told(told, err)
 }
 
@@ -42,14 +41,14 @@ func consumeDirectly(ctx context.Context, r *request) *protocol.Command {
 	}
 	_, pos, err := message.ParseOffsetID(h.MsgId)
 	if err != nil {
-		return r.fail(&broker.Error{Reason: broker.InvalidParameter, Text: fmt.Sprintf("msgId %.64q is no offset message id: %v", h.MsgId, err)})
+		return r.fail(&refusal.Error{Reason: refusal.InvalidParameter, Text: fmt.Sprintf("msgId %.64q is no offset message id: %v", h.MsgId, err)})
 	}
-	told, err := r.d.b.ConsumeNow(ctx, h.ConsumerGroup, h.ClientId, h.Topic, h.MsgId, pos)
+	told, err := r.admin().ConsumeNow(ctx, h.ConsumerGroup, h.ClientId, h.Topic, h.MsgId, pos)
 	return r.told(told, err)
 }
 
 // told passes on what a client has answered.
-func (r *request) told(t broker.Told, err error) *protocol.Command {
+func (r *request) told(t clients.Told, err error) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
@@ -64,7 +63,7 @@ func consumerStatus(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	clients, err := r.d.b.AskOffsets(ctx, h.Group, h.Topic, h.ClientAddr)
+	clients, err := r.admin().AskOffsets(ctx, h.Group, h.Topic, h.ClientAddr)
 	if err != nil {
 		return r.fail(err)
 	}
@@ -80,24 +79,24 @@ func consumerStatus(ctx context.Context, r *request) *protocol.Command {
 }
 
 // ask sends a request to a client and gives its answer.
-func (p peer) ask(ctx context.Context, code int32, h interface{ Encode(*protocol.Ext) }, body []byte) (broker.Told, error) {
+func (p peer) ask(ctx context.Context, code int32, h interface{ Encode(*protocol.Ext) }, body []byte) (clients.Told, error) {
 	c := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: body}
 	h.Encode(&c.Ext)
 	a, err := p.s.Request(ctx, c)
 	if err != nil {
-		return broker.Told{}, err
+		return clients.Told{}, err
 	}
-	return broker.Told{Code: a.Code, Remark: a.Remark, Body: a.Body}, nil
+	return clients.Told{Code: a.Code, Remark: a.Remark, Body: a.Body}, nil
 }
 
 // RunningInfo implements broker.Peer: GET_CONSUMER_RUNNING_INFO (307).
-func (p peer) RunningInfo(ctx context.Context, group, clientID string, stacks bool) (broker.Told, error) {
+func (p peer) RunningInfo(ctx context.Context, group, clientID string, stacks bool) (clients.Told, error) {
 	h := &protocol.GetConsumerRunningInfoRequest{ConsumerGroup: group, ClientId: clientID, JstackEnable: stacks}
 	return p.ask(ctx, protocol.ReqGetConsumerRunningInfo, h, nil)
 }
 
 // ConsumeNow implements broker.Peer: CONSUME_MESSAGE_DIRECTLY (309).
-func (p peer) ConsumeNow(ctx context.Context, m *broker.DirectMessage) (broker.Told, error) {
+func (p peer) ConsumeNow(ctx context.Context, m *clients.DirectMessage) (clients.Told, error) {
 	return p.ask(ctx, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
 		ConsumerGroup: m.Group, ClientId: m.ClientID, MsgId: m.ID, BrokerName: m.Broker, Topic: m.Topic,
 		TopicSysFlag: m.TopicSysFlag, HasTopicSysFlag: true, GroupSysFlag: m.GroupSysFlag, HasGroupSysFlag: true,
@@ -127,7 +126,7 @@ func (p peer) ConsumerOffsets(ctx context.Context, group, topic string) (map[int
 }
 
 // OffsetsReset implements broker.Peer: RESET_CONSUMER_CLIENT_OFFSET (220).
-func (p peer) OffsetsReset(r *broker.ClientReset) {
+func (p peer) OffsetsReset(r *clients.ClientReset) {
 	c := &protocol.Command{Code: protocol.ReqResetConsumerClientOffset, Version: protocol.ServerVersion}
 	(&protocol.ResetOffsetRequest{
 		Topic: r.Topic, Group: r.Group, QueueId: -1, Offset: -1, Timestamp: r.Timestamp, IsForce: r.Force,
@@ -140,4 +139,14 @@ func (p peer) OffsetsReset(r *broker.ClientReset) {
 		c.Body = protocol.AppendJSON(nil, body.ForC())
 	}
 	p.s.Notify(c)
+}
+
+// size is how much of a command is kept while it is served away from the pass.
+func size(c *protocol.Command) int {
+	n := len(c.Body)
+	for i := range c.Ext.Len() {
+		f := c.Ext.At(i)
+		n += len(f.Key) + len(f.Value)
+	}
+	return n
 }

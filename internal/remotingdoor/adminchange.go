@@ -3,7 +3,8 @@ package remotingdoor
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -13,7 +14,7 @@ func cloneOffsets(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	_, err := r.d.b.CloneOffsets(ctx, &broker.CloneRequest{From: h.SrcGroup, To: h.DestGroup, Topic: h.Topic, Offline: h.Offline, Actor: r.actor()})
+	_, err := r.admin().CloneOffsets(ctx, &admin.CloneRequest{From: h.SrcGroup, To: h.DestGroup, Topic: h.Topic, Offline: h.Offline})
 	if err != nil {
 		return r.fail(err)
 	}
@@ -27,7 +28,7 @@ func groupForbidden(ctx context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	if h.HasReadable {
-		if err := r.d.b.ForbidTopic(ctx, h.Group, h.Topic, !h.Readable, r.actor()); err != nil {
+		if err := r.admin().ForbidTopic(ctx, h.Group, h.Topic, !h.Readable); err != nil {
 			return r.fail(err)
 		}
 	}
@@ -37,7 +38,7 @@ func groupForbidden(ctx context.Context, r *request) *protocol.Command {
 
 // CLEAN_EXPIRED_CONSUMEQUEUE (306): queues forget what retention has taken. They do that by themselves, too.
 func cleanQueues(_ context.Context, r *request) *protocol.Command {
-	r.d.b.TrimQueues()
+	r.admin().TrimQueues()
 	return r.ok()
 }
 
@@ -46,7 +47,7 @@ func cleanTopics(_ context.Context, r *request) *protocol.Command { return r.ok(
 
 // DELETE_EXPIRED_COMMITLOG (329): what retention would give up, it gives up now.
 func dropExpired(ctx context.Context, r *request) *protocol.Command {
-	if _, err := r.d.b.DropExpired(ctx, r.actor()); err != nil {
+	if _, err := r.admin().DropExpired(ctx); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -72,7 +73,7 @@ var pointless = map[int32]string{
 func addPointless(t map[int32]handler) {
 	for code, why := range pointless {
 		t[code] = handler{cold: func(_ context.Context, r *request) *protocol.Command {
-			return r.fail(&broker.Error{Reason: broker.Unsupported, Text: r.Name() + " is not supported: " + why})
+			return r.fail(&refusal.Error{Reason: refusal.Unsupported, Text: r.Name() + " is not supported: " + why})
 		}}
 	}
 }

@@ -5,7 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -15,11 +16,11 @@ func statsData(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	rates, err := r.d.b.Rates(h.StatsName, h.StatsKey)
+	rates, err := r.d.b.Meters.Rates(h.StatsName, h.StatsKey)
 	if err != nil {
 		return r.fail(err)
 	}
-	item := func(v broker.Rate) protocol.BrokerStatsItem {
+	item := func(v metrics.Rate) protocol.BrokerStatsItem {
 		return protocol.BrokerStatsItem{Sum: v.Sum, Tps: v.PerSecond, Avgpt: v.Average}
 	}
 	return r.json(protocol.AppendJSON(nil, &protocol.BrokerStatsData{
@@ -33,7 +34,7 @@ func allConsumeStats(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	all, err := r.d.b.AllProgress(ctx, h.IsOrder)
+	all, err := r.admin().AllProgress(ctx, h.IsOrder)
 	if err != nil {
 		return r.fail(err)
 	}
@@ -54,7 +55,7 @@ func allConsumeStats(ctx context.Context, r *request) *protocol.Command {
 }
 
 // consumeStats is progress in the protocol's form.
-func (r *request) consumeStats(progress []broker.QueueProgress, rate float64) protocol.ConsumeStats {
+func (r *request) consumeStats(progress []admin.QueueProgress, rate float64) protocol.ConsumeStats {
 	body := protocol.ConsumeStats{ConsumeTps: rate, OffsetTable: map[protocol.MessageQueue]protocol.OffsetWrapper{}}
 	for _, p := range progress {
 		body.OffsetTable[r.queue(p.Topic, p.Queue)] = protocol.OffsetWrapper{
@@ -67,7 +68,7 @@ func (r *request) consumeStats(progress []broker.QueueProgress, rate float64) pr
 // GET_ALL_PRODUCER_INFO (328): the connected producers of all groups.
 func allProducers(_ context.Context, r *request) *protocol.Command {
 	body := protocol.ProducerTableInfo{Data: map[string][]protocol.ProducerInfo{}}
-	for group, list := range r.d.b.AllProducers() {
+	for group, list := range r.d.b.Clients.AllProducers() {
 		for _, p := range list {
 			body.Data[group] = append(body.Data[group], protocol.ProducerInfo{
 				ClientId: p.ID, Language: p.Language, LastUpdateTimestamp: p.Seen, Version: p.Version,
@@ -85,7 +86,7 @@ func subscriptionOfGroup(_ context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	body := protocol.QuerySubscriptionResponse{Group: h.Group, Topic: h.Topic}
-	if s := r.d.b.SubscriptionOf(h.Group, h.Topic); s != nil {
+	if s := r.d.b.Clients.SubscriptionOf(h.Group, h.Topic); s != nil {
 		d := subscriptionData(s)
 		body.SubscriptionData = &d
 	}
@@ -98,7 +99,7 @@ func timeSpan(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	spans, err := r.d.b.TimeSpans(ctx, h.Group, h.Topic)
+	spans, err := r.admin().TimeSpans(ctx, h.Group, h.Topic)
 	if err != nil {
 		return r.fail(err)
 	}
@@ -126,7 +127,7 @@ func consumeQueue(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	p, err := r.d.b.Peek(ctx, h.Topic, h.QueueId, h.Index, h.Count, h.ConsumerGroup)
+	p, err := r.admin().Peek(ctx, h.Topic, h.QueueId, h.Index, h.Count, h.ConsumerGroup)
 	if err != nil {
 		return r.fail(err)
 	}
@@ -153,7 +154,7 @@ func correction(_ context.Context, r *request) *protocol.Command {
 	if h.FilterGroups != "" {
 		without = strings.Split(h.FilterGroups, ",")
 	}
-	offsets, err := r.d.b.Corrections(h.Topic, h.CompareGroup, without)
+	offsets, err := r.admin().Corrections(h.Topic, h.CompareGroup, without)
 	if err != nil {
 		return r.fail(err)
 	}

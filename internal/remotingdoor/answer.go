@@ -5,6 +5,8 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -63,99 +65,107 @@ func beginBinary(dst []byte, code, opaque int32, remark string) []byte {
 }
 
 // appendSent appends the answer of a send: where its messages are.
-func (w *worker) appendSent(dst []byte, f *flight, r *sendReply, hostHex []byte) []byte {
-	key := f.keys[r.key:r.keyTo]
-	if r.sent.KeyLen > 0 {
-		key = f.batch.Records[r.sent.KeyAt : r.sent.KeyAt+r.sent.KeyLen]
-	}
-	conf := w.d.b.Config()
-	at := len(dst)
-	first, queueID := &f.batch.Msgs[r.sent.First], f.queueOf(r.sent)
-	if r.enc == protocol.Binary {
-		dst = beginBinary(dst, protocol.RespSuccess, r.opaque, "")
+func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byte {
+	conf, key, at := c.w.d.b.Config(), sent.Key, len(dst)
+	if encodingOf(to) == protocol.Binary {
+		dst = beginBinary(dst, protocol.RespSuccess, to.ID, "")
 		dst = protocol.AppendField(dst, "MSG_REGION", conf.Region)
 		dst = protocol.AppendField(dst, "TRACE_ON", strconv.FormatBool(conf.TraceOn))
 		dst = protocol.BeginField(dst, "msgId")
-		dst = protocol.EndField(appendMessageIDs(dst, f, r, hostHex), len(dst))
-		dst = protocol.AppendIntField(dst, "queueId", int64(queueID))
-		dst = protocol.AppendIntField(dst, "queueOffset", int64(first.Offset))
+		dst = protocol.EndField(appendMessageIDs(dst, sent, c.hostHex), len(dst))
+		dst = protocol.AppendIntField(dst, "queueId", int64(sent.Queue))
+		dst = protocol.AppendIntField(dst, "queueOffset", int64(sent.Offset))
 		if len(key) > 0 {
 			dst = protocol.BeginField(dst, "transactionId")
 			dst = protocol.EndField(append(dst, key...), len(dst))
 		}
-		if r.sent.Due != 0 {
-			dst = protocol.BeginField(dst, "recallHandle")
-			dst = protocol.EndField(w.d.b.AppendRecallHandle(dst, &f.batch, r.sent), len(dst))
+		if len(sent.Handle) > 0 {
+			dst = protocol.AppendField(dst, "recallHandle", sent.Handle)
 		}
 		dst = protocol.EndBinary(dst, at)
 	} else {
-		dst = append(beginJSON(dst), w.sentHead(conf)...)
-		dst = appendMessageIDs(dst, f, r, hostHex)
+		dst = append(beginJSON(dst), c.heads(to).sentHead(conf)...)
+		dst = appendMessageIDs(dst, sent, c.hostHex)
 		dst = append(dst, `","queueId":"`...)
-		dst = strconv.AppendInt(dst, int64(queueID), 10)
+		dst = strconv.AppendInt(dst, int64(sent.Queue), 10)
 		dst = append(dst, `","queueOffset":"`...)
-		dst = strconv.AppendInt(dst, int64(first.Offset), 10)
+		dst = strconv.AppendInt(dst, int64(sent.Offset), 10)
 		dst = append(dst, '"')
 		if len(key) > 0 {
 			dst = append(dst, `,"transactionId":`...)
 			dst = protocol.AppendJSONString(dst, key)
 		}
-		if r.sent.Due != 0 {
-			dst = append(w.d.b.AppendRecallHandle(append(dst, `,"recallHandle":"`...), &f.batch, r.sent), '"')
+		if len(sent.Handle) > 0 {
+			dst = append(append(append(dst, `,"recallHandle":"`...), sent.Handle...), '"')
 		}
-		dst = appendJSONEnd(dst, at, r.opaque, "")
+		dst = appendJSONEnd(dst, at, to.ID, "")
 	}
 	protocol.EndFrame(dst, at)
 	return dst
 }
 
-// sentHead is how the JSON answers of sends begin, up to the message id.
-func (w *worker) sentHead(conf *broker.Config) []byte {
-	if conf == w.headFor {
-		return w.head
+// heads is memory for the headers of answers.
+type heads struct {
+	sent    []byte // see sentHead
+	sentFor *broker.Config
+	pop     popHead
+}
+
+// heads are the worker's, where the answer is given on its goroutine.
+func (c *conn) heads(to broker.Reply) *heads {
+	if to.Detached {
+		return &heads{}
 	}
-	dst := append(w.head[:0], `{"code":0,"extFields":{"MSG_REGION":`...)
+	return &c.w.heads
+}
+
+// sentHead is how the JSON answers of sends begin, up to the message id.
+func (h *heads) sentHead(conf *broker.Config) []byte {
+	if conf == h.sentFor {
+		return h.sent
+	}
+	dst := append(h.sent[:0], `{"code":0,"extFields":{"MSG_REGION":`...)
 	dst = protocol.AppendJSONString(dst, conf.Region)
 	dst = append(dst, `,"TRACE_ON":"`...)
 	dst = strconv.AppendBool(dst, conf.TraceOn)
-	w.head, w.headFor = append(dst, `","msgId":"`...), conf
-	return w.head
+	h.sent, h.sentFor = append(dst, `","msgId":"`...), conf
+	return h.sent
 }
 
 // appendMessageIDs appends the offset ids of a request's messages, separated by commas.
-func appendMessageIDs(dst []byte, f *flight, r *sendReply, hostHex []byte) []byte {
-	for i := range r.sent.Count {
+func appendMessageIDs(dst []byte, sent *sending.Sent, hostHex []byte) []byte {
+	for i, at := range sent.Positions {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, hostHex...)
-		dst = appendHex64(dst, uint64(f.batch.Position(r.sent.First+i)))
+		dst = appendHex64(dst, uint64(at))
 	}
 	return dst
 }
 
 // statusTexts are the remarks of pulls, which clients show.
 var statusTexts = [...]string{
-	broker.Found:               "FOUND",
-	broker.NoMatchedMessage:    "NO_MATCHED_MESSAGE",
-	broker.MessageWasRemoving:  "MESSAGE_WAS_REMOVING",
-	broker.OffsetOverflowOne:   "OFFSET_OVERFLOW_ONE",
-	broker.OffsetOverflowBadly: "OFFSET_OVERFLOW_BADLY",
-	broker.OffsetTooSmall:      "OFFSET_TOO_SMALL",
-	broker.NoMessageInQueue:    "NO_MESSAGE_IN_QUEUE",
-	broker.OffsetReset:         "OFFSET_RESET",
+	pulling.Found:               "FOUND",
+	pulling.NoMatchedMessage:    "NO_MATCHED_MESSAGE",
+	pulling.MessageWasRemoving:  "MESSAGE_WAS_REMOVING",
+	pulling.OffsetOverflowOne:   "OFFSET_OVERFLOW_ONE",
+	pulling.OffsetOverflowBadly: "OFFSET_OVERFLOW_BADLY",
+	pulling.OffsetTooSmall:      "OFFSET_TOO_SMALL",
+	pulling.NoMessageInQueue:    "NO_MESSAGE_IN_QUEUE",
+	pulling.OffsetReset:         "OFFSET_RESET",
 }
 
 // pullCode is the response code of a pull that ended with a status, having asked for an offset.
-func pullCode(st broker.PullStatus, asked message.QueueOffset) int32 {
+func pullCode(st pulling.Status, asked message.QueueOffset) int32 {
 	switch st {
-	case broker.Found:
+	case pulling.Found:
 		return protocol.RespSuccess
-	case broker.NoMatchedMessage, broker.MessageWasRemoving:
+	case pulling.NoMatchedMessage, pulling.MessageWasRemoving:
 		return protocol.RespPullRetryImmediately
-	case broker.OffsetOverflowOne:
+	case pulling.OffsetOverflowOne:
 		return protocol.RespPullNotFound
-	case broker.NoMessageInQueue:
+	case pulling.NoMessageInQueue:
 		if asked == 0 {
 			return protocol.RespPullNotFound
 		}
@@ -164,7 +174,7 @@ func pullCode(st broker.PullStatus, asked message.QueueOffset) int32 {
 }
 
 // appendPulled appends the header of a pull's answer; the records follow, then protocol.EndFrame.
-func appendPulled(dst []byte, enc protocol.Encoding, opaque, code int32, r *broker.PullResult) []byte {
+func appendPulled(dst []byte, enc protocol.Encoding, opaque, code int32, r *pulling.Result) []byte {
 	at := len(dst)
 	remark := statusTexts[r.Status]
 	if enc == protocol.Binary {

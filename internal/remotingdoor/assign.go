@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -16,7 +16,7 @@ func queryAssignment(_ context.Context, r *request) *protocol.Command {
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
 	}
-	queues, pops, known := r.d.b.Assign(&broker.AssignRequest{
+	queues, pops, known := r.d.b.Assign(r.caller, &popping.AssignRequest{
 		Group: body.ConsumerGroup, Topic: body.Topic, Client: body.ClientId, Strategy: body.StrategyName,
 		Broadcast: body.MessageModel == protocol.Broadcasting, Queues: r.queuesOf(body.Topic),
 	})
@@ -37,10 +37,10 @@ func queryAssignment(_ context.Context, r *request) *protocol.Command {
 }
 
 // queuesOf lists the queues of a topic on all brokers that the name server knows, in the order in which clients sort them.
-func (r *request) queuesOf(topic string) (list []broker.QueueOf) {
+func (r *request) queuesOf(topic string) (list []popping.QueueOf) {
 	add := func(name string, queues int32) {
 		for i := range queues {
-			list = append(list, broker.QueueOf{Broker: name, ID: i})
+			list = append(list, popping.QueueOf{Broker: name, ID: i})
 		}
 	}
 	if ns := r.d.opts.NameServer; ns != nil {
@@ -69,8 +69,8 @@ func setRequestMode(ctx context.Context, r *request) *protocol.Command {
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
 	}
-	m := entry.PopMode{Group: body.ConsumerGroup, Topic: body.Topic, Pop: body.Mode == protocol.ModePop, Share: body.PopShareQueueNum, Actor: r.actor()}
-	if err := r.d.b.SetPopMode(ctx, &m); err != nil {
+	m := entry.PopMode{Group: body.ConsumerGroup, Topic: body.Topic, Pop: body.Mode == protocol.ModePop, Share: body.PopShareQueueNum}
+	if err := r.admin().SetPopMode(ctx, &m); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -79,7 +79,7 @@ func setRequestMode(ctx context.Context, r *request) *protocol.Command {
 // GET_ALL_MESSAGE_REQUEST_MODE (402): everything that was set by 401.
 func allRequestModes(_ context.Context, r *request) *protocol.Command {
 	all := map[string]map[string]protocol.SetMessageRequestMode{}
-	for _, m := range r.d.b.PopModes() {
+	for _, m := range r.admin().PopModes() {
 		if all[m.Topic] == nil {
 			all[m.Topic] = map[string]protocol.SetMessageRequestMode{}
 		}

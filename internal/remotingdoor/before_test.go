@@ -167,8 +167,10 @@ func TestAGroupIsNotBehindTheEndAfterAStart(t *testing.T) {
 	for range 4 {
 		c.mustSend("T", 1, "x", "")
 	}
-	require.NoError(t, r.b.ResetOffset(t.Context(), "G", "T", []entry.QueueAt{{Queue: 0, Offset: 7}, {Queue: 1, Offset: 3}}, false, "test"))
-	require.NoError(t, r.b.ResetOffset(t.Context(), "H", "T", []entry.QueueAt{{Queue: 1, Offset: 42}}, true, "test"))
+	var batch shard.Batch
+	batch.Command(&entry.ResetOffsets{Group: "G", Topic: "T", Items: []entry.QueueAt{{Queue: 0, Offset: 7}, {Queue: 1, Offset: 3}}, Pending: false})
+	batch.Command(&entry.ResetOffsets{Group: "H", Topic: "T", Items: []entry.QueueAt{{Queue: 1, Offset: 42}}, Pending: true})
+	require.NoError(t, r.b.Shard().Do(t.Context(), &batch))
 	r.restart()
 	c = r.client(t)
 	c.requireCommitted("G", "T", 0, 0)

@@ -56,7 +56,7 @@ func TestC038ProgressOfBroadcastMembers(t *testing.T) {
 		tool.requireCommitted("G@c1", "T", 0, 9)
 		tool.requireCommitted("G@c2", "T", 0, 5)
 		require.Equal(t, int32(22), tool.committed("G", "T", 0).Code, "the group itself has none")
-		require.Empty(t, r.b.GroupsOf("T"), "members are no groups")
+		require.Empty(t, r.b.Admin(tester).GroupsOf("T"), "members are no groups")
 
 		// A reset counts for a member that is away, and binds its first pull; nobody else notices.
 		tool.ok(protocol.ReqInvokeBrokerToResetOffset, resetFields("G@c1", "T", 0, 2, 0), nil)
@@ -83,7 +83,7 @@ func TestC038ProgressOfBroadcastMembers(t *testing.T) {
 		one.close()
 		two.close()
 		tool.ok(protocol.ReqDeleteSubscriptiongroup, ext{"groupName": "G", "cleanOffset": true}, nil)
-		require.Empty(t, r.b.Offsets())
+		require.Empty(t, r.b.Admin(tester).Offsets())
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
@@ -449,7 +450,7 @@ func TestC180C202WhatAGroupLosesIsTold(t *testing.T) {
 	require.NotZero(t, r.b.Stats.Overtaken.Load())
 	eventually(t, func() bool {
 		before := low()
-		lags, _ := r.b.Lags(10)
-		return low() == before && len(lags) == 1 && lags[0] == broker.GroupLag{Group: "Late", Topic: "T", Messages: 401 - before, Lost: before - 1}
+		lags, _ := r.b.Admin(tester).Lags(10)
+		return low() == before && len(lags) == 1 && lags[0] == admin.GroupLag{Group: "Late", Topic: "T", Messages: 401 - before, Lost: before - 1}
 	}, "the lag is what is there, and no more")
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
@@ -14,59 +14,33 @@ import (
 //
 // * takes effect at once; the answer waits for groups and retry topics that have to be made
 // * version 2: subscriptions may be left out when they are the same; IS_SUB_CHANGE asks for all of them
-func heartBeat(w *worker, s *remoting.Session, c *protocol.Command) {
+func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
 	data, err := protocol.ParseHeartbeat(c.Body)
 	if err == nil && data.ClientID == "" {
 		err = &protocol.FieldError{Field: "clientID", Why: "is missing"}
 	}
 	if err != nil {
-		w.refuse(s, c, err)
-		return
-	}
-	conn := w.conn(s)
-	if old := conn.client; old == nil || old.ID != data.ClientID {
-		if old != nil {
-			w.later(func() { w.d.b.Gone(old) })
-		}
-		conn.client = &broker.Client{ID: data.ClientID, Language: c.Language.String(), Version: c.Version, Peer: peer{s}}
-		w.pass.Identify(&conn.halves, data.ClientID)
+		return err
 	}
 	h, unknown := beatOf(data, conn)
-	needs, refused := w.pass.Beat(conn.client, h)
+	h.ClientID, h.Language, h.Version = data.ClientID, c.Language.String(), c.Version
 	a := c.Reply(protocol.RespSuccess, "")
 	a.Ext.SetBool("IS_SUPPORT_HEART_BEAT_V2", true)
 	a.Ext.SetBool("IS_SUB_CHANGE", unknown || data.HeartbeatFingerprint == 0)
-	if len(needs) == 0 && refused == nil {
-		w.answer(s, c, a)
-		return
-	}
-	w.goCold(s, c, func(ctx context.Context, r *request) *protocol.Command {
-		if err := r.d.b.EnsureGroups(ctx, needs); err != nil && !mayNotBe(err) { // of those that may not be, pulls are told
-			return r.fail(err)
-		}
-		if refused != nil {
-			return r.fail(refused)
-		}
-		return a
-	})
-}
-
-// mayNotBe says whether a group was refused for what it is, so that trying again would be of no use.
-func mayNotBe(err error) bool {
-	reason := broker.AsError(err).Reason
-	return reason == broker.GroupNotFound || reason == broker.InvalidParameter
+	conn.answerAfter(w.loop.Heartbeat(&conn.caller, h, conn), c, a)
+	return nil
 }
 
 // beatOf turns a heartbeat into the broker's words. unknown says that subscriptions
 // were left out which this connection has not told before, or others.
-func beatOf(data *protocol.HeartbeatData, conn *conn) (h *broker.Heartbeat, unknown bool) {
-	h = &broker.Heartbeat{KeepSubscriptions: data.WithoutSub && data.HeartbeatFingerprint != 0}
+func beatOf(data *protocol.HeartbeatData, conn *conn) (h *clients.Heartbeat, unknown bool) {
+	h = &clients.Heartbeat{KeepSubscriptions: data.WithoutSub && data.HeartbeatFingerprint != 0}
 	for _, p := range data.ProducerDataSet {
 		h.Producers = append(h.Producers, p.GroupName)
 	}
 	for i := range data.ConsumerDataSet {
 		d := &data.ConsumerDataSet[i]
-		n := &broker.Consumer{
+		n := &clients.Consumer{
 			Group: d.GroupName, Type: string(d.ConsumeType), Model: string(d.MessageModel), From: string(d.ConsumeFromWhere), UnitMode: d.UnitMode,
 		}
 		for j := range d.SubscriptionDataSet {
@@ -81,8 +55,8 @@ func beatOf(data *protocol.HeartbeatData, conn *conn) (h *broker.Heartbeat, unkn
 	return h, unknown && h.KeepSubscriptions
 }
 
-func subscriptionOf(d *protocol.SubscriptionData) broker.Subscription {
-	return broker.Subscription{
+func subscriptionOf(d *protocol.SubscriptionData) clients.Subscription {
+	return clients.Subscription{
 		Topic: d.Topic, Type: d.ExpressionType, Expression: d.SubString, Version: d.SubVersion, ByClass: d.ClassFilterMode,
 	}
 }
@@ -98,7 +72,7 @@ func (p peer) ConsumersChanged(group string) {
 }
 
 // CheckTransaction implements broker.Peer: CHECK_TRANSACTION_STATE (39).
-func (p peer) CheckTransaction(c *broker.TransactionCheck) {
+func (p peer) CheckTransaction(c *clients.TransactionCheck) {
 	n := &protocol.Command{Code: protocol.ReqCheckTransactionState, Version: protocol.ServerVersion, Body: c.Record}
 	h := protocol.CheckTransactionStateRequest{
 		Topic: message.TopicHalf, TranStateTableOffset: int64(c.Offset), CommitLogOffset: int64(c.Half), MsgId: c.Key, TransactionId: c.Key,
@@ -113,40 +87,31 @@ func (p peer) Addr() netip.AddrPort { return p.s.Remote() }
 
 // UNREGISTER_CLIENT (35): the client leaves groups, also over a new connection, and gives its queue locks back; its pops that wait for messages of
 // them get none any more
-func unregisterClient(w *worker, s *remoting.Session, c *protocol.Command) {
+func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
 	var h protocol.UnregisterClientRequest
 	if err := h.Decode(&c.Ext); err != nil {
-		w.refuse(s, c, err)
-		return
+		return err
 	}
-	if h.ProducerGroup != "" {
-		w.conn(s).halves.Left()
-	}
-	client := w.conn(s).client
-	if client != nil && client.ID == h.ClientID {
-		w.endPops(w.conn(s), h.ConsumerGroup)
-	} else {
-		client = nil
-	}
-	w.later(func() { w.d.b.Unregister(client, h.ClientID, h.ProducerGroup, h.ConsumerGroup) })
-	w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
+	w.loop.Unregister(&conn.caller, h.ClientID, h.ProducerGroup, h.ConsumerGroup, conn)
+	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
+	return nil
 }
 
 // GET_CONSUMER_LIST_BY_GROUP (38): the client ids of those who divide the queues of a group with the one that asks, 1 when it has no members.
-func getConsumerList(w *worker, s *remoting.Session, c *protocol.Command) {
+func getConsumerList(w *worker, conn *conn, c *protocol.Command) error {
 	var h protocol.GetConsumerListByGroupRequest
 	if err := h.Decode(&c.Ext); err != nil {
-		w.refuse(s, c, err)
-		return
+		return err
 	}
-	ids := w.d.b.Partners(h.ConsumerGroup, w.d.b.Asker(h.ConsumerGroup, nil, w.conn(s).client, s.Remote().Addr()))
+	ids := w.d.b.Partners(&conn.caller, h.ConsumerGroup)
 	if len(ids) == 0 {
-		w.answer(s, c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
-		return
+		conn.answer(c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
+		return nil
 	}
 	a := c.Reply(protocol.RespSuccess, "")
 	a.Body = protocol.AppendJSON(nil, &protocol.ConsumerIdList{ConsumerIdList: ids})
-	w.answer(s, c, a)
+	conn.answer(c, a)
+	return nil
 }
 
 // CHECK_CLIENT_CONFIG (46): whether a subscription can be served. Those by tag can, always.
@@ -159,7 +124,7 @@ func checkClientConfig(_ context.Context, r *request) *protocol.Command {
 	if sub.IsTag() {
 		return r.ok()
 	}
-	if err := r.d.b.CheckExpression(sub.ExpressionType, sub.SubString); err != nil {
+	if err := r.d.b.Clients.CheckExpression(sub.ExpressionType, sub.SubString); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()

@@ -44,7 +44,7 @@ func updateConfig(ctx context.Context, r *request) *protocol.Command {
 	if r.d.opts.Set == nil {
 		return r.Reply(protocol.RespSystemError, "settings cannot be changed at run time")
 	}
-	if err := r.d.opts.Set(ctx, p.Map(), r.actor()); err != nil {
+	if err := r.d.opts.Set(ctx, p.Map(), r.caller); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
@@ -32,7 +33,7 @@ type Options struct {
 	// Settings are the broker's settings by their RocketMQ names (GET_BROKER_CONFIG).
 	Settings func() map[string]string
 	// Set changes settings by their RocketMQ names, all or none (UPDATE_BROKER_CONFIG).
-	Set func(ctx context.Context, changes map[string]string, actor string) error
+	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
 	// Started is when the process began.
 	Started time.Time
 	Log     *slog.Logger
@@ -46,9 +47,6 @@ type Door struct {
 	ctx    context.Context // ends with the door
 	cancel context.CancelFunc
 }
-
-// coldTime bounds a cold request, as RocketMQ's fast failure does for administration (×2: clients wait 5 s).
-const coldTime = 10 * time.Second
 
 // New makes a door.
 func New(o Options) *Door {
@@ -66,7 +64,7 @@ func (d *Door) Close() { d.cancel() }
 
 // handler serves one request code, in one of the two ways.
 type handler struct {
-	hot  func(w *worker, s *remoting.Session, c *protocol.Command)
+	hot  func(w *worker, conn *conn, c *protocol.Command) error // an error is answered
 	cold func(ctx context.Context, r *request) *protocol.Command
 	// reads says that cold may wait for the budget of reads.
 	reads bool
@@ -75,21 +73,19 @@ type handler struct {
 // request is a cold request: a copy of what came, and whom to answer.
 type request struct {
 	*protocol.Command
-	d *Door
-	s *remoting.Session
-	// client is the connection's client, if it has sent a heartbeat.
-	client *broker.Client
-	at     time.Time // when it came
+	d      *Door
+	s      *remoting.Session
+	caller *broker.Caller
 }
 
-// actor names who asked, for entries of administrators.
-func (r *request) actor() string { return broker.Actor(r.client, r.s.Remote()) }
+// admin is the administration for who asked.
+func (r *request) admin() *admin.Admin { return r.d.b.Admin(r.caller) }
 
 // ok is the answer of a request that succeeded.
 func (r *request) ok() *protocol.Command { return r.Reply(protocol.RespSuccess, "") }
 
 // fail is the answer of a request that did not.
-func (r *request) fail(err error) *protocol.Command { return r.Reply(r.d.outcome(err)) }
+func (r *request) fail(err error) *protocol.Command { return r.Reply(outcome(r.d.b.Refusal, err)) }
 
 // json is a successful answer with a body.
 func (r *request) json(body []byte) *protocol.Command {

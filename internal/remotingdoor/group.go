@@ -3,7 +3,7 @@ package remotingdoor
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -51,7 +51,7 @@ func updateGroup(ctx context.Context, r *request) *protocol.Command {
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
 	}
-	if err := r.d.b.PutGroup(ctx, groupEntry(&body), r.actor()); err != nil {
+	if err := r.admin().PutGroup(ctx, groupEntry(&body)); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -64,7 +64,7 @@ func updateGroupList(ctx context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	for i := range body.GroupConfigList {
-		if err := r.d.b.PutGroup(ctx, groupEntry(&body.GroupConfigList[i]), r.actor()); err != nil {
+		if err := r.admin().PutGroup(ctx, groupEntry(&body.GroupConfigList[i])); err != nil {
 			return r.fail(err)
 		}
 	}
@@ -77,7 +77,7 @@ func deleteGroup(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	if err := r.d.b.DeleteGroup(ctx, h.GroupName, h.CleanOffset, r.actor()); err != nil {
+	if err := r.admin().DeleteGroup(ctx, h.GroupName, h.CleanOffset); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -89,7 +89,7 @@ func allGroups(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	groups, counter, changed := r.d.b.Groups()
+	groups, counter, changed := r.d.b.Registry.Groups()
 	body := protocol.SubscriptionGroupWrapper{
 		DataVersion:            protocol.DataVersion{Counter: counter, Timestamp: changed},
 		ForbiddenTable:         map[string]map[string]int32{},
@@ -141,11 +141,11 @@ func getGroup(ctx context.Context, r *request) *protocol.Command {
 	}
 	g, ok := r.d.b.Group(h.Group)
 	if !ok {
-		if err := r.d.b.EnsureGroups(ctx, []string{h.Group}); err != nil {
+		if err := r.d.b.Registry.EnsureGroups(ctx, []string{h.Group}); err != nil {
 			return r.fail(err)
 		}
 		if g, ok = r.d.b.Group(h.Group); !ok {
-			return r.fail(&broker.Error{Reason: broker.GroupNotFound, Text: "No group in this broker. group: " + h.Group})
+			return r.fail(&refusal.Error{Reason: refusal.GroupNotFound, Text: "No group in this broker. group: " + h.Group})
 		}
 	}
 	c := groupConfig(&g)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -66,7 +67,7 @@ func TestMembersAreToldOfChanges(t *testing.T) {
 		two.join("c2", "G", "T")
 		require.Equal(t, "G", wait(t, one.notices))
 		require.Equal(t, "G", wait(t, two.notices))
-		require.Equal(t, []string{"c1", "c2"}, r.b.MemberIDs("G"))
+		require.Equal(t, []string{"c1", "c2"}, r.b.Clients.MemberIDs("G"))
 
 		two.join("c2", "G", "T") // the same again
 		two.beat(heartbeat("c2", consumer("G", subscription("T", "*", 2))))
@@ -79,12 +80,12 @@ func TestMembersAreToldOfChanges(t *testing.T) {
 
 		two.ok(protocol.ReqUnregisterClient, ext{"clientID": "c2", "consumerGroup": "G"}, nil)
 		require.Equal(t, "G", wait(t, one.notices), "one has left")
-		require.Equal(t, []string{"c1"}, r.b.MemberIDs("G"))
+		require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 		two.join("c2", "G", "T")
 		require.Equal(t, "G", wait(t, one.notices))
 		two.close()
 		require.Equal(t, "G", wait(t, one.notices), "one is gone")
-		eventually(t, func() bool { return len(r.b.MemberIDs("G")) == 1 }, "one is left")
+		eventually(t, func() bool { return len(r.b.Clients.MemberIDs("G")) == 1 }, "one is left")
 		require.Empty(t, one.notices)
 	})
 }
@@ -106,7 +107,7 @@ func TestSomeAreNotToldOfChanges(t *testing.T) {
 	two.committed("G", "T", 0)
 	require.Empty(t, one.notices)
 	require.Empty(t, two.notices)
-	require.Len(t, r.b.Members("Broad"), 2)
+	require.Len(t, r.b.Clients.Members("Broad"), 2)
 }
 
 // remoting.md §6.6: version 2 leaves out subscriptions that the broker has.
@@ -143,7 +144,9 @@ func TestAHeartbeatOfVersionTwoKeepsSubscriptions(t *testing.T) {
 func TestTheNewestSubscriptionWins(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
-	of := func(topic string) *broker.Subscription { return r.b.Members("G")[0].Consumer.Of([]byte(topic)) }
+	of := func(topic string) *clients.Subscription {
+		return r.b.Clients.Members("G")[0].Consumer.Of([]byte(topic))
+	}
 	c.beat(heartbeat("c1", consumer("G", subscription("T", "TagA", 5), subscription("U", "*", 5))))
 	c.beat(heartbeat("c1", consumer("G", subscription("T", "TagB", 4))))
 	require.Equal(t, "TagA", of("T").Expression)
@@ -166,12 +169,12 @@ func TestHeartbeatsAreReadLeniently(t *testing.T) {
 		client := r.client(t)
 		client.ok(protocol.ReqHeartBeat, nil, []byte(body))
 		group := fmt.Sprint("G", i)
-		require.Len(t, r.b.Members(group), 1, group)
+		require.Len(t, r.b.Clients.Members(group), 1, group)
 		a := client.pull(group, "T", 0, 0, ext{"sysFlag": 0, "subVersion": 12})
 		require.Equal(t, []string{"x"}, bodies(records(t, a.Body)), group)
 	}
-	require.Equal(t, "CONSUME_FROM_FIRST_OFFSET", r.b.Members("G0")[0].Consumer.From)
-	require.Equal(t, "CLUSTERING", r.b.Members("G1")[0].Consumer.Model)
+	require.Equal(t, "CONSUME_FROM_FIRST_OFFSET", r.b.Clients.Members("G0")[0].Consumer.From)
+	require.Equal(t, "CLUSTERING", r.b.Clients.Members("G1")[0].Consumer.Model)
 }
 
 func TestBadHeartbeatsAreRefused(t *testing.T) {
@@ -209,13 +212,13 @@ func TestASilentClientExpires(t *testing.T) {
 	c.join("c1", "G", "T")
 	other.join("c2", "G", "T")
 	require.Equal(t, "G", wait(t, other.notices))
-	r.b.ExpireClients(time.Now().Add(-time.Minute))
-	require.Len(t, r.b.Members("G"), 2)
-	r.b.ExpireClients(time.Now())
-	require.Empty(t, r.b.Members("G"))
-	require.Empty(t, r.b.Producers("CLIENT_INNER_PRODUCER"))
+	r.b.Clients.ExpireClients(time.Now().Add(-time.Minute))
+	require.Len(t, r.b.Clients.Members("G"), 2)
+	r.b.Clients.ExpireClients(time.Now())
+	require.Empty(t, r.b.Clients.Members("G"))
+	require.Empty(t, r.b.Clients.Producers("CLIENT_INNER_PRODUCER"))
 	c.join("c1", "G", "T")
-	require.Equal(t, []string{"c1"}, r.b.MemberIDs("G"))
+	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 }
 
 // One connection may speak for one client after another.
@@ -224,10 +227,10 @@ func TestAConnectionThatChangesItsClient(t *testing.T) {
 	c := r.client(t)
 	c.join("c1", "G", "T")
 	c.join("c2", "G", "T")
-	eventually(t, func() bool { return len(r.b.MemberIDs("G")) == 1 }, "the first one is gone")
-	require.Equal(t, []string{"c2"}, r.b.MemberIDs("G"))
+	eventually(t, func() bool { return len(r.b.Clients.MemberIDs("G")) == 1 }, "the first one is gone")
+	require.Equal(t, []string{"c2"}, r.b.Clients.MemberIDs("G"))
 	c.close()
-	eventually(t, func() bool { return len(r.b.MemberIDs("G")) == 0 }, "so is the second one")
+	eventually(t, func() bool { return len(r.b.Clients.MemberIDs("G")) == 0 }, "so is the second one")
 }
 
 // remoting.md §1.7: old clients have two connections; the id counts once.
@@ -236,10 +239,10 @@ func TestAClientWithTwoConnectionsIsOneMember(t *testing.T) {
 	one, two := r.client(t), r.client(t)
 	one.join("c1", "G", "T")
 	two.join("c1", "G", "T")
-	require.Equal(t, []string{"c1"}, r.b.MemberIDs("G"))
+	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 	two.close()
-	eventually(t, func() bool { return len(r.b.Members("G")) == 1 }, "one connection is left")
-	require.Equal(t, []string{"c1"}, r.b.MemberIDs("G"))
+	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 1 }, "one connection is left")
+	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 }
 
 // remoting.md §2.3: 35 takes out of the groups it names, and nobody but the client itself may ask.
@@ -248,13 +251,13 @@ func TestAClientLeavesTheGroupsItNames(t *testing.T) {
 	c, stranger := r.client(t), r.client(t)
 	c.beat(heartbeat("c1", consumer("G1", subscription("T", "*", 1)), consumer("G2", subscription("T", "*", 1))))
 	stranger.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "consumerGroup": "G1"}, nil)
-	require.Len(t, r.b.Members("G1"), 1)
+	require.Len(t, r.b.Clients.Members("G1"), 1)
 	c.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "producerGroup": "CLIENT_INNER_PRODUCER"}, nil)
-	require.Empty(t, r.b.Producers("CLIENT_INNER_PRODUCER"))
-	require.Len(t, r.b.Members("G1"), 1)
+	require.Empty(t, r.b.Clients.Producers("CLIENT_INNER_PRODUCER"))
+	require.Len(t, r.b.Clients.Members("G1"), 1)
 	c.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "consumerGroup": "G1"}, nil)
-	require.Empty(t, r.b.Members("G1"))
-	require.Len(t, r.b.Members("G2"), 1)
+	require.Empty(t, r.b.Clients.Members("G1"))
+	require.Len(t, r.b.Clients.Members("G2"), 1)
 	require.Equal(t, int32(1), c.call(protocol.ReqUnregisterClient, nil, nil).Code, "without a client id")
 }
 

@@ -91,7 +91,7 @@ func TestC047C054AClientThatLeavesGivesItsLocksBack(t *testing.T) {
 
 	two.join("c2", "G", "T")
 	two.close()
-	eventually(t, func() bool { return len(r.b.Members("G")) == 0 }, "the connection is gone")
+	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 0 }, "the connection is gone")
 	again, three := r.client(t), r.client(t)
 	again.ok(protocol.ReqUnregisterClient, ext{"clientID": "c2", "consumerGroup": "G"}, nil)
 	eventually(t, func() bool { return len(three.lock("G", "c3", "T", 0, 1)) == 2 }, "also over another connection")

@@ -35,7 +35,7 @@ func TestABrokenConnectionKeepsItsLocks(t *testing.T) {
 	for _, c := range []*client{other, one} {
 		c.close()
 	}
-	eventually(t, func() bool { return len(r.b.Members("G")) == 1 }, "c2 is alone")
+	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 1 }, "c2 is alone")
 	require.Empty(t, two.lock("G", "c2", "T", 0))
 	requirePulled(t, two.pull("G", "T", 0, 0, ext{"sysFlag": 0, "subVersion": 1}), 19, "OFFSET_OVERFLOW_ONE", 0, 0, 1)
 
@@ -44,8 +44,8 @@ func TestABrokenConnectionKeepsItsLocks(t *testing.T) {
 	require.Equal(t, []int32{0}, again.lock("G", "c1", "T", 0), "it renews at once")
 	requirePulled(t, again.pull("G", "T", 0, 0, ext{"sysFlag": 0, "subVersion": 1}), 0, "FOUND", 1, 0, 1)
 
-	r.b.ExpireClients(time.Now().Add(time.Hour)) // as if nobody had sent a heartbeat for long
-	require.Empty(t, r.b.Members("G"))
+	r.b.Clients.ExpireClients(time.Now().Add(time.Hour)) // as if nobody had sent a heartbeat for long
+	require.Empty(t, r.b.Clients.Members("G"))
 	require.Empty(t, two.lock("G", "c2", "T", 0))
 	clock.advance(time.Minute)
 	require.Equal(t, []int32{0}, two.lock("G", "c2", "T", 0), "the lease is over")
@@ -75,10 +75,10 @@ func TestARestartKeepsLocks(t *testing.T) {
 	c.unlock("G", "c1", "T", 1)
 	c.unlock("G", "c1", "T", 2)
 	require.Equal(t, []int32{2}, c.lock("G", "c2", "T", 2))
-	require.NoError(t, r.b.DeleteTopic(t.Context(), "Gone", "test"))
-	require.NoError(t, r.b.DeleteGroup(t.Context(), "Gone", false, "test"))
+	require.NoError(t, r.b.Admin(tester).DeleteTopic(t.Context(), "Gone"))
+	require.NoError(t, r.b.Admin(tester).DeleteGroup(t.Context(), "Gone", false))
 	require.Equal(t, []int32{0}, c.lock("Gone", "c9", "T", 0), "the lock has gone with its group")
-	require.NoError(t, r.b.DeleteGroup(t.Context(), "Gone", false, "test"))
+	require.NoError(t, r.b.Admin(tester).DeleteGroup(t.Context(), "Gone", false))
 
 	clock.advance(50 * time.Second)
 	r.restart()

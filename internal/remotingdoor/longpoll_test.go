@@ -270,6 +270,8 @@ func TestManyShortConnectionsLeaveNothingBehind(t *testing.T) {
 		c.close()
 	}
 	r.untilWaiting(0)
-	eventually(t, func() bool { return len(r.b.Members("G")) == 0 && len(r.b.Producers("CLIENT_INNER_PRODUCER")) == 0 }, "nobody is left")
-	require.Empty(t, r.b.ConsumerGroups())
+	eventually(t, func() bool {
+		return len(r.b.Clients.Members("G")) == 0 && len(r.b.Clients.Producers("CLIENT_INNER_PRODUCER")) == 0
+	}, "nobody is left")
+	require.Empty(t, r.b.Clients.ConsumerGroups())
 }

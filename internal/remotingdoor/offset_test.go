@@ -57,7 +57,7 @@ func TestACommitIsChecked(t *testing.T) {
 	r.configure(func(c *broker.Config) { c.AutoCreateGroups = false })
 	a := c.commit("Newer", "T", 0, 1)
 	require.Equal(t, int32(26), a.Code, a.Remark)
-	require.Empty(t, r.b.Offsets())
+	require.Empty(t, r.b.Admin(tester).Offsets())
 }
 
 // architecture §1, C146, C213: an offset never goes back because of what comes late.
@@ -115,7 +115,7 @@ func TestAToolTakesAnOffsetBackWhileNobodyConsumes(t *testing.T) {
 		c.join("c1", "G", "T")
 		require.Equal(t, int32(0), c.commit("G", "T", 0, 5).Code)
 		c.close()
-		eventually(t, func() bool { return len(r.b.Members("G")) == 0 }, "nobody is left")
+		eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 0 }, "nobody is left")
 		tool := r.client(t)
 		require.Equal(t, int32(0), tool.commit("G", "T", 0, 2).Code)
 		tool.requireCommitted("G", "T", 0, 2)
@@ -191,13 +191,13 @@ func TestTheBoundsOfAQueueAreTold(t *testing.T) {
 func TestC159QuestionsMakeNothing(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
-	_, topics, _ := r.b.Topics()
+	_, topics, _ := r.b.Registry.Topics()
 	c.call(protocol.ReqGetMaxOffset, ext{"topic": "Nothing", "queueId": 0}, nil)
 	c.call(protocol.ReqSearchOffsetByTimestamp, ext{"topic": "Nothing", "queueId": 0, "timestamp": 1}, nil)
 	c.call(protocol.ReqQueryConsumerOffset, ext{"consumerGroup": "Nobody", "topic": "Nothing", "queueId": 0}, nil)
 	c.call(protocol.ReqGetTopicStatsInfo, ext{"topic": "Nothing"}, nil)
 	c.call(protocol.ReqGetConsumeStats, ext{"consumerGroup": "Nobody"}, nil)
-	_, after, _ := r.b.Topics()
+	_, after, _ := r.b.Registry.Topics()
 	require.Equal(t, topics, after)
 	_, ok := r.b.Group("Nobody")
 	require.False(t, ok)

@@ -3,7 +3,7 @@ package remotingdoor
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -23,22 +23,22 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	q := broker.Query{Topic: h.Topic, Key: h.Key, Begin: h.BeginTimestamp, End: h.EndTimestamp, Max: int(min(h.MaxNum, mostQueried))}
+	q := search.Query{Topic: h.Topic, Key: h.Key, Begin: h.BeginTimestamp, End: h.EndTimestamp, Max: int(min(h.MaxNum, mostQueried))}
 	switch h.IndexType {
 	case "K":
-		q.Kind = broker.WordOfKeys
+		q.Kind = search.WordOfKeys
 	case "U":
-		q.Kind = broker.UniqueKey
+		q.Kind = search.UniqueKey
 	case "T":
-		q.Kind = broker.Tag
+		q.Kind = search.Tag
 	}
 	if h.UniqueKeyQuery {
-		q.Kind, q.Max = broker.UniqueKey, mostQueriedUnique
+		q.Kind, q.Max = search.UniqueKey, mostQueriedUnique
 	}
-	var res broker.QueryResult
+	var res search.Result
 	if q.Max > 0 {
 		var err error
-		if res, err = r.d.b.Query(ctx, &q); err != nil {
+		if res, err = r.admin().Query(ctx, &q); err != nil {
 			return r.fail(err)
 		}
 	}

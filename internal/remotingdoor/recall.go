@@ -1,9 +1,8 @@
 package remotingdoor
 
 import (
-	"context"
-
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -12,17 +11,18 @@ import (
 // * success: nobody gets it; msgId is its unique key
 // * a handle that is none, of another topic or broker, of no message, or of one that is not pending any more: 604, and
 // the remark says which
-func recallMessage(ctx context.Context, r *request) *protocol.Command {
+func recallMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var h protocol.RecallMessageRequest
-	err := h.Decode(&r.Ext)
-	key := ""
-	if err == nil {
-		key, err = r.d.b.Recall(ctx, &broker.RecallRequest{Topic: h.Topic, Handle: h.RecallHandle, Actor: r.actor()})
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
 	}
-	if err != nil {
-		return r.fail(err)
-	}
-	a := r.ok()
+	w.loop.Recall(&conn.caller, timers.RecallRequest{Topic: h.Topic, Handle: h.RecallHandle}, conn.reply(c, 0))
+	return nil
+}
+
+// Recalled implements broker.Conn.
+func (c *conn) Recalled(to broker.Reply, key string) {
+	a := response(to, protocol.RespSuccess, "")
 	a.Ext.Set("msgId", key)
-	return a
+	c.write(to, a)
 }

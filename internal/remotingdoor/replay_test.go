@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -59,7 +60,7 @@ func TestRecordedRequestsAreAnsweredLikeByApache(t *testing.T) {
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".jsonl"), func(t *testing.T) {
 			p := &replay{t: t, used: used, delayed: map[string]bool{}, halves: map[string]ext{}, version: 1 << 60}
-			set := func(context.Context, map[string]string, string) error { return nil }
+			set := func(context.Context, map[string]string, *broker.Caller) error { return nil }
 			p.rig = start(t, rigOptions{config: quickLevels, set: set, settings: map[string]string{"brokerName": "broker-a"}})
 			p.c, p.prepare = p.rig.client(t), p.rig.client(t)
 			for _, e := range readExchanges(t, file) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
@@ -141,7 +142,7 @@ func TestC032AReplyThatNobodyTakesIsAnError(t *testing.T) {
 	left.ok(protocol.ReqUnregisterClient, ext{"clientID": "left", "producerGroup": "CLIENT_INNER_PRODUCER"}, nil)
 	gone, _ := r.requester(t, "gone", takes)
 	gone.close()
-	eventually(t, func() bool { return len(r.b.Producers("CLIENT_INNER_PRODUCER")) == 1 }, "it is noticed")
+	eventually(t, func() bool { return len(r.b.Clients.Producers("CLIENT_INNER_PRODUCER")) == 1 }, "it is noticed")
 	for i, test := range []struct{ properties, remark string }{
 		{props("MSG_TYPE", "reply"), "reply message properties[REPLY_TO_CLIENT] is null"},
 		{forClient("nobody"), "push reply message fail, channel of <nobody> not found"},
@@ -158,7 +159,7 @@ func TestC032AReplyThatNobodyTakesIsAnError(t *testing.T) {
 		require.Len(t, c.read(replyTopic, 0, 0), i+1)
 	}
 	require.Zero(t, r.b.Stats.Replies.Load())
-	require.Equal(t, int64(6), r.b.Stats.RefusedFor[broker.ReplyFailed].Load())
+	require.Equal(t, int64(6), r.b.Stats.RefusedFor[refusal.ReplyFailed].Load())
 }
 
 // A requester that says nothing keeps the replier waiting, and nobody else; when its connection ends, the replier is told.
@@ -210,7 +211,7 @@ func TestAReplyGoesToTheNewestConnection(t *testing.T) {
 	send("b")
 	require.Equal(t, "b", string(wait(t, first).Body))
 	one.close()
-	eventually(t, func() bool { return len(r.b.Producers("CLIENT_INNER_PRODUCER")) == 1 }, "it is noticed")
+	eventually(t, func() bool { return len(r.b.Clients.Producers("CLIENT_INNER_PRODUCER")) == 1 }, "it is noticed")
 	send("c")
 	require.Equal(t, "c", string(wait(t, second).Body))
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -53,8 +54,8 @@ func TestATopicKeepsItsMessagesForAsLongAsItSays(t *testing.T) {
 	require.Equal(t, int64(20), number(t, a, "nextBeginOffset"))
 	require.Len(t, c.read("T", 0, 20), 30)
 	eventually(t, func() bool { return log.has("event=group-overtaken group=Late topic=T messages=") }, "the operator is told")
-	lags, _ := r.b.Lags(10)
-	require.Equal(t, []broker.GroupLag{{Group: "Late", Topic: "T", Messages: 60, Lost: 17}}, lags)
+	lags, _ := r.b.Admin(tester).Lags(10)
+	require.Equal(t, []admin.GroupLag{{Group: "Late", Topic: "T", Messages: 60, Lost: 17}}, lags)
 
 	r.restart()
 	c = r.client(t)

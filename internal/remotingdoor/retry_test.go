@@ -315,6 +315,6 @@ func TestC065C237NamespacesArePartsOfNames(t *testing.T) {
 		require.Equal(t, "x", string(c.await("%DLQ%"+group, 0, 0).Body))
 		require.Equal(t, int32(0), c.commit(group, topic, 0, 1).Code)
 		c.requireCommitted(group, topic, 0, 1)
-		require.Equal(t, []string{group}, r.b.GroupsOf(topic)[:1])
+		require.Equal(t, []string{group}, r.b.Admin(tester).GroupsOf(topic)[:1])
 	})
 }

@@ -48,7 +48,7 @@ type rigOptions struct {
 	broker   func(*broker.Options)
 	noLoop   bool
 	settings map[string]string
-	set      func(ctx context.Context, changes map[string]string, actor string) error
+	set      func(ctx context.Context, changes map[string]string, by *broker.Caller) error
 }
 
 // variant is a way in which a client's frames reach the broker.
@@ -266,3 +266,6 @@ type settableClock struct{ at atomic.Int64 }
 
 func (c *settableClock) now() int64   { return c.at.Load() }
 func (c *settableClock) set(ms int64) { c.at.Store(ms) }
+
+// tester is who calls the broker past the door.
+var tester = &broker.Caller{User: "test"}

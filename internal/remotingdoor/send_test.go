@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
@@ -309,8 +310,8 @@ func TestC009AddressesOfVersionSixAreStoredWhole(t *testing.T) {
 	c := r.client(t)
 	c.makeTopic("T", 1)
 	six := netip.MustParseAddrPort("[2001:db8::7]:10911")
-	req := broker.SendRequest{Topic: []byte("T"), BornTime: 1, BornHost: netip.MustParseAddrPort("[2001:db8::1]:1"), StoreHost: six, MaxReconsume: -1, Body: []byte("six")}
-	_, _, err := r.b.ColdSend(t.Context(), &req)
+	req := sending.Request{Topic: []byte("T"), BornTime: 1, BornHost: netip.MustParseAddrPort("[2001:db8::1]:1"), StoreHost: six, MaxReconsume: -1, Body: []byte("six")}
+	_, err := r.b.Send(t.Context(), &broker.Caller{Addr: req.BornHost, Host: six}, &req)
 	require.NoError(t, err)
 	rs := c.read("T", 0, 0)
 	require.Len(t, rs, 1)
@@ -383,7 +384,7 @@ func TestAutomaticCreationCanBeSwitched(t *testing.T) {
 // remoting.md §6.3: the second of two creators gets what the first one made.
 func TestManySendersMakeATopicOnce(t *testing.T) {
 	r := start(t, rigOptions{})
-	_, before, _ := r.b.Topics()
+	_, before, _ := r.b.Registry.Topics()
 	var answers []<-chan *protocol.Command
 	for i := range 8 {
 		c := r.client(t)
@@ -392,7 +393,7 @@ func TestManySendersMakeATopicOnce(t *testing.T) {
 	for _, a := range answers {
 		require.Equal(t, int32(0), wait(t, a).Code)
 	}
-	_, after, _ := r.b.Topics()
+	_, after, _ := r.b.Registry.Topics()
 	require.Equal(t, before+1, after, "the topic was made once")
 	require.Len(t, r.client(t).read("New", 0, 0), 8)
 }

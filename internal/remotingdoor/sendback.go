@@ -3,29 +3,23 @@ package remotingdoor
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
 // CONSUMER_SEND_MSG_BACK (36): the group gets the message again later, or never: then it goes to its dead letters.
-func sendMessageBack(ctx context.Context, r *request) *protocol.Command {
+func sendMessageBack(w *worker, conn *conn, c *protocol.Command) error {
 	var h protocol.ConsumerSendMsgBackRequest
-	if err := h.Decode(&r.Ext); err != nil {
-		return r.fail(err)
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
 	}
-	limit := int32(-1)
-	if h.HasMaxReconsumeTimes && hasOwnLimit(r.Version) {
-		limit = h.MaxReconsumeTimes
+	r := retries.Request{Group: h.Group, Position: message.Position(h.Offset), DelayLevel: h.DelayLevel, MaxReconsume: -1}
+	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
+		r.MaxReconsume = h.MaxReconsumeTimes
 	}
-	err := r.d.b.SendBack(ctx, &broker.SendBackRequest{
-		Group: h.Group, Position: message.Position(h.Offset), DelayLevel: h.DelayLevel,
-		MaxReconsume: limit, Client: r.client, From: r.s.Remote().String(),
-	})
-	if err != nil {
-		return r.fail(err)
-	}
-	return r.ok()
+	w.loop.SendBack(&conn.caller, r, conn.reply(c, 0))
+	return nil
 }
 
 // VIEW_MESSAGE_BY_ID (33): the record at a position.
@@ -34,7 +28,7 @@ func viewMessage(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	raw, err := r.d.b.RawRecordAt(message.Position(h.Offset))
+	raw, err := r.admin().Record(message.Position(h.Offset))
 	if err != nil {
 		return r.fail(err)
 	}

@@ -5,7 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -15,11 +16,11 @@ func topicStats(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	queues, err := r.d.b.TopicStats(ctx, h.Topic)
+	queues, err := r.admin().TopicStats(ctx, h.Topic)
 	if err != nil {
 		return r.fail(err)
 	}
-	body := protocol.TopicStatsTable{TopicPutTps: r.d.b.PutRate(h.Topic), OffsetTable: map[protocol.MessageQueue]protocol.TopicOffset{}}
+	body := protocol.TopicStatsTable{TopicPutTps: r.d.b.Meters.PutRate(h.Topic), OffsetTable: map[protocol.MessageQueue]protocol.TopicOffset{}}
 	for _, q := range queues {
 		body.OffsetTable[r.queue(h.Topic, q.Queue)] = protocol.TopicOffset{MinOffset: int64(q.Min), MaxOffset: int64(q.Max), LastUpdateTimestamp: q.LastStored}
 	}
@@ -43,7 +44,7 @@ func consumeStats(ctx context.Context, r *request) *protocol.Command {
 	if h.Topic != "" {
 		topics = append(topics, h.Topic)
 	}
-	progress, err := r.d.b.Progress(ctx, h.ConsumerGroup, topics)
+	progress, err := r.admin().Progress(ctx, h.ConsumerGroup, topics)
 	if err != nil {
 		return r.fail(err)
 	}
@@ -53,7 +54,7 @@ func consumeStats(ctx context.Context, r *request) *protocol.Command {
 			counted = append(counted, p.Topic)
 		}
 	}
-	body := r.consumeStats(progress, r.d.b.GetRate(h.ConsumerGroup, counted))
+	body := r.consumeStats(progress, r.d.b.Meters.GetRate(h.ConsumerGroup, counted))
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 
@@ -63,7 +64,7 @@ func consumerConnections(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	members := r.d.b.Members(h.ConsumerGroup)
+	members := r.d.b.Clients.Members(h.ConsumerGroup)
 	if len(members) == 0 {
 		return r.Reply(protocol.RespConsumerNotOnline, "the consumer group["+h.ConsumerGroup+"] not online")
 	}
@@ -77,17 +78,17 @@ func consumerConnections(_ context.Context, r *request) *protocol.Command {
 			body.SubscriptionTable[s.Topic] = subscriptionData(&s)
 		}
 	}
-	for _, c := range r.d.b.Conflicts(h.ConsumerGroup) {
+	for _, c := range r.d.b.Clients.Conflicts(h.ConsumerGroup) {
 		body.Conflicts = append(body.Conflicts, c.Text)
 	}
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 
-func connection(c *broker.Client) protocol.Connection {
+func connection(c *clients.Client) protocol.Connection {
 	return protocol.Connection{ClientAddr: c.Peer.Addr().String(), ClientId: c.ID, Language: c.Language, Version: c.Version}
 }
 
-func subscriptionData(s *broker.Subscription) protocol.SubscriptionData {
+func subscriptionData(s *clients.Subscription) protocol.SubscriptionData {
 	d, err := protocol.ParseSubscription(s.Topic, s.Expression, s.Type, s.Version)
 	if err != nil { // an expression that the client should not have sent
 		return protocol.SubscriptionData{Topic: s.Topic, SubString: s.Expression, ExpressionType: s.Type, SubVersion: s.Version, TagsSet: []string{}, CodeSet: []int32{}}
@@ -101,7 +102,7 @@ func producerConnections(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	clients := r.d.b.Producers(h.ProducerGroup)
+	clients := r.d.b.Clients.Producers(h.ProducerGroup)
 	if len(clients) == 0 {
 		return r.Reply(protocol.RespSystemError, "the producer group["+h.ProducerGroup+"] not exist")
 	}
@@ -118,7 +119,7 @@ func topicConsumers(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	return r.json(protocol.AppendJSON(nil, &protocol.GroupList{GroupList: nonNil(r.d.b.GroupsOf(h.Topic))}))
+	return r.json(protocol.AppendJSON(nil, &protocol.GroupList{GroupList: nonNil(r.admin().GroupsOf(h.Topic))}))
 }
 
 // QUERY_TOPICS_BY_CONSUMER (343): topics in which a group has offsets.
@@ -127,7 +128,7 @@ func groupTopics(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	body := protocol.TopicList{BrokerAddr: r.d.opts.StoreHost(r.s).String(), TopicList: nonNil(r.d.b.TopicsOf(h.Group))}
+	body := protocol.TopicList{BrokerAddr: r.d.opts.StoreHost(r.s).String(), TopicList: nonNil(r.admin().TopicsOf(h.Group))}
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 
@@ -141,7 +142,7 @@ func nonNil(s []string) []string {
 // GET_ALL_CONSUMER_OFFSET (43)
 func allOffsets(_ context.Context, r *request) *protocol.Command {
 	body := protocol.ConsumerOffsets{OffsetTable: map[string]map[int32]int64{}}
-	for _, o := range r.d.b.Offsets() {
+	for _, o := range r.admin().Offsets() {
 		key := o.Topic + "@" + o.Group
 		if body.OffsetTable[key] == nil {
 			body.OffsetTable[key] = map[int32]int64{}
@@ -157,9 +158,8 @@ func resetOffset(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	items, err := r.d.b.ResetGroup(ctx, &broker.ResetRequest{
+	items, err := r.admin().ResetGroup(ctx, &admin.ResetRequest{
 		Group: h.Group, Topic: h.Topic, QueueID: h.QueueId, Offset: h.Offset, Timestamp: h.Timestamp, Force: h.IsForce,
-		Actor: r.actor(),
 	})
 	if err != nil {
 		return r.fail(err)

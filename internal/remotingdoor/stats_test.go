@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -180,11 +181,11 @@ func TestSettingsAreTold(t *testing.T) {
 // remoting.md §2.10, code 25.
 func TestSettingsAreChangedAllOrNone(t *testing.T) {
 	calls := make(chan map[string]string, 10)
-	set := func(_ context.Context, changes map[string]string, actor string) error {
+	set := func(_ context.Context, changes map[string]string, by *broker.Caller) error {
 		if changes["bad"] != "" {
 			return errors.New("bad is no setting")
 		}
-		require.NotEmpty(t, actor)
+		require.NotEmpty(t, by.Actor())
 		calls <- changes
 		return nil
 	}

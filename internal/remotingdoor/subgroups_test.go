@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -112,7 +113,7 @@ func TestC040MembersWithOtherTopicsLeaveTheQueuesAndRetriesToThoseWhoSubscribe(t
 
 	one.commit("G", "T", 0, 3)
 	one.ok(protocol.ReqDeleteSubscriptiongroup, ext{"groupName": "G", "cleanOffset": true}, nil)
-	require.Empty(t, r.b.Offsets())
+	require.Empty(t, r.b.Admin(tester).Offsets())
 }
 
 func TestAPopLeavesWhatAnotherMemberWants(t *testing.T) {
@@ -143,10 +144,10 @@ func TestConflictsAreTold(t *testing.T) {
 		join func(c *client)
 		text string
 	}{
-		broker.ConflictTopics:   {func(c *client) { c.join("c2", "G", "U") }, "c1: T (a); c2: U (*)"},
-		broker.ConflictFilters:  {func(c *client) { c.join("c2", "G", "T") }, "c1: T (a); c2: T (*)"},
-		broker.ConflictModel:    {func(c *client) { c.joinBroadcast("c2", "G", "T") }, "some members broadcast (c2)"},
-		broker.ConflictClientID: {func(c *client) { c.beat(heartbeat("c1", consumer("G", subscription("T", "a", 1)))) }, "delivered to both"},
+		clients.ConflictTopics:   {func(c *client) { c.join("c2", "G", "U") }, "c1: T (a); c2: U (*)"},
+		clients.ConflictFilters:  {func(c *client) { c.join("c2", "G", "T") }, "c1: T (a); c2: T (*)"},
+		clients.ConflictModel:    {func(c *client) { c.joinBroadcast("c2", "G", "T") }, "some members broadcast (c2)"},
+		clients.ConflictClientID: {func(c *client) { c.beat(heartbeat("c1", consumer("G", subscription("T", "a", 1)))) }, "delivered to both"},
 	} {
 		var log logged
 		r := start(t, rigOptions{broker: func(o *broker.Options) { o.Log = log.logger() }})
@@ -157,9 +158,9 @@ func TestConflictsAreTold(t *testing.T) {
 		require.Len(t, body.Conflicts, 1)
 		require.Contains(t, body.Conflicts[0], test.text)
 		require.Contains(t, log.all(), test.text)
-		require.Equal(t, kind, r.b.AllConflicts()[0].Kind)
+		require.Equal(t, kind, r.b.Clients.AllConflicts()[0].Kind)
 		two.close()
-		eventually(t, func() bool { return log.has("agree again") && r.b.AllConflicts() == nil }, "it is over")
+		eventually(t, func() bool { return log.has("agree again") && r.b.Clients.AllConflicts() == nil }, "it is over")
 	}
 }
 
@@ -170,7 +171,7 @@ func TestSubgroupsHaveALimit(t *testing.T) {
 		last = r.subscriber(fmt.Sprint("c", i), fmt.Sprint("tag", i))
 	}
 	require.Len(t, last.partners(), 65)
-	require.Contains(t, r.b.Conflicts("G")[0].Text, "only 64 different subscriptions")
+	require.Contains(t, r.b.Clients.Conflicts("G")[0].Text, "only 64 different subscriptions")
 }
 
 func TestWhatTheHolderOfALockConsumesIsDoneForAllWhoWantIt(t *testing.T) {
@@ -195,7 +196,7 @@ func TestAMemberThatConnectsAgainCommitsNothingForAnotherSubscription(t *testing
 	slow.commit("G", "T", 0, 0)
 	quick.gets("T", 0)
 	quick.close()
-	eventually(t, func() bool { return len(r.b.Members("G")) == 1 }, "it is gone")
+	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 1 }, "it is gone")
 	require.Contains(t, r.client(t).commit("G", "T", 0, 2).Remark, "no heartbeat")
 	slow.requireCommitted("G", "T", 0, 0)
 }

@@ -40,7 +40,7 @@ func TestPairsOfGroupAndTopicHaveALimit(t *testing.T) {
 		require.Equal(t, int32(1), a.Code, way)
 		require.Contains(t, a.Remark, "max-subscriptions", way)
 	}
-	require.Empty(t, r.b.TopicsOf("C"))
+	require.Empty(t, r.b.Admin(tester).TopicsOf("C"))
 	require.Len(t, c.read("T", 0, 0), 2, "who commits nothing may read")
 
 	require.Zero(t, c.commit("A", "T", 0, 2).Code)
@@ -49,7 +49,7 @@ func TestPairsOfGroupAndTopicHaveALimit(t *testing.T) {
 	pass(time.Minute)
 	require.Len(t, c.pop("B", "T", nil), 2, "from its retry topic")
 
-	require.NoError(t, r.b.DeleteTopic(t.Context(), "T", "test"))
+	require.NoError(t, r.b.Admin(tester).DeleteTopic(t.Context(), "T"))
 	c.makeTopic("U", 1)
 	c.mustSend("U", 0, "x", "")
 	require.Zero(t, c.commit("C", "U", 0, 1).Code)
@@ -58,12 +58,12 @@ func TestPairsOfGroupAndTopicHaveALimit(t *testing.T) {
 func TestPairsWithoutOffsetsHaveALimitToo(t *testing.T) {
 	r, c, _ := twoSubscriptions(t)
 	mode := func(group string) error {
-		return r.b.SetPopMode(t.Context(), &entry.PopMode{Group: group, Topic: "T", Pop: true})
+		return r.b.Admin(tester).SetPopMode(t.Context(), &entry.PopMode{Group: group, Topic: "T", Pop: true})
 	}
 	for _, group := range []string{"A", "B", "A"} {
 		require.NoError(t, mode(group))
 		c.later(protocol.ReqPopMessage, popFields(group, "T", ext{"pollTime": 60_000}), nil)
-		eventually(t, func() bool { return r.b.PopsWaiting(group, "T", -1) > 0 }, "a pop that waits")
+		eventually(t, func() bool { return r.b.Admin(tester).PopsWaiting(group, "T", -1) > 0 }, "a pop that waits")
 	}
 	require.ErrorContains(t, mode("C"), "max-subscriptions")
 	require.Contains(t, c.call(protocol.ReqPopMessage, popFields("C", "T", nil), nil).Remark, "max-subscriptions")

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // handlers names every request code that this door serves.
@@ -38,9 +37,9 @@ func (d *Door) handlers() map[int32]handler {
 
 		protocol.ReqEndTransaction:         {hot: endTransaction},
 		protocol.ReqResumeCheckHalfMessage: {cold: resumeTransaction},
-		protocol.ReqRecallMessage:          {cold: recallMessage},
+		protocol.ReqRecallMessage:          {hot: recallMessage},
 
-		protocol.ReqConsumerSendMsgBack: {cold: sendMessageBack},
+		protocol.ReqConsumerSendMsgBack: {hot: sendMessageBack},
 		protocol.ReqViewMessageById:     {cold: viewMessage},
 		protocol.ReqQueryMessage:        {cold: queryMessage, reads: true},
 
@@ -117,6 +116,9 @@ func (d *Door) addNameServer(t map[int32]handler) {
 			t[code] = handler{cold: func(_ context.Context, r *request) *protocol.Command { return ns.Serve(r.s, r.Command) }}
 			continue
 		}
-		t[code] = handler{hot: func(w *worker, s *remoting.Session, c *protocol.Command) { w.answer(s, c, ns.Serve(s, c)) }}
+		t[code] = handler{hot: func(_ *worker, conn *conn, c *protocol.Command) error {
+			conn.answer(c, ns.Serve(conn.Session, c))
+			return nil
+		}}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -19,10 +19,10 @@ func updateTopic(ctx context.Context, r *request) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
-	err = r.d.b.PutTopic(ctx, entry.Topic{
+	err = r.admin().PutTopic(ctx, entry.Topic{
 		Name: h.Topic, ReadQueues: h.ReadQueueNums, WriteQueues: h.WriteQueueNums, Perm: h.Perm,
 		MultiTag: h.TopicFilterType == "MULTI_TAG", SysFlag: h.TopicSysFlag, Order: h.Order, Attributes: attributes,
-	}, r.actor())
+	})
 	if err != nil {
 		return r.fail(err)
 	}
@@ -41,7 +41,7 @@ func parseAttributes(text string) (map[string]string, error) {
 			continue
 		}
 		if _, twice := out[key]; twice {
-			return nil, &broker.Error{Reason: broker.Internal, Text: "key duplication: " + key}
+			return nil, &refusal.Error{Reason: refusal.Internal, Text: "key duplication: " + key}
 		}
 		out[key] = strings.TrimSpace(value)
 	}
@@ -54,7 +54,7 @@ func deleteTopic(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	if err := r.d.b.DeleteTopic(ctx, h.Topic, r.actor()); err != nil {
+	if err := r.admin().DeleteTopic(ctx, h.Topic); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -81,7 +81,7 @@ func allTopics(_ context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	topics, counter, changed := r.d.b.Topics()
+	topics, counter, changed := r.d.b.Registry.Topics()
 	body := protocol.TopicConfigWrapper{
 		DataVersion:        protocol.DataVersion{Counter: counter, Timestamp: changed},
 		MappingDataVersion: &protocol.DataVersion{},
@@ -120,10 +120,10 @@ func updateTopicList(ctx context.Context, r *request) *protocol.Command {
 	}
 	for i := range body.TopicConfigList {
 		c := &body.TopicConfigList[i]
-		err := r.d.b.PutTopic(ctx, entry.Topic{
+		err := r.admin().PutTopic(ctx, entry.Topic{
 			Name: c.TopicName, ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Perm: c.Perm,
 			MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag, Order: c.Order, Attributes: c.Attributes,
-		}, r.actor())
+		})
 		if err != nil {
 			return r.fail(err)
 		}
@@ -133,5 +133,5 @@ func updateTopicList(ctx context.Context, r *request) *protocol.Command {
 
 // GET_SYSTEM_TOPIC_LIST_FROM_BROKER (305)
 func systemTopics(_ context.Context, r *request) *protocol.Command {
-	return r.json(protocol.AppendJSON(nil, &protocol.TopicList{TopicList: r.d.b.SystemTopics()}))
+	return r.json(protocol.AppendJSON(nil, &protocol.TopicList{TopicList: r.admin().SystemTopics()}))
 }

@@ -26,9 +26,9 @@ func TestATopicIsMadeAndChanged(t *testing.T) {
 		c.ok(protocol.ReqUpdateAndCreateTopic, topicFields("T", 3, 5, 6, ext{"order": true, "topicFilterType": "MULTI_TAG", "topicSysFlag": 2, "attributes": "+message.type=FIFO,+reserve.time=5"}), nil)
 		want := `{"attributes":{"message.type":"FIFO","reserve.time":"5"},"order":true,"perm":6,"readQueueNums":3,"topicFilterType":"MULTI_TAG","topicName":"T","topicSysFlag":2,"writeQueueNums":5}`
 		require.JSONEq(t, want, c.topicConfig("T"))
-		_, before, _ := r.b.Topics()
+		_, before, _ := r.b.Registry.Topics()
 		c.ok(protocol.ReqUpdateAndCreateTopic, topicFields("T", 3, 5, 6, ext{"order": true, "topicFilterType": "MULTI_TAG", "topicSysFlag": 2}), nil)
-		_, after, _ := r.b.Topics()
+		_, after, _ := r.b.Registry.Topics()
 		require.Equal(t, before, after, "the same again is no change; attributes stay")
 		c.ok(protocol.ReqUpdateAndCreateTopic, topicFields("T", 9, 7, 4, ext{"attributes": "-reserve.time,+message.type=NORMAL"}), nil)
 		want = `{"attributes":{"message.type":"NORMAL"},"order":false,"perm":4,"readQueueNums":9,"topicFilterType":"SINGLE_TAG","topicName":"T","topicSysFlag":0,"writeQueueNums":7}`
@@ -223,9 +223,9 @@ func TestAGroupIsMadeAndChanged(t *testing.T) {
 			return string(c.ok(protocol.ReqGetSubscriptiongroupConfig, ext{"group": "G"}, nil).Body)
 		}
 		require.JSONEq(t, body, get(c))
-		_, before, _ := r.b.Groups()
+		_, before, _ := r.b.Registry.Groups()
 		c.ok(protocol.ReqUpdateAndCreateSubscriptiongroup, nil, []byte(body))
-		_, after, _ := r.b.Groups()
+		_, after, _ := r.b.Registry.Groups()
 		require.Equal(t, before, after, "the same again is no change")
 		r.restart()
 		c = r.client(t)

@@ -2,12 +2,11 @@ package remotingdoor
 
 import (
 	"context"
-	"errors"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -19,49 +18,22 @@ import (
 // names: 604
 
 // endTransaction serves it in the driver's pass.
-func endTransaction(w *worker, s *remoting.Session, c *protocol.Command) {
+func endTransaction(w *worker, conn *conn, c *protocol.Command) error {
 	r, err := endRequest(c)
 	if err != nil {
-		w.refuse(s, c, err)
-		return
+		return err
 	}
-	if r.Answer {
-		w.conn(s).halves.Answered()
-	}
-	if r.Decision == 0 {
-		w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
-		return
-	}
-	r.Actor = w.conn(s).actor()
-	messages, bytes := w.cur.size()
-	put, err := w.pass.EndTransaction(&r)
-	switch {
-	case errors.Is(err, broker.ErrCold):
-		w.goCold(s, c, coldEnd)
-	case err != nil:
-		w.refuse(s, c, err)
-	case !put:
-		w.answer(s, c, c.Reply(protocol.RespSuccess, ""))
-	default:
-		m, b := w.cur.size()
-		w.cur.decided.messages += m - messages
-		w.cur.decided.bytes += b - bytes
-		if !c.IsOneway() {
-			w.cur.commits = append(w.cur.commits, plainReply{s: s, opaque: c.Opaque, enc: c.Encoding})
-		}
-	}
+	w.loop.End(&conn.caller, &r, conn.reply(c, 0))
+	return nil
 }
 
-// size is what the batch has so far.
-func (f *flight) size() (messages, bytes int) { return len(f.batch.Msgs), len(f.batch.Records) }
-
 // endRequest decodes a request; without a decision, the producer does not know yet.
-func endRequest(c *protocol.Command) (r broker.EndRequest, err error) {
+func endRequest(c *protocol.Command) (r transactions.EndRequest, err error) {
 	var h protocol.EndTransactionRequest
 	if err := h.Decode(&c.Ext); err != nil {
 		return r, err
 	}
-	r = broker.EndRequest{
+	r = transactions.EndRequest{
 		Half: message.Position(h.CommitLogOffset), Offset: message.QueueOffset(h.TranStateTableOffset), Group: h.ProducerGroup,
 		Answer: h.FromTransactionCheck,
 	}
@@ -77,19 +49,6 @@ func endRequest(c *protocol.Command) (r broker.EndRequest, err error) {
 	return r, nil
 }
 
-// coldEnd serves it where that takes the disk, or another decision has to be waited for.
-func coldEnd(ctx context.Context, r *request) *protocol.Command {
-	end, err := endRequest(r.Command)
-	if err == nil {
-		end.Actor = r.actor()
-		err = r.d.b.EndTransaction(ctx, &end)
-	}
-	if err != nil {
-		return r.fail(err)
-	}
-	return r.ok()
-}
-
 // RESUME_CHECK_HALF_MESSAGE (323): a message that was given up is a half message again, and its producer is asked
 func resumeTransaction(ctx context.Context, r *request) *protocol.Command {
 	var h protocol.ResumeCheckHalfMessageRequest
@@ -97,9 +56,9 @@ func resumeTransaction(ctx context.Context, r *request) *protocol.Command {
 	if err == nil {
 		var at message.Position
 		if _, at, err = message.ParseOffsetID(h.MsgId); err != nil {
-			return r.fail(&broker.Error{Reason: broker.InvalidParameter, Text: "msgId: " + err.Error()})
+			return r.fail(&refusal.Error{Reason: refusal.InvalidParameter, Text: "msgId: " + err.Error()})
 		}
-		err = r.d.b.ResumeTransaction(ctx, at, r.actor())
+		err = r.admin().ResumeTransaction(ctx, at)
 	}
 	if err != nil {
 		return r.fail(err)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -82,9 +83,9 @@ func quickChecks(c *broker.Config) {
 }
 
 // open is the open transaction with a position.
-func (r *rig) transaction(at int64) broker.Transaction {
+func (r *rig) transaction(at int64) transactions.Transaction {
 	r.t.Helper()
-	list := r.b.Transactions(message.Position(at-1), "", 1).Transactions
+	list := r.b.Admin(tester).Transactions(message.Position(at-1), "", 1).Transactions
 	require.Len(r.t, list, 1)
 	require.Equal(r.t, message.Position(at), list[0].Position)
 	return list[0]

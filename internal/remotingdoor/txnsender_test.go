@@ -61,9 +61,9 @@ func (k *bank) asks(after time.Duration, c *client, h halfMessage) map[string]st
 
 // cut breaks the connection of a producer, and waits until the broker knows.
 func (k *bank) cut(c *client) {
-	before := len(k.b.Producers("PG"))
+	before := len(k.b.Clients.Producers("PG"))
 	c.close()
-	eventually(k.t, func() bool { return len(k.b.Producers("PG")) < before }, "the connection's end")
+	eventually(k.t, func() bool { return len(k.b.Clients.Producers("PG")) < before }, "the connection's end")
 }
 
 func TestTheSenderIsAskedEachIntervalUntilTheLimit(t *testing.T) {
@@ -136,7 +136,7 @@ func TestOthersDecideForASenderThatHasLeft(t *testing.T) {
 	other, sender := k.producer("z"), k.producer("m")
 	h := sender.half("T", 0, "x", "K")
 	sender.ok(protocol.ReqUnregisterClient, ext{"clientID": "m", "producerGroup": "PG"}, nil)
-	eventually(t, func() bool { return len(k.b.Producers("PG")) == 1 }, "it has left")
+	eventually(t, func() bool { return len(k.b.Clients.Producers("PG")) == 1 }, "it has left")
 	k.asks(firstCheck, other, h)
 	other.mustEnd(h, commitIt)
 	require.Equal(t, []string{"x"}, bodies(other.read("T", 0, 0)))

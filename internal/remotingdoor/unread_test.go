@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
@@ -118,12 +119,12 @@ func TestHalfAndDelayedMessagesWaitForADiskThatFails(t *testing.T) {
 		f.pass(time.Hour)
 	}
 	require.Equal(t, 1, f.b.Gauges().Timers)
-	require.Equal(t, 1, f.b.Transactions(-1, "", 10).Open)
+	require.Equal(t, 1, f.b.Admin(tester).Transactions(-1, "", 10).Open)
 	f.g.release()
 	f.pass(time.Minute)
 	require.Equal(t, "delayed", string(f.c.await("T", 0, 0).Body))
 	require.Equal(t, "half", string(f.c.await(message.TopicTransactionStale, 0, 0).Body))
-	require.Zero(t, f.b.Transactions(-1, "", 10).Open)
+	require.Zero(t, f.b.Admin(tester).Transactions(-1, "", 10).Open)
 }
 
 // A delayed, a half and a popped message that the disk has damaged are given up and told; those beside them are not.
@@ -161,7 +162,7 @@ func givenUpAlone(t *testing.T, damage func(f *failing, at int64, body string)) 
 	for i := range 3 {
 		require.Equal(t, int32(0), c.send("Later", 0, fmt.Sprint("later ", i), props("TIMER_DELAY_SEC", "3600")).Code)
 	}
-	timers, err := f.b.Timers(broker.TimerQuery{Limit: 3})
+	timers, err := f.b.Admin(tester).Timers(timers.Query{Limit: 3})
 	require.NoError(t, err)
 	halves := []halfMessage{c.half("T", 0, "half 0", "K0"), c.half("T", 0, "half 1", "K1")}
 	f.fail()
@@ -181,7 +182,7 @@ func givenUpAlone(t *testing.T, damage func(f *failing, at int64, body string)) 
 	f.pass(73 * time.Hour)
 	require.Equal(t, []string{"half 1"}, bodies(c.read(message.TopicTransactionStale, 0, 0)))
 	require.True(t, f.log.has("a half message that nobody has decided is damaged"))
-	require.Zero(t, f.b.Transactions(-1, "", 10).Open)
+	require.Zero(t, f.b.Admin(tester).Transactions(-1, "", 10).Open)
 }
 
 // A message that the disk has damaged keeps neither the compaction of its topic from going on, nor the retention.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/nameserver"
@@ -57,7 +58,7 @@ const noteTime = 5 * time.Second
 func (n *Server) noteNames(what, detail, by string) {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
-	if err := n.broker.Note(ctx, what, detail, by); err != nil {
+	if err := n.broker.Admin(&broker.Caller{User: by}).Note(ctx, what, detail); err != nil {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)
 	}
 }
@@ -91,7 +92,7 @@ func (n *Server) topic(name string) *protocol.TopicConfig {
 
 // topics is topic for all of them, with the table's version.
 func (n *Server) topics() (shown []protocol.TopicConfig, version protocol.DataVersion) {
-	list, counter, changed := n.broker.Topics()
+	list, counter, changed := n.broker.Registry.Topics()
 	for i := range list {
 		shown = append(shown, *n.shown(&list[i]))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/httpdoor"
 	"github.com/metaqio/metaq/internal/nameserver"
@@ -245,17 +246,17 @@ func (n *Server) run(ctx context.Context) error {
 }
 
 // set changes settings of the running server (UPDATE_BROKER_CONFIG).
-func (n *Server) set(ctx context.Context, changes map[string]string, actor string) error {
+func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
 	if n.opts.Override == nil {
-		return &broker.Error{Reason: broker.InvalidParameter, Text: "the settings of this server cannot be changed over the network"}
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: "the settings of this server cannot be changed over the network"}
 	}
 	if err := n.opts.Override(changes); err != nil {
-		return &broker.Error{Reason: broker.InvalidParameter, Text: err.Error()}
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
-	if err := n.broker.NoteSettings(ctx, changes, actor); err != nil {
+	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
 		n.log.Warn("a change of settings is not in the log", "error", err)
 	}
-	n.log.Info("settings changed over the network", "by", actor, "changes", fmt.Sprint(changes))
+	n.log.Info("settings changed over the network", "by", by.Actor(), "changes", fmt.Sprint(changes))
 	return nil
 }
 

@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Versions of clients that understand what administrators want.
+const (
+	versionRelay = 62 // 3.1.8-SNAPSHOT
+	versionReset = 28 // 3.0.7-SNAPSHOT
+)
+
+// member finds a connected member of a group by its client id; the one that was heard of last, if there are several.
+func (a *Admin) member(group, clientID string) (*clients.Client, error) {
+	found := a.f.Clients.Newest(group, clientID)
+	switch {
+	case found == nil:
+		return nil, refusal.New(refusal.Internal, "The Consumer <%s> <%s> not online", group, clientID)
+	case found.Version < versionRelay:
+		return nil, refusal.New(refusal.Internal, "The Consumer <%s> Version <%d> too low to finish, please upgrade it to V3_1_8_SNAPSHOT", clientID, found.Version)
+	}
+	return found, nil
+}
+
+// silent is the refusal when a client does not answer.
+func silent(group, clientID string, err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return refusal.New(refusal.ClientSilent, "consumer <%s> <%s> Timeout: it has not answered in time", group, clientID)
+	}
+	return refusal.New(refusal.Internal, "invoke consumer <%s> <%s> Exception: %v", group, clientID, err)
+}
+
+// RunningInfo asks a member of a group what it is doing.
+func (a *Admin) RunningInfo(ctx context.Context, group, clientID string, stacks bool) (clients.Told, error) {
+	c, err := a.member(group, clientID)
+	if err != nil {
+		return clients.Told{}, err
+	}
+	told, err := c.Peer.RunningInfo(ctx, group, clientID, stacks)
+	if err != nil {
+		return clients.Told{}, silent(group, clientID, err)
+	}
+	return told, nil
+}
+
+// ConsumeNow has a member of a group consume the message at a position, now and outside of its queue. topic may be empty.
+func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id string, pos message.Position) (clients.Told, error) {
+	c, err := a.member(group, clientID)
+	if err != nil {
+		return clients.Told{}, err
+	}
+	raw, rec, err := a.f.Store.RecordAt(pos)
+	if err != nil {
+		return clients.Told{}, err
+	}
+	topic = cmp.Or(topic, string(rec.Topic))
+	m := &clients.DirectMessage{Group: group, ClientID: clientID, ID: id, Topic: topic, Broker: a.f.Store.Config().Name, Record: raw}
+	if t, ok := a.f.Store.Topic(topic); ok {
+		m.TopicSysFlag = t.SysFlag
+	}
+	if g, ok := a.f.Store.Group(group); ok {
+		m.GroupSysFlag = g.SysFlag
+	}
+	told, err := c.Peer.ConsumeNow(ctx, m)
+	if err != nil {
+		return clients.Told{}, silent(group, clientID, err)
+	}
+	return told, nil
+}
+
+// ClientOffsets is up to where a client has consumed queues.
+type ClientOffsets struct {
+	ClientID string
+	Offsets  map[int32]message.QueueOffset
+}
+
+// AskOffsets asks the members of a group, or one of them, up to where they have consumed a topic.
+func (a *Admin) AskOffsets(ctx context.Context, group, topic, clientID string) ([]ClientOffsets, error) {
+	var out []ClientOffsets
+	for _, m := range a.f.Clients.Members(group) {
+		c := m.Client
+		switch {
+		case clientID != "" && c.ID != clientID:
+			continue
+		case c.Version < versionReset:
+			return nil, refusal.New(refusal.Internal, "the client does not support this feature. version=%d", c.Version)
+		}
+		offsets, err := c.Peer.ConsumerOffsets(ctx, group, topic)
+		if err != nil {
+			return nil, silent(group, c.ID, err)
+		}
+		out = append(out, ClientOffsets{c.ID, offsets})
+	}
+	if len(out) == 0 {
+		return nil, refusal.New(refusal.NotOnline, "No Any Consumer online in the consumer group: [%s]", group)
+	}
+	return out, nil
+}
+
+// tellReset tells the members of a group where to go on. It is how clients were reset before servers did it.
+func (a *Admin) tellReset(members []clients.Member, r *ResetRequest, items []entry.QueueAt) error {
+	for _, m := range members {
+		if m.Client.Version < versionReset {
+			return refusal.New(refusal.Internal, "the client does not support this feature. version=%d", m.Client.Version)
+		}
+	}
+	for _, m := range members {
+		m.Client.Peer.OffsetsReset(&clients.ClientReset{
+			Group: r.Group, Topic: r.Topic, Broker: a.f.Store.Config().Name, Items: slices.Clone(items), Timestamp: r.Timestamp, Force: r.Force,
+			ForC: m.Client.Language == "CPP",
+		})
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package admin
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/retention"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/dedup"
+)
+
+// attribute is what a topic attribute may be; see RocketMQ's TopicAttributes.
+type attribute struct {
+	values []string // possible values; empty: a number from min to max
+	min    int64
+	max    int64
+	fixed  bool // can't be changed or removed
+	text   bool // checked with the others that it goes with
+}
+
+var topicAttributes = map[string]attribute{
+	"queue.type":                      {values: []string{"SimpleCQ", "BatchCQ"}, fixed: true},
+	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}, fixed: true},
+	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
+	"reserve.time":                    {min: -1, max: 1<<63 - 1},
+	"lite.topic.expiration":           {min: -1, max: 43200},
+	dedup.AttributeMode:               {text: true},
+	dedup.AttributeTime:               {text: true},
+	dedup.AttributeCount:              {text: true},
+	retention.AttributeRetentionTime:  {text: true},
+	retention.AttributeRetentionBytes: {text: true},
+}
+
+// unbuilt lists values that would change how messages are kept, which this version does not do.
+var unbuilt = map[string]string{"queue.type": "BatchCQ"}
+
+// changeAttributes applies changes "+key" → value and "-key" → "" to a topic's
+// attributes. The result is nil when there are none.
+func changeAttributes(old, changes map[string]string, creating bool) (map[string]string, error) {
+	out := maps.Clone(old)
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		value := changes[key]
+		if key == "" || key[0] != '+' && key[0] != '-' {
+			return nil, refusal.New(refusal.Internal, "wrong format key: %s: it begins with + or -", key)
+		}
+		name := key[1:]
+		a, known := topicAttributes[name]
+		_, twice := changes[otherSign(key)]
+		switch {
+		case twice:
+			return nil, refusal.New(refusal.Internal, "key duplication: %s", name)
+		case !known:
+			return nil, refusal.New(refusal.Internal, "attribute %q is not known; there are %s", name, strings.Join(slices.Sorted(maps.Keys(topicAttributes)), ", "))
+		case strings.HasPrefix(key, "-") && creating:
+			return nil, refusal.New(refusal.Internal, "only add attribute is supported while creating topic. key: %s", name)
+		case strings.HasPrefix(key, "-"):
+			if _, set := out[name]; !set {
+				return nil, refusal.New(refusal.Internal, "attempt to delete a nonexistent key: %s", name)
+			}
+			if a.fixed {
+				return nil, refusal.New(refusal.Internal, "attempt to update an unchangeable attribute. key: %s", name)
+			}
+			delete(out, name)
+			continue
+		case !a.allows(value):
+			return nil, refusal.New(refusal.Internal, "value %q is not possible for attribute %s: it is %s", value, name, a.possible())
+		case a.fixed && !creating:
+			return nil, refusal.New(refusal.Internal, "attempt to update an unchangeable attribute. key: %s", name)
+		case unbuilt[name] == value && value != "":
+			return nil, refusal.New(refusal.Internal, "attribute %s=%s is not supported by this version", name, value)
+		}
+		if out == nil {
+			out = map[string]string{}
+		}
+		out[name] = value
+	}
+	if len(out) == 0 {
+		return nil, nil
+	}
+	return out, nil
+}
+
+// otherSign is the key that asks for the opposite.
+func otherSign(key string) string {
+	if key[0] == '+' {
+		return "-" + key[1:]
+	}
+	return "+" + key[1:]
+}
+
+// possible tells what the value may be.
+func (a attribute) possible() string {
+	if len(a.values) > 0 {
+		return "one of " + strings.Join(a.values, ", ")
+	}
+	return fmt.Sprintf("a number from %d to %d", a.min, a.max)
+}
+
+func (a attribute) allows(value string) bool {
+	if a.text {
+		return true
+	}
+	if len(a.values) > 0 {
+		return slices.Contains(a.values, value)
+	}
+	n, err := strconv.ParseInt(value, 10, 64)
+	return err == nil && n >= a.min && n <= a.max
+}
+
+var groupAttributes = map[string][]string{clients.AttributeProgress: {"client", "server"}, clients.AttributeRetry: {"off", "member"}}
+
+// changeGroupAttributes applies "+key" → value and "-key" → "" to the attributes of a group. Other keys say what all of them are to be.
+func changeGroupAttributes(old, changes map[string]string) (map[string]string, error) {
+	if len(changes) == 0 {
+		return old, nil
+	}
+	out, signed := map[string]string{}, false
+	for key := range changes {
+		signed = signed || key != "" && (key[0] == '+' || key[0] == '-')
+	}
+	if signed {
+		maps.Copy(out, old)
+	}
+	for key, value := range changes {
+		name := strings.TrimPrefix(key, "+")
+		if signed && strings.HasPrefix(key, "-") {
+			delete(out, key[1:])
+			continue
+		}
+		if values, ok := groupAttributes[name]; ok && value != values[0] && value != values[1] {
+			return nil, refusal.New(refusal.InvalidParameter, "value %q is not possible for attribute %s: it is %s or %s", value, name, values[0], values[1])
+		}
+		out[name] = value
+	}
+	if len(out) == 0 {
+		return nil, nil
+	}
+	return out, nil
+}

@@ -1,0 +1,2 @@
+// Package admin has what administrators ask for and change: topics, groups, offsets, messages and connected clients.
+package admin

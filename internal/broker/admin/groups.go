@@ -1,0 +1,105 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// maxForbidden bounds the topics that a group is forbidden.
+const maxForbidden = 10_000
+
+// ForbidTopic says whether a group may read a topic. That holds for pulls that wait already, too.
+func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden bool) error {
+	if _, ok := a.f.Store.Topic(topic); !ok {
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+	}
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	g, ok := a.f.Store.Group(group)
+	if !ok {
+		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
+	}
+	at, is := slices.BinarySearch(g.Forbidden, topic)
+	switch {
+	case is == forbidden:
+		return nil
+	case is:
+		g.Forbidden = slices.Delete(slices.Clone(g.Forbidden), at, at+1)
+	case len(g.Forbidden) >= maxForbidden:
+		return refusal.New(refusal.InvalidParameter, "group %s is forbidden %d topics already, which is the limit", group, maxForbidden)
+	default:
+		g.Forbidden = slices.Insert(slices.Clone(g.Forbidden), at, topic)
+	}
+	return a.f.Store.Do(ctx, &entry.PutGroup{Group: g, Actor: a.caller.Actor()})
+}
+
+// PutGroup creates or changes a group.
+func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
+	if err := message.ValidGroup(g.Name); err != nil {
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+	}
+	if g.RetryQueues > maxQueues || g.RetryQueues < 0 {
+		return refusal.New(refusal.InvalidParameter, "group %s: %d retry queues, 0 to %d are possible", g.Name, g.RetryQueues, maxQueues)
+	}
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	old, ok := a.f.Store.Group(g.Name)
+	if !ok {
+		if err := a.f.Registry.CheckGroups(g.Name, 0); err != nil {
+			return err
+		}
+	}
+	attributes, err := changeGroupAttributes(old.Attributes, g.Attributes)
+	if err != nil {
+		return err
+	}
+	g.Attributes, g.Forbidden = attributes, old.Forbidden // what is forbidden has an order of its own: ForbidTopic
+	if ok && old.Equal(&g) {
+		return nil
+	}
+	commands := []entry.Command{&entry.PutGroup{Group: g, Actor: a.caller.Actor()}}
+	retry, ok := a.f.Store.Topic(message.RetryTopic(g.Name)) // grows with the group (C067)
+	if grow := ok && retry.WriteQueues < g.RetryQueues; grow {
+		retry.ReadQueues, retry.WriteQueues = max(retry.ReadQueues, g.RetryQueues), g.RetryQueues
+		commands = append(commands, &entry.PutTopic{Topic: retry, Actor: a.caller.Actor()})
+	}
+	return a.f.Store.Do(ctx, commands...)
+}
+
+// DeleteGroup removes a group, and its offsets if asked to.
+func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	defer a.f.Pulling.Forget(name, "")
+	commands := []entry.Command{&entry.DeleteGroup{Name: name, CleanOffsets: cleanOffsets, Actor: a.caller.Actor()}}
+	if cleanOffsets {
+		defer a.f.Clients.ForgetSubgroups(name)
+		a.f.Store.Shard.RLock()
+		for _, m := range a.f.Store.MembersOf(name) {
+			commands = append(commands, &entry.DeleteGroup{Name: m, CleanOffsets: true, Actor: a.caller.Actor()})
+		}
+		a.f.Store.Shard.RUnlock()
+	}
+	return a.f.Store.Do(ctx, commands...)
+}
+
+// SetPopMode says how the members of a group consume a topic that ask the server.
+func (a *Admin) SetPopMode(ctx context.Context, m *entry.PopMode) error {
+	m.Actor = a.caller.Actor()
+	return a.f.Popping.SetPopMode(ctx, m)
+}
+
+// PopModes lists what was set with SetPopMode, in no order.
+func (a *Admin) PopModes() []entry.PopMode { return a.f.Popping.PopModes() }
+
+// PopsWaiting is how many pops of a group wait for messages of a queue of a topic (-1: of any).
+func (a *Admin) PopsWaiting(group, topic string, queue int32) int32 {
+	return a.f.Popping.PopsWaiting(group, topic, queue)
+}
+
+// TopicsOf lists the topics in which a group has offsets.
+func (a *Admin) TopicsOf(group string) []string { return a.f.Store.TopicsOf(group) }

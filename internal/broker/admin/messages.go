@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/message"
+)
+
+// Query looks for messages by a key or tag. Nothing found is no error.
+func (a *Admin) Query(ctx context.Context, q *search.Query) (search.Result, error) {
+	return a.f.Search.Query(ctx, q)
+}
+
+// Record reads the stored bytes of the message at a position; the reason is NoMessage when none begins there.
+func (a *Admin) Record(pos message.Position) ([]byte, error) {
+	raw, _, err := a.f.Store.RecordAt(pos)
+	return raw, err
+}
+
+// SearchOffset is [store.Store.SearchOffset]. The caller may go on reading there.
+func (a *Admin) SearchOffset(ctx context.Context, topic string, queue int32, ms int64, upper bool) (message.QueueOffset, error) {
+	at, err := a.f.Store.SearchOffset(ctx, topic, queue, ms, upper)
+	if err == nil {
+		a.f.Pulling.Answered([]byte(topic), queue, at, a.caller.Client())
+	}
+	return at, err
+}
+
+// Timers lists messages that wait for their time.
+func (a *Admin) Timers(q timers.Query) (timers.List, error) { return a.f.Timers.List(q) }
+
+// Timer lists the one at a position, if it still waits.
+func (a *Admin) Timer(at message.Position) (timers.List, error) { return a.f.Timers.Timer(at) }
+
+// Transactions lists up to limit open transactions behind a position, of a group of producers ("": of all).
+func (a *Admin) Transactions(behind message.Position, group string, limit int) transactions.List {
+	return a.f.Transactions.List(behind, group, limit)
+}
+
+// ResumeTransaction has the producer asked again about the message at a position, whose transaction was given up.
+func (a *Admin) ResumeTransaction(ctx context.Context, stale message.Position) error {
+	return a.f.Transactions.Resume(ctx, stale, a.caller.Actor())
+}
+
+// TrimQueues has the queues forget at once what retention has given up.
+func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
+
+// DropExpired gives up at once what retention would give up next, and says whether there was anything.
+func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
+	return a.f.Retention.DropExpired(ctx, a.caller.Actor())
+}

@@ -1,0 +1,227 @@
+package admin
+
+import (
+	"context"
+	"math"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/message"
+)
+
+// resetByClients has the members of a group set their offsets themselves, as RocketMQ did before its brokers could. Unless
+// it is forced, it only goes back. The offsets are stored here too, so that the log says who wanted it.
+func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []entry.QueueAt) ([]entry.QueueAt, error) {
+	members := a.f.Clients.Members(r.Group)
+	if len(members) == 0 {
+		return nil, refusal.New(refusal.NotOnline, "Consumer not online, so can not reset offset, Group: %s Topic: %s Timestamp: %d", r.Group, r.Topic, r.Timestamp)
+	}
+	a.f.Store.Shard.RLock()
+	t := a.f.Store.Offsets.Of([]byte(r.Group), []byte(r.Topic))
+	for i := range items {
+		at := t.At(items[i].Queue)
+		if at == offset.None {
+			a.f.Store.Shard.RUnlock()
+			return nil, refusal.New(refusal.Internal, "THe consumer group <%s> not exist: it has no offset in queue %d of %s", r.Group, items[i].Queue, r.Topic)
+		}
+		if !r.Force {
+			items[i].Offset = min(items[i].Offset, at)
+		}
+	}
+	a.f.Store.Shard.RUnlock()
+	if err := a.tellReset(members, r, items); err != nil {
+		return nil, err
+	}
+	if err := a.f.Pulling.ResetOffset(ctx, r.Group, r.Topic, items, false, a.caller.Actor()); err != nil {
+		return nil, err
+	}
+	a.f.Pulling.Forget(r.Group, r.Topic)
+	return items, nil
+}
+
+// CloneRequest is an administrator's order to give one group the offsets of another.
+type CloneRequest struct {
+	From, To string
+	Topic    string // "": all in which From has offsets
+	// Offline: also topics that the connected members of To do not subscribe.
+	Offline bool
+}
+
+// CloneOffsets gives a group the offsets of another, in one step. Connected members follow with their next pulls. It says
+// in how many queues.
+func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, err error) {
+	if r.From == r.To {
+		return 0, refusal.New(refusal.InvalidParameter, "group %s cannot be cloned to itself", r.From)
+	}
+	if _, ok := a.f.Store.Group(r.From); !ok {
+		return 0, refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", r.From)
+	}
+	topics := []string{r.Topic}
+	if r.Topic == "" {
+		topics = a.f.Store.TopicsOf(r.From)
+	} else if _, ok := a.f.Store.Topic(r.Topic); !ok {
+		return 0, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
+	}
+	if err := a.f.Registry.EnsureGroups(ctx, []string{r.To}); err != nil {
+		return 0, err
+	}
+	online := len(a.f.Clients.Members(r.To)) > 0
+	var resets []*entry.ResetOffsets
+	for _, topic := range topics {
+		if online && !r.Offline && a.f.Clients.SubscriptionOf(r.To, topic) == nil {
+			continue
+		}
+		if items := a.f.Store.Committed(r.From, topic); len(items) > 0 {
+			if err := a.f.Store.MaySubscribe(r.To, topic); err != nil {
+				return 0, err
+			}
+			resets = append(resets, &entry.ResetOffsets{Group: r.To, Topic: topic, Items: items, Pending: online, Actor: a.caller.Actor()})
+			queues += len(items)
+		}
+	}
+	if err := a.f.Pulling.Reset(ctx, resets...); err != nil {
+		return 0, err
+	}
+	return queues, nil
+}
+
+// NoCorrection is what a queue's correction is when the group that is compared is behind all others.
+const NoCorrection message.QueueOffset = math.MaxInt64
+
+// Corrections tells for each queue of a topic the smallest offset of all groups but those left out, as far as its message
+// is still there; NoCorrection where group itself is not as far. (RocketMQ: queryCorrectionOffset; there, groups that are
+// left out lose their offsets.)
+func (a *Admin) Corrections(topic, group string, without []string) (map[int32]message.QueueOffset, error) {
+	if _, ok := a.f.Store.Topic(topic); !ok {
+		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+	}
+	skip := map[string]bool{}
+	for _, g := range without {
+		skip[g] = true
+	}
+	out := map[int32]message.QueueOffset{}
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	queues := a.f.Store.Queues.Topic([]byte(topic))
+	if queues == nil {
+		return out, nil
+	}
+	for _, g := range a.f.Store.Offsets.GroupsOf(topic) {
+		if skip[g] {
+			continue
+		}
+		t := a.f.Store.Offsets.Of([]byte(g), []byte(topic))
+		for _, q := range queues.Queues {
+			if at := t.At(q.ID()); at != offset.None && at >= q.Min() {
+				if least, ok := out[q.ID()]; !ok || at < least {
+					out[q.ID()] = at
+				}
+			}
+		}
+	}
+	t := a.f.Store.Offsets.Of([]byte(group), []byte(topic))
+	for id, least := range out {
+		if at := t.At(id); at != offset.None && least > at {
+			out[id] = NoCorrection
+		}
+	}
+	return out, nil
+}
+
+// checkReset says what is wrong with whose offsets are to be reset: a group's, or a member's.
+func (a *Admin) checkReset(name string) error {
+	g, ok := a.f.Store.Group(name)
+	if of, _, member := store.SplitMember(name); member {
+		if g, ok = a.f.Store.Group(of); ok && g.Attributes[clients.AttributeProgress] != "server" {
+			return refusal.New(refusal.InvalidParameter, "the members of group %s keep their progress themselves (attribute %s)", of, clients.AttributeProgress)
+		}
+	}
+	if !ok {
+		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", name)
+	}
+	return nil
+}
+
+// GroupOffset is an offset that a group has committed.
+type GroupOffset struct {
+	Group, Topic string
+	Queue        int32
+	Offset       message.QueueOffset
+}
+
+// Offsets lists all committed offsets.
+func (a *Admin) Offsets() (out []GroupOffset) {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	for _, group := range a.f.Store.Offsets.Groups() {
+		for _, topic := range a.f.Store.Offsets.TopicsOf(group) {
+			t := a.f.Store.Offsets.Of([]byte(group), []byte(topic))
+			for q := range t.Queues() {
+				if at := t.At(q); at != offset.None {
+					out = append(out, GroupOffset{group, topic, q, at})
+				}
+			}
+		}
+	}
+	return out
+}
+
+// ResetRequest is an administrator's order to continue elsewhere.
+type ResetRequest struct {
+	Group, Topic string
+	QueueID      int32 // negative: all
+	Offset       int64 // -1: by the time
+	Timestamp    int64 // ms; negative: the end
+	Force        bool  // forwards too, where clients do it (Config.ServerReset)
+}
+
+// ResetGroup sets a group's offsets, and makes its members follow with their next pulls.
+func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueAt, error) {
+	t, ok := a.f.Store.Topic(r.Topic)
+	if !ok {
+		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
+	}
+	if err := a.checkReset(r.Group); err != nil {
+		return nil, err
+	}
+	if err := a.f.Store.MaySubscribe(r.Group, r.Topic); err != nil {
+		return nil, err
+	}
+	first, last := int32(0), t.ReadQueues-1
+	if r.QueueID >= 0 {
+		first, last = r.QueueID, r.QueueID
+	}
+	var items []entry.QueueAt
+	for id := first; id <= last; id++ {
+		w, ok := a.f.Store.Window(r.Topic, id)
+		if !ok {
+			return nil, refusal.New(refusal.Internal, "topic %s has no queue %d", r.Topic, id)
+		}
+		at := message.QueueOffset(r.Offset)
+		switch {
+		case r.QueueID >= 0 && r.Offset != -1:
+			if at < w.Low || at > w.High+1 {
+				return nil, refusal.New(refusal.Internal, "Target offset %d not in consume queue range [%d-%d]", at, w.Low, w.High)
+			}
+		case r.Timestamp < 0:
+			at = w.High
+		default:
+			var err error
+			if at, err = a.f.Store.SearchOffset(ctx, r.Topic, id, r.Timestamp, false); err != nil {
+				return nil, err
+			}
+			at = min(max(at, w.Low), w.High)
+		}
+		items = append(items, entry.QueueAt{Queue: id, Offset: at})
+	}
+	if !a.f.Store.Config().ServerReset {
+		return a.resetByClients(ctx, r, items)
+	}
+	if err := a.f.Pulling.Reset(ctx, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: true, Actor: a.caller.Actor()}); err != nil {
+		return nil, err
+	}
+	return items, nil
+}

@@ -1,0 +1,179 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/message"
+)
+
+// QueueStats is what there is in a queue.
+type QueueStats struct {
+	Queue      int32
+	Min, Max   message.QueueOffset
+	LastStored int64 // ms, 0 when empty
+}
+
+// TopicStats tells what there is in each queue of a topic. It may read the disk.
+func (a *Admin) TopicStats(_ context.Context, topic string) ([]QueueStats, error) {
+	t, ok := a.f.Store.Topic(topic)
+	if !ok {
+		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+	}
+	var out []QueueStats
+	for id := range max(t.ReadQueues, t.WriteQueues) {
+		w, ok := a.f.Store.Window(topic, id)
+		if !ok {
+			continue
+		}
+		s := QueueStats{Queue: id, Min: w.Low, Max: w.High}
+		if w.High > w.Low {
+			var err error
+			if s.LastStored, err = w.StoreTime(w.High - 1); err != nil {
+				return nil, err
+			}
+		}
+		out = append(out, s)
+	}
+	return out, nil
+}
+
+// QueueProgress is how far a group is in a queue.
+type QueueProgress struct {
+	Topic        string
+	Queue        int32
+	Max          message.QueueOffset
+	Consumed     message.QueueOffset // the next to be consumed; 0 when nothing was committed
+	Pulled       message.QueueOffset // everything before was given to members; Consumed at least
+	LastConsumed int64               // ms, when the last consumed message was stored; 0 when there is none
+}
+
+// Progress tells how far a group is in topics; without topics, in those it has
+// offsets in (and, if it is connected, subscribes), its retry topic included.
+func (a *Admin) Progress(_ context.Context, group string, topics []string) ([]QueueProgress, error) {
+	if len(topics) == 0 {
+		topics = a.topicsOfGroup(group)
+	}
+	var out []QueueProgress
+	for _, topic := range topics {
+		t, ok := a.f.Store.Topic(topic)
+		if !ok {
+			continue
+		}
+		for id := range t.ReadQueues {
+			w, ok := a.f.Store.Window(topic, id)
+			if !ok {
+				continue
+			}
+			p := QueueProgress{Topic: topic, Queue: id, Max: w.High}
+			a.f.Store.Shard.RLock()
+			at := a.f.Store.Offsets.Of([]byte(group), []byte(topic)).At(id)
+			a.f.Store.Shard.RUnlock()
+			if at != offset.None {
+				p.Consumed = at
+			}
+			p.Pulled = min(max(p.Consumed, a.f.Pulling.Pulled(group, topic, id)), max(p.Max, p.Consumed))
+			if last := p.Consumed - 1; last >= w.Low && last < w.High {
+				var err error
+				if p.LastConsumed, err = w.StoreTime(last); err != nil {
+					return nil, err
+				}
+			}
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+func (a *Admin) topicsOfGroup(group string) []string {
+	topics := a.f.Store.TopicsOf(group)
+	members := a.f.Clients.Members(group)
+	if len(members) == 0 {
+		return topics
+	}
+	return slices.DeleteFunc(topics, func(topic string) bool { // a topic that no member subscribes any more does not count
+		return !slices.ContainsFunc(members, func(m clients.Member) bool { return m.Consumer.Of([]byte(topic)) != nil })
+	})
+}
+
+// GroupsOf lists the groups that have offsets in a topic or whose members subscribe it.
+func (a *Admin) GroupsOf(topic string) []string {
+	a.f.Store.Shard.RLock()
+	groups := slices.DeleteFunc(a.f.Store.Offsets.GroupsOf(topic), store.IsMember)
+	a.f.Store.Shard.RUnlock()
+	for _, g := range a.f.Clients.ConsumerGroups() {
+		if slices.ContainsFunc(a.f.Clients.Members(g), func(m clients.Member) bool { return m.Consumer.Of([]byte(topic)) != nil }) {
+			groups = append(groups, g)
+		}
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}
+
+// GroupProgress is how far a group is in one topic.
+type GroupProgress struct {
+	Group, Topic string
+	Queues       []QueueProgress
+	Rate         float64 // messages a second that it got in the last minute
+}
+
+// AllProgress tells how far all groups are in all topics in which they have offsets, ordered topics only or the others
+// only. Topics that no connected member of a group subscribes are left out.
+func (a *Admin) AllProgress(ctx context.Context, ordered bool) (out []GroupProgress, err error) {
+	groups, _, _ := a.f.Registry.Groups()
+	for _, g := range groups {
+		for _, topic := range a.topicsOfGroup(g.Name) {
+			if t, ok := a.f.Store.Topic(topic); !ok || t.Order != ordered {
+				continue
+			}
+			queues, err := a.Progress(ctx, g.Name, []string{topic})
+			if err != nil {
+				return nil, err
+			}
+			if len(queues) > 0 {
+				out = append(out, GroupProgress{g.Name, topic, queues, a.f.Meters.GetRate(g.Name, []string{topic})})
+			}
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+// GroupLag is how far a group is behind in a topic.
+type GroupLag struct {
+	Group, Topic string
+	Messages     int64 // stored, and not consumed yet
+	Members      int   // of the group, connected
+	Lost         int64 // given up by retention before the group had consumed them
+}
+
+// Lags tells how far the groups are behind in the topics in which they have offsets, of the limit pairs with the most
+// messages; left is how many pairs there are beside those. Pairs come in the order of their names.
+func (a *Admin) Lags(limit int) (list []GroupLag, left int) {
+	for _, p := range a.f.Store.Pairs("") { // the lock is taken for each, so that folding goes on
+		l := GroupLag{Group: p.Group, Topic: p.Topic}
+		var ok bool
+		if l.Messages, l.Lost, ok = a.f.Store.Lag(l.Group, l.Topic); ok {
+			list = append(list, l)
+		}
+	}
+	if limit = max(limit, 0); len(list) > limit {
+		left = len(list) - limit
+		slices.SortStableFunc(list, func(x, y GroupLag) int { return cmp.Compare(y.Messages, x.Messages) })
+		list = list[:limit]
+		slices.SortFunc(list, func(x, y GroupLag) int {
+			return cmp.Or(cmp.Compare(x.Group, y.Group), cmp.Compare(x.Topic, y.Topic))
+		})
+	}
+	for i := range list {
+		list[i].Members = a.f.Clients.Size(list[i].Group)
+	}
+	return list, left
+}

@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/message"
+)
+
+// call is a blocking request: the calling goroutine drives a Loop of its own, whose only connection keeps the answer.
+type call struct {
+	loop   *Loop
+	woken  chan struct{}
+	resume chan func() // a request goes on in one way at a time
+	done   chan error  // the result is complete
+	result result
+}
+
+// result is the answer of any request.
+type result struct {
+	sent              sending.Sent
+	pulled            pulling.Result
+	records           []message.Record
+	received          Received
+	outcome           pulling.Committed
+	offset            message.QueueOffset
+	popped, invisible int64
+	key               string
+}
+
+var errClosed = refusal.New(refusal.Unavailable, "the broker is shutting down")
+
+// call serves a request and waits for its answer.
+func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, error) {
+	if err := b.awaitRoom(ctx, false); err != nil {
+		return result{}, err
+	}
+	c, ok := b.calls.Get().(*call)
+	if !ok {
+		c = &call{woken: make(chan struct{}, 1), resume: make(chan func(), 1), done: make(chan error, 1)}
+		c.loop = b.NewLoop(ctx, Driver{Wake: c.wake})
+	}
+	c.loop.ctx = ctx
+	c.pass(func() { serve(c.loop, Reply{Conn: c}) })
+	for {
+		select {
+		case err := <-c.done:
+			a := c.result
+			c.result, c.loop.ctx = result{}, nil
+			b.calls.Put(c)
+			if err != nil && ctx.Err() != nil { // a task has ended with it
+				err = context.Cause(ctx)
+			}
+			return a, err
+		case <-c.woken:
+			c.pass(func() {})
+		case f := <-c.resume:
+			c.pass(f)
+		case <-ctx.Done(): // the answer may still come, so c is not used again
+			c.loop.Forget(c)
+			return result{}, context.Cause(ctx)
+		case <-b.closed:
+			c.loop.Forget(c)
+			return result{}, errClosed
+		}
+	}
+}
+
+// awaitRoom waits while the disk is far behind: see [Loop.Crowded].
+func (b *Broker) awaitRoom(ctx context.Context, messages bool) error {
+	if b.store.Shard.Crowded(messages) {
+		relieved := make(chan struct{})
+		b.store.Shard.Relieved(func() { close(relieved) })
+		select {
+		case <-relieved:
+		case <-ctx.Done():
+		case <-b.closed:
+		}
+	}
+	select {
+	case <-b.closed:
+		return errClosed
+	default:
+		return context.Cause(ctx)
+	}
+}
+
+// pass runs one pass. The views are given back also if serve panics.
+func (c *call) pass(serve func()) {
+	c.loop.Begin()
+	defer func() {
+		for again := true; again; again = c.loop.Flush() {
+			c.loop.Submit()
+		}
+	}()
+	serve()
+}
+
+func (c *call) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default:
+	}
+}
+
+// Full implements Flow.
+func (*call) Full() bool { return false }
+
+// Room implements Flow.
+func (*call) Room(int) bool { return true }
+
+// HalfClosed implements Flow.
+func (*call) HalfClosed() bool { return false }
+
+// Later implements Flow.
+func (c *call) Later(f func()) { c.resume <- f }
+
+// Run implements Flow.
+func (c *call) Run(f func()) bool {
+	c.resume <- f
+	return true
+}
+
+// Refused implements Conn.
+func (c *call) Refused(_ Reply, why *refusal.Error) { c.done <- why }
+
+// Done implements Conn.
+func (c *call) Done(Reply) { c.done <- nil }
+
+// Sent implements Conn.
+func (c *call) Sent(_ Reply, sent *sending.Sent) { c.answer(result{sent: sent.Clone()}) }
+
+// Recalled implements Conn.
+func (c *call) Recalled(_ Reply, key string) { c.answer(result{key: key}) }
+
+// Renewed implements Conn.
+func (c *call) Renewed(_ Reply, popped, invisible int64) {
+	c.answer(result{popped: popped, invisible: invisible})
+}
+
+// Committed implements Conn.
+func (c *call) Committed(_ Reply, outcome pulling.Committed) { c.answer(result{outcome: outcome}) }
+
+// Offset implements Conn.
+func (c *call) Offset(_ Reply, at message.QueueOffset) { c.answer(result{offset: at}) }
+
+// Pulled implements Conn.
+func (c *call) Pulled(_ Reply, got *pulling.Pulled) error {
+	records, err := parseRecords(got.AppendRecords(make([]byte, 0, got.Bytes())))
+	if err == nil {
+		c.answer(result{pulled: got.Result, records: records})
+	}
+	return err
+}
+
+// Received implements Conn.
+func (c *call) Received(_ Reply, got *popping.Popped) error {
+	a := Received{Rest: got.Rest, More: got.More, Full: got.Full, Crowded: got.Crowded}
+	for i, part := range got.Parts {
+		if part.Void {
+			a.More = true
+			continue
+		}
+		records, err := parseRecords(got.AppendRecords(nil, i))
+		if err != nil {
+			return err
+		}
+		for k, rec := range records {
+			d := Delivery{Record: rec, Receipt: got.Receipt(i, got.Offsets(i)[k]), Attempts: rec.ReconsumeTimes + part.Count}
+			d.Record.Topic = d.Receipt.Topic
+			a.Messages = append(a.Messages, d)
+		}
+	}
+	c.answer(result{received: a})
+	return nil
+}
+
+func (c *call) answer(a result) {
+	c.result = a
+	c.done <- nil
+}
+
+// parseRecords takes apart what AppendRecords has returned.
+func parseRecords(raw []byte, err error) (records []message.Record, _ error) {
+	for err == nil && len(raw) > 0 {
+		var rec message.Record
+		var n int
+		n, err = rec.Parse(raw)
+		records, raw = append(records, rec), raw[n:]
+	}
+	return records, err
+}

@@ -1,0 +1,62 @@
+package clients
+
+import (
+	"cmp"
+	"net/netip"
+	"sync/atomic"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Caller is who makes a request. A door keeps one for each connection and passes it with every call. Any goroutine may use it.
+type Caller struct {
+	Protocol string         // by which it has come
+	User     string         // who it is known to be; "": anonymous
+	Addr     netip.AddrPort // where it is
+	Host     netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
+	Peer     Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
+
+	client atomic.Pointer[Client]
+	name   atomic.Pointer[callerName]
+
+	// What Senders knows of it.
+	sender atomic.Int64     // txn.Sender; 0 before the first heartbeat, which may come after the first send, or never (VIP port)
+	listed atomic.Bool      // it has brought a half message, or has ended
+	left   atomic.Bool      // a producer has unregistered: from then on only heartbeats say who is there
+	asked  atomic.Int64     // ms, when it got the first check since its last answer; 0: it got none
+	from   message.Position // none of its half messages lies before; set when it is listed
+}
+
+// callerName is what Actor says as long as the caller is one client.
+type callerName struct {
+	of   *Client
+	text string
+}
+
+// Client is who its last heartbeat has said that it is; nil before the first one.
+func (c *Caller) Client() *Client { return c.client.Load() }
+
+// Actor is how the log names the caller when it changes something.
+func (c *Caller) Actor() string {
+	client := c.Client()
+	if n := c.name.Load(); n != nil && n.of == client {
+		return n.text
+	}
+	n := &callerName{client, Actor(client, c.Addr)}
+	switch {
+	case !c.Addr.IsValid(): // it is in this process
+		n.text = cmp.Or(c.User, client.Name(), c.Protocol)
+	case c.User != "":
+		n.text = c.User + " (" + n.text + ")"
+	}
+	c.name.Store(n)
+	return n.text
+}
+
+// Actor is how the log names a client at an address; c may be nil.
+func Actor(c *Client, from netip.AddrPort) string {
+	if c == nil {
+		return from.String()
+	}
+	return c.ID + " at " + from.String()
+}

@@ -1,0 +1,100 @@
+package clients
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/filter"
+)
+
+// Name names a client; it is empty for one that has not said who it is.
+func (c *Client) Name() string {
+	if c == nil {
+		return ""
+	}
+	return c.ID
+}
+
+// Message models of a consumer group.
+const (
+	Clustering   = "CLUSTERING"
+	Broadcasting = "BROADCASTING"
+)
+
+// Client is a connected client that has sent a heartbeat.
+type Client struct {
+	ID       string
+	Language string
+	Version  int32
+	Peer     Peer
+
+	Commits  atomic.Bool // it says how far it is as a member that broadcasts
+	Balances atomic.Bool // it has asked with whom it divides queues
+	Gone     atomic.Bool // its connection has ended, or it has been silent for too long
+
+	// What follows belongs to the table.
+	seen      time.Time
+	consumers map[string]*Consumer
+	producers map[string]struct{}
+}
+
+// Consumer is what a client said of its membership in a group. Immutable.
+type Consumer struct {
+	Group         string
+	Type          string // CONSUME_ACTIVELY, CONSUME_PASSIVELY, CONSUME_POP
+	Model         string
+	From          string // CONSUME_FROM_LAST_OFFSET …
+	UnitMode      bool
+	Subscriptions []Subscription
+
+	subgroup string // see subgroupName
+}
+
+// Subscription is what a consumer wants of a topic. Immutable.
+type Subscription struct {
+	Topic      string
+	Type       string // TAG or another type of expression
+	Expression string
+	Version    int64
+	// ByClass says that the client filters by itself, with a class of its own: obsolete.
+	ByClass bool
+
+	Filter  filter.Filter // what Beat makes of the expression
+	refused error         // why it makes nothing of it
+}
+
+// Same says whether two subscriptions of a topic want the same.
+func (s *Subscription) Same(o *Subscription) bool {
+	return s.Expression == o.Expression && s.Type == o.Type && s.ByClass == o.ByClass
+}
+
+// Of is the consumer's subscription of a topic.
+func (c *Consumer) Of(topic []byte) *Subscription {
+	for i := range c.Subscriptions {
+		if c.Subscriptions[i].Topic == string(topic) {
+			return &c.Subscriptions[i]
+		}
+	}
+	return nil
+}
+
+// newer keeps those of the old subscriptions whose version is the higher one.
+func (c *Consumer) newer(n *Consumer) *Consumer {
+	for i, s := range n.Subscriptions {
+		if o := c.Of([]byte(s.Topic)); o != nil && o.Version > s.Version {
+			n.Subscriptions[i] = *o
+		}
+	}
+	return n
+}
+
+func (c *Consumer) sameTopics(n *Consumer) bool {
+	return len(c.Subscriptions) == len(n.Subscriptions) && !slices.ContainsFunc(n.Subscriptions, func(s Subscription) bool {
+		o := c.Of([]byte(s.Topic))
+		return o == nil || !o.Same(&s)
+	})
+}
+
+// maxClient is the length in bytes up to which a client id is stored, with a lock or a member's progress.
+const maxClient = 255

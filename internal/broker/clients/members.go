@@ -1,0 +1,182 @@
+package clients
+
+import (
+	"bytes"
+	"cmp"
+	"net/netip"
+	"slices"
+)
+
+// Producer is a connected producer as an administrator sees it.
+type Producer struct {
+	*Client
+	Seen int64 // ms, the last heartbeat
+}
+
+// AllProducers lists the connected producers by group.
+func (t *Table) AllProducers() map[string][]Producer {
+	out := map[string][]Producer{}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for group, clients := range t.producers {
+		for c := range clients {
+			out[group] = append(out[group], Producer{c, c.seen.UnixMilli()})
+		}
+		slices.SortFunc(out[group], func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
+	}
+	return out
+}
+
+// SubscriptionOf is what the members of a group want of a topic; nil when none of them subscribes it.
+func (t *Table) SubscriptionOf(group, topic string) *Subscription {
+	for _, m := range t.Members(group) {
+		if s := m.Consumer.Of([]byte(topic)); s != nil {
+			return s
+		}
+	}
+	return nil
+}
+
+// Requester finds the client that a reply is for: the connection with this client
+// id and a producer that was heard of last; nil when there is none.
+func (t *Table) Requester(id string) (newest *Client) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for c := range t.asking[id] {
+		if newest == nil || c.seen.After(newest.seen) {
+			newest = c
+		}
+	}
+	return newest
+}
+
+// Member is a member of a group as an administrator sees it.
+type Member struct {
+	Client   *Client
+	Consumer *Consumer
+}
+
+// Members lists the connected members of a consumer group, by client id.
+func (t *Table) Members(name string) []Member {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	out := make([]Member, 0, len(t.groups[name]))
+	for c := range t.groups[name] {
+		out = append(out, Member{c, c.consumers[name]})
+	}
+	slices.SortFunc(out, func(a, b Member) int { return bytes.Compare([]byte(a.Client.ID), []byte(b.Client.ID)) })
+	return out
+}
+
+// MemberIDs lists the client ids of a group, each once.
+func (t *Table) MemberIDs(name string) []string {
+	var ids []string
+	for _, m := range t.Members(name) {
+		ids = append(ids, m.Client.ID)
+	}
+	return slices.Compact(ids)
+}
+
+// Producers lists the connected clients of a producer group.
+func (t *Table) Producers(name string) (out []*Client) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for c := range t.producers[name] {
+		out = append(out, c)
+	}
+	slices.SortFunc(out, func(a, b *Client) int { return bytes.Compare([]byte(a.ID), []byte(b.ID)) })
+	return out
+}
+
+// Produces says whether a producer of a group is connected.
+func (t *Table) Produces(group string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.producers[group]) > 0
+}
+
+// ConsumerGroups lists the groups that have connected members.
+func (t *Table) ConsumerGroups() (out []string) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for g := range t.groups {
+		out = append(out, g)
+	}
+	slices.Sort(out)
+	return out
+}
+
+// At finds the member of a group at an address, of several the one that reads a queue; nil when there is none. It is not sure when they belong to
+// different subgroups that subscribe the topic (nil: any).
+func (t *Table) At(group string, topic []byte, addr netip.Addr, reader func(name string) *Client) (found *Client, sure bool) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	members := t.groups[group]
+	if len(members) == 0 {
+		return nil, true
+	}
+	s, name := t.splits[group], ""
+	for c := range members {
+		n, own := c.consumers[group], group
+		if s.Has(n.subgroup) {
+			own = n.subgroup
+		}
+		if c.Peer.Addr().Addr() != addr || own != group && topic != nil && n.Of(topic) == nil {
+			continue
+		}
+		if found != nil && own != name {
+			return nil, false
+		}
+		if found == nil || reader(own) == c {
+			found, name = c, own
+		}
+	}
+	return found, true
+}
+
+// Asker is the client that asks about a group and a topic (nil: any): the caller's, or for a connection without a heartbeat a member at its address, or nil.
+func (t *Table) Asker(group string, topic []byte, caller *Caller) *Client {
+	c := caller.Client()
+	if c == nil && t.Role(nil, group).Split != nil { // else all are told the same
+		c, _ = t.At(group, topic, caller.Addr.Addr(), func(string) *Client { return nil })
+	}
+	return c
+}
+
+// Newest finds a member of a group by its client id: of several, the one that was heard of last; nil when there is none.
+func (t *Table) Newest(group, id string) (found *Client) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for c := range t.groups[group] {
+		if c.ID == id && (found == nil || c.seen.After(found.seen)) {
+			found = c
+		}
+	}
+	return found
+}
+
+// Size is how many members of a group are connected.
+func (t *Table) Size(group string) int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.groups[group])
+}
+
+// Counts say who is connected.
+type Counts struct {
+	Clients        int // that have sent a heartbeat
+	Consumers      int // memberships in consumer groups
+	ConsumerGroups int // with members
+	ProducerGroups int // with members
+}
+
+// Counts counts them.
+func (t *Table) Counts() Counts {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	n := Counts{Clients: len(t.all), ConsumerGroups: len(t.groups), ProducerGroups: len(t.producers)}
+	for _, members := range t.groups {
+		n.Consumers += len(members)
+	}
+	return n
+}

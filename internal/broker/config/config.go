@@ -1,0 +1,95 @@
+package config
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Config is what an operator can set, also while the broker runs.
+type Config struct {
+	Cluster string
+	Name    string // of the broker: the shard's name
+	Region  string // property MSG_REGION
+	TraceOn bool
+
+	MaxMessageBytes  int
+	AutoCreateTopics bool
+	AutoCreateGroups bool
+	DefaultQueues    int32 // of TBW102, so of topics made by a send
+	Permission       int32 // bits 2 WRITE, 4 READ
+	DelayLevels      []time.Duration
+	CheckTypes       bool          // messages are refused whose type is not that of their topic
+	MixedTypes       bool          // topics may have the type MIXED
+	MaxTimer         time.Duration // how far ahead a message may be timed
+	MaxTimers        int           // messages that wait for their time, without retries
+
+	TransactionTimeout  time.Duration // until a producer is asked about a half message that names no immunity
+	TransactionInterval time.Duration // until it is asked again
+	TransactionChecks   int           // so often the sender is asked
+	MaxTransactions     int           // half messages that nobody has decided
+	RejectTransactions  bool          // half messages are refused
+
+	MaxPullBytes     int           // of one answer; at least one message is returned
+	MaxPullMessages  int           // of one answer, whatever the client asks for
+	MaxScan          int           // index entries looked at by one pull that filters
+	MaxScanBytes     int           // of records and their properties looked at by one pull that filters; one record is in any case
+	MaxWaiters       int           // waiting pulls and pops
+	MaxPopped        int           // messages of one queue that a group has popped and not acknowledged
+	MaxDedup         int           // messages in the windows of all topics that are stored once
+	MaxLights        int           // light queues
+	MaxTopics        int           // with those that are made by use
+	MaxGroups        int           // of consumers
+	MaxSubscriptions int           // pairs of group and topic
+	MaxReplies       int           // of consumers on their way to who asked
+	StoreReplies     bool          // in their topic, besides giving them to who asked
+	LockLease        time.Duration // of a queue lock
+	ClientExpiry     time.Duration // of a client without heartbeat
+	ServerReset      bool          // offsets are reset here, and pulls follow; else the members are told to do it
+
+	ColdReads       int   // pulls that read the disk at a time
+	ColdBytesPerSec int64 // budget of reads that are not in memory; 0 = none
+	RetentionTime   time.Duration
+	RetentionBytes  int64                                     // 0 = none
+	CompactionLag   time.Duration                             // age at which messages with a newer one of their key go, where a topic says so
+	DiskMaxUse      float64                                   // share of the disk above which the oldest segments go
+	DiskStopUse     float64                                   // share of the disk above which sends are refused
+	RetentionPeriod time.Duration                             // between two looks at the disk and the age of the log
+	StoreHost       func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
+}
+
+// Defaults of a broker as RocketMQ's clients expect them.
+func Defaults() Config {
+	return Config{
+		Cluster: "DefaultCluster", Name: "broker-a", Region: "DefaultRegion", TraceOn: true,
+		MaxMessageBytes: 4 << 20, AutoCreateTopics: true, AutoCreateGroups: true, DefaultQueues: 8, Permission: 6,
+		DelayLevels: DefaultDelayLevels(), MaxTimer: 40 * 24 * time.Hour, MaxTimers: 100_000_000,
+		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15, MaxTransactions: 1_000_000,
+		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
+		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
+		ColdReads: 4, RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
+		StoreHost: func(local netip.AddrPort) netip.AddrPort { return local },
+	}
+}
+
+// DefaultDelayLevels are RocketMQ's 18 levels.
+func DefaultDelayLevels() []time.Duration {
+	d := []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 30 * time.Second}
+	for m := 1; m <= 10; m++ {
+		d = append(d, time.Duration(m)*time.Minute)
+	}
+	return append(d, 20*time.Minute, 30*time.Minute, time.Hour, 2*time.Hour)
+}
+
+// MayCreateGroup says whether a group is made when somebody first uses it.
+func (c *Config) MayCreateGroup(name string) bool {
+	return (c.AutoCreateGroups || message.IsSystemGroup(name)) && message.ValidGroup(name) == nil
+}
+
+// Bits of the permission of a broker or a topic.
+const (
+	PermWrite     = 2
+	PermRead      = 4
+	PermReadWrite = PermRead | PermWrite
+)

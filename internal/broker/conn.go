@@ -1,0 +1,86 @@
+package broker
+
+import (
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/message"
+)
+
+// Reply says where the answer to a request goes. The broker hands it back with the answer.
+type Reply struct {
+	Conn   Conn
+	ID     int32  // the door's: which request it is
+	Tag    uint16 // the door's: what else it needs for the answer
+	OneWay bool   // nobody wants an answer
+	// Detached is set by the broker when it answers on another goroutine than that of the Loop.
+	Detached bool
+}
+
+// Conn is a connection as a Loop answers it. Each request that is not one-way gets one answer, unless it still waits when the connection is closed.
+// Results are valid only during the call, and no method may block.
+type Conn interface {
+	Flow
+	// Refused answers any request that has failed.
+	Refused(to Reply, why *refusal.Error)
+	// Done answers Ack, End and SendBack.
+	Done(to Reply)
+	// Sent answers Send and SendReply.
+	Sent(to Reply, sent *sending.Sent)
+	// Recalled answers Recall with the unique key of the message.
+	Recalled(to Reply, key string)
+	// Pulled answers Pull, with AppendRecords. If that fails it answers nothing and returns the error.
+	Pulled(to Reply, got *pulling.Pulled) error
+	// Received answers Receive in the same way.
+	Received(to Reply, got *popping.Popped) error
+	// Renewed answers ChangeInvisible with the times of the new receipt, in ms.
+	Renewed(to Reply, popped, invisible int64)
+	// Committed answers Commit.
+	Committed(to Reply, outcome pulling.Committed)
+	// Offset answers Offset and Bound.
+	Offset(to Reply, at message.QueueOffset)
+}
+
+// Flow is a connection's back-pressure, and the way back to its Loop.
+type Flow interface {
+	// Full says that no large answers should be prepared now. Any goroutine may call it.
+	Full() bool
+	// Room says whether an answer of so many bytes may be given now.
+	Room(bytes int) bool
+	// Later calls f in a pass when there is room.
+	Later(f func())
+	// Run calls f in the next pass; false: there is none. Any goroutine may call it.
+	Run(f func()) bool
+	// HalfClosed says that the client is leaving, so that nothing is to wait for it.
+	HalfClosed() bool
+}
+
+// Refusal counts an error that a client is told, and gives its reason. Doors call it for their own errors and those of administration.
+func (b *Broker) Refusal(err error) *refusal.Error {
+	why := refusal.Of(err)
+	b.Stats.RefusedFor[why.Reason].Add(1)
+	return why
+}
+
+// SendRefusal is Refusal for a send.
+func (b *Broker) SendRefusal(err error) *refusal.Error {
+	b.Stats.Refused.Add(1)
+	return b.Refusal(err)
+}
+
+// refuse answers with a refusal, if an answer is wanted.
+func (to Reply) refuse(why *refusal.Error) {
+	if !to.OneWay {
+		to.Conn.Refused(to, why)
+	}
+}
+
+// finish answers a request that has no result, or has failed.
+func (b *Broker) finish(to Reply, err error) {
+	if err != nil {
+		to.refuse(b.Refusal(err))
+	} else if !to.OneWay {
+		to.Conn.Done(to)
+	}
+}

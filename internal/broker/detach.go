@@ -1,0 +1,99 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"runtime/debug"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Task is the part of a request that may block. It answers by itself, unless it returns an error.
+type Task func(ctx context.Context, to Reply) error
+
+// taskTime bounds a task, as RocketMQ's fast failure does for administration (×2: clients wait 5 s).
+const taskTime = 10 * time.Second
+
+var (
+	errPoolFull = refusal.New(refusal.Busy, "[OVERLOAD]system busy, start flow control for a while: too many requests wait that may need the disk (pool-queue)")
+	errPanic    = errors.New("the request failed in the server: see its log")
+)
+
+// Go runs a task on the broker's pool, or refuses the request when too many wait for that.
+func (l *Loop) Go(to Reply, t Task) {
+	if !l.b.pool.Go(l.detach(to, t), true) {
+		l.b.finish(to, errPoolFull)
+	}
+}
+
+// GoRead is Go for a task that reads much from the disk. It waits for room for its answer, and may wait long for the budget of such reads, so nobody
+// else waits behind it.
+func (l *Loop) GoRead(to Reply, t Task) {
+	l.read(to, func(ctx context.Context, detached Reply) error {
+		if !to.Conn.Full() {
+			return t(ctx, detached)
+		}
+		to.Conn.Run(func() { to.Conn.Later(func() { l.GoRead(to, t) }) })
+		return nil
+	})
+}
+
+// read is GoRead for an answer that has its room.
+func (l *Loop) read(to Reply, t Task) {
+	if !l.b.readers.Go(l.detach(to, t), false) {
+		l.b.finish(to, errPoolFull)
+	}
+}
+
+// GoAsk is Go for a task that holds so many bytes and waits for another client: it gets a goroutine of its own.
+func (l *Loop) GoAsk(to Reply, bytes int, t Task) {
+	if err := l.b.callbacks.Go(l.b.Config(), bytes, l.detach(to, t)); err != nil {
+		l.b.finish(to, err)
+	}
+}
+
+// detach makes a task ready for another goroutine. A panic in it is answered, and ends nothing else.
+func (l *Loop) detach(to Reply, t Task) func() {
+	b, parent := l.b, l.ctx
+	to.Detached = true
+	return func() {
+		ctx, cancel := context.WithTimeout(parent, taskTime)
+		defer cancel()
+		defer func() {
+			if p := recover(); p != nil {
+				b.store.Log.Error("request failed", "panic", p, "stack", string(debug.Stack()))
+				b.finish(to, errPanic)
+			}
+		}()
+		if err := t(ctx, to); err != nil {
+			b.finish(to, err)
+		}
+	}
+}
+
+// prepare is a task that gets something ready, and then has a request served again in a pass.
+func prepare(first func(context.Context) error, then func()) Task {
+	return func(ctx context.Context, to Reply) error {
+		err := first(ctx)
+		if err == nil {
+			to.Conn.Run(then)
+		}
+		return err
+	}
+}
+
+// Rest is what a request has left to do, on a goroutine that may block, before it is answered. Nil: nothing.
+type Rest func(context.Context) error
+
+// complete answers a request without a result when its rest is done.
+func (l *Loop) complete(to Reply, rest Rest) {
+	if rest == nil {
+		l.b.finish(to, nil)
+		return
+	}
+	l.Go(to, func(ctx context.Context, to Reply) error {
+		l.b.finish(to, rest(ctx))
+		return nil
+	})
+}

@@ -1,0 +1,222 @@
+package longpoll
+
+import (
+	"container/heap"
+	"context"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/waiters"
+)
+
+// never is when nothing is due.
+const never = math.MaxInt64
+
+// Polls counts the requests that wait in a broker, and watches their deadlines.
+type Polls struct {
+	began  time.Time // deadlines count from here, by the monotonic clock
+	count  atomic.Int64
+	parked chan struct{} // tells Run of the first one
+
+	mu    sync.Mutex         // guards lists
+	lists map[*List]struct{} // that are not empty
+}
+
+// New makes them.
+func New() *Polls {
+	return &Polls{began: time.Now(), parked: make(chan struct{}, 1), lists: map[*List]struct{}{}}
+}
+
+// Len is how many requests wait.
+func (all *Polls) Len() int64 { return all.count.Load() }
+
+// Run wakes the lists in which a deadline has passed, until ctx ends.
+func (all *Polls) Run(ctx context.Context) error {
+	const period = 100 * time.Millisecond
+	tick := time.NewTicker(period)
+	defer tick.Stop()
+	for {
+		if all.Len() == 0 { // an idle process is not to be woken ten times a second
+			tick.Stop()
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-all.parked:
+			}
+			tick.Reset(period)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		now := int64(time.Since(all.began))
+		all.mu.Lock()
+		for l := range all.lists {
+			if l.next.Load() <= now {
+				l.wake()
+			}
+		}
+		all.mu.Unlock()
+	}
+}
+
+// Request is a pull or a pop that waits.
+type Request interface {
+	// Retry looks again. When the deadline has passed (due), it has to remove or reschedule its Poll.
+	Retry(due bool)
+}
+
+// Poll is the place of a request in a list.
+type Poll struct {
+	waiters.Waiter
+	// Paused says that arrivals do not concern it: it has no room for its answer.
+	Paused bool
+
+	request  Request
+	deadline time.Duration
+	index    int  // in the heap of deadlines
+	woken    bool // it is among the woken of its list
+}
+
+// List is the waiting requests of one goroutine.
+type List struct {
+	all       *Polls
+	wake      func()
+	deadlines deadlines
+	next      atomic.Int64 // the first deadline
+	spare     []*Poll
+
+	mu    sync.Mutex // guards woken
+	woken []*Poll
+}
+
+// NewList makes a list. wake is called from any goroutine when Serve has something to do, and must not block.
+func (all *Polls) NewList(wake func()) *List {
+	l := &List{all: all, wake: wake}
+	l.next.Store(never)
+	return l
+}
+
+// Add lets a request wait for a while, unless limit requests wait in the broker. The caller then parks p's Waiter where its messages arrive.
+func (l *List) Add(p *Poll, r Request, wait time.Duration, limit int) bool {
+	switch n := l.all.count.Add(1); {
+	case n > int64(limit):
+		l.all.count.Add(-1)
+		return false
+	case n == 1:
+		select {
+		case l.all.parked <- struct{}{}:
+		default:
+		}
+	}
+	p.request, p.deadline, p.Notify = r, time.Since(l.all.began)+wait, func() { l.notify(p) }
+	heap.Push(&l.deadlines, p)
+	l.reordered()
+	return true
+}
+
+// Reschedule gives a request another deadline, so long from now.
+func (l *List) Reschedule(p *Poll, wait time.Duration) {
+	p.deadline = time.Since(l.all.began) + wait
+	heap.Fix(&l.deadlines, p.index)
+	l.reordered()
+}
+
+// Remove ends the wait of a request.
+func (l *List) Remove(p *Poll) {
+	p.Leave()
+	heap.Remove(&l.deadlines, p.index)
+	l.reordered()
+	l.all.count.Add(-1)
+}
+
+// reordered tells Run of the first deadline. It watches a list only while that has any, so nobody has to close one.
+func (l *List) reordered() {
+	next := int64(never)
+	if len(l.deadlines) > 0 {
+		next = int64(l.deadlines[0].deadline)
+	}
+	if was := l.next.Swap(next); was != never && next != never {
+		return
+	}
+	l.all.mu.Lock()
+	defer l.all.mu.Unlock()
+	if next == never {
+		delete(l.all.lists, l)
+	} else {
+		l.all.lists[l] = struct{}{}
+	}
+}
+
+// notify is called when something has arrived for p.
+func (l *List) notify(p *Poll) {
+	l.mu.Lock()
+	first := len(l.woken) == 0
+	if !p.woken {
+		p.woken = true
+		l.woken = append(l.woken, p)
+	}
+	l.mu.Unlock()
+	if first {
+		l.wake()
+	}
+}
+
+// Serve retries the requests for which something has arrived, or whose deadline has passed.
+func (l *List) Serve() {
+	l.mu.Lock()
+	woken := l.woken
+	l.woken = l.spare[:0]
+	for _, p := range woken {
+		p.woken = false
+	}
+	l.mu.Unlock()
+	for i, p := range woken {
+		woken[i] = nil
+		if p.Parked() && !p.Paused {
+			p.request.Retry(false)
+		}
+	}
+	l.spare = woken[:0]
+	if len(l.deadlines) == 0 {
+		return
+	}
+	for now := time.Since(l.all.began); len(l.deadlines) > 0 && l.deadlines[0].deadline <= now; {
+		l.deadlines[0].request.Retry(true)
+	}
+}
+
+// Resume ends a pause, and retries the request if it still waits.
+func (p *Poll) Resume() {
+	if p.Paused = false; p.Parked() {
+		p.request.Retry(false)
+	}
+}
+
+// deadlines is a heap of polls, the earliest first.
+type deadlines []*Poll
+
+func (d deadlines) Len() int           { return len(d) }
+func (d deadlines) Less(i, j int) bool { return d[i].deadline < d[j].deadline }
+func (d deadlines) Swap(i, j int) {
+	d[i], d[j] = d[j], d[i]
+	d[i].index, d[j].index = i, j
+}
+
+// Push implements heap.Interface.
+func (d *deadlines) Push(x any) {
+	w := x.(*Poll)
+	w.index = len(*d)
+	*d = append(*d, w)
+}
+
+// Pop implements heap.Interface.
+func (d *deadlines) Pop() any {
+	w := (*d)[len(*d)-1]
+	(*d)[len(*d)-1] = nil
+	*d = (*d)[:len(*d)-1]
+	return w
+}

@@ -1,0 +1,54 @@
+package metrics
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/entry"
+)
+
+func TestTalliesGoWithTheirTopicOrGroup(t *testing.T) {
+	m := New(storetest.Open(t))
+	m.Tick()
+	require.NoError(t, m.store.Do(t.Context(), storetest.Topic("T"), storetest.Topic("U"), storetest.Group("G"), storetest.Group("H")))
+	counter := counterOf(m)
+	for _, k := range [][2]string{{"T", "G"}, {"U", "G"}, {"U", "H"}} {
+		counter.Count(k[0], k[1], 4, 400)
+	}
+	m.Tick()
+	require.Len(t, m.tallies, 3)
+	gets, err := m.Rates(StatGroupGets, "T@G")
+	require.NoError(t, err)
+	require.Equal(t, int64(4), gets.Minute.Sum)
+	r, err := m.Rates(StatGroupBytes, "U@H")
+	require.NoError(t, err)
+	require.Equal(t, int64(400), r.Day.Sum)
+	require.InDelta(t, 100, r.Day.Average, 1e-9)
+	require.NoError(t, m.store.Do(t.Context(), &entry.DeleteTopic{Name: "T"}, &entry.DeleteGroup{Name: "H", CleanOffsets: true}))
+	m.Tick()
+	require.Len(t, m.tallies, 1)
+	_, err = m.Rates(StatGroupGets, "U@H")
+	require.Error(t, err)
+}
+
+func TestPairsBeyondTheLimitAreNotMetered(t *testing.T) {
+	m := New(storetest.Open(t))
+	conf := *m.store.Config()
+	conf.MaxSubscriptions = 1
+	m.store.Configure(conf)
+	counter := counterOf(m)
+	for _, group := range []string{"A", "B", "C", "D", "A"} {
+		counter.Count("T", group, 1, 10)
+	}
+	require.Len(t, m.tallies, 2)
+	got, _ := m.reading(StatGroupGets, "T@A")
+	require.Equal(t, int64(2), got.Count)
+}
+
+func counterOf(m *Meters) Gets {
+	tx := m.store.Begin()
+	defer tx.Pause()
+	return m.Gets(tx)
+}

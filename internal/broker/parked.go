@@ -1,0 +1,66 @@
+package broker
+
+import (
+	"iter"
+	"slices"
+	"time"
+)
+
+// maxWait bounds how long a request waits for messages.
+const maxWait = 5 * time.Minute
+
+// parked is the requests of one connection that wait for messages.
+type parked struct{ list []waiter }
+
+// waiter is one of them.
+type waiter interface {
+	seat() *place
+	// end ends the wait, without an answer.
+	end()
+}
+
+// place is where a waiter is, and whom it answers.
+type place struct {
+	loop  *Loop
+	to    Reply
+	among *parked
+	index int
+}
+
+func (p *place) seat() *place { return p }
+
+// park remembers a waiter with its connection.
+func (l *Loop) park(w waiter, to Reply) {
+	among := l.parked[to.Conn]
+	if among == nil {
+		among = &parked{}
+		l.parked[to.Conn] = among
+	}
+	*w.seat() = place{l, to, among, len(among.list)}
+	among.list = append(among.list, w)
+}
+
+// vacate undoes park.
+func (p *place) vacate() {
+	list, last := p.among.list, len(p.among.list)-1
+	list[last].seat().index = p.index
+	list[p.index], list[last] = list[last], nil
+	p.among.list = list[:last]
+}
+
+// waiters walks those of a connection; the one at hand may be ended meanwhile.
+func (l *Loop) waiters(conn Conn) iter.Seq2[int, waiter] {
+	var list []waiter
+	if among := l.parked[conn]; among != nil {
+		list = among.list
+	}
+	return slices.Backward(list)
+}
+
+// Forget ends the requests of a connection that wait, without answers. It is to be called when the connection has ended.
+func (l *Loop) Forget(conn Conn) {
+	for _, w := range l.waiters(conn) {
+		w.end()
+	}
+	delete(l.parked, conn)
+}

@@ -1,0 +1,131 @@
+package popping
+
+import (
+	"context"
+	"math"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/match"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// aheadEntries is how much of a queue's index is read at once for pops.
+const aheadEntries = 4096
+
+// Warm reads what a Pop needs that was not in memory, for one queue at least. Then the pop is to be tried again, in a pass.
+func (s *Service) Warm(ctx context.Context, r *Request) error {
+	leave, err := s.store.Budget.Enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	tx := s.store.Begin()
+	p := s.In(tx, match.NewPicker(s.store, tx))
+	look, err := p.lookColdPop(r)
+	if err != nil || look == nil {
+		return err
+	}
+	if look.unplaced {
+		at, err := s.store.FirstOffset(string(look.topic), look.scan.Queue.ID())
+		if err != nil {
+			at = look.high - 1
+		}
+		return s.store.Do(ctx, &entry.CommitOffsets{Group: string(r.Group), Topic: string(look.topic), Items: []entry.QueueAt{{Queue: look.scan.Queue.ID(), Offset: at}}})
+	}
+	found := make([]queue.Entry, min(aheadEntries, int(look.high-look.scan.Offset)))
+	n, err := look.stored.Read(look.scan.Offset, found)
+	if err != nil {
+		return err
+	}
+	a, err := p.chooseAhead(look, found[:n], r)
+	if err != nil {
+		return err
+	}
+	look.by.mu.Lock()
+	look.by.cursor(look.kind, look.scan.Queue.ID()).ahead = a
+	look.by.mu.Unlock()
+	return s.store.Budget.Spend(ctx, p.picker.Scanned)
+}
+
+// coldPop is a queue whose index, or whose records as far as a filter needs them, are not in memory.
+type coldPop struct {
+	scan     match.Scan
+	topic    []byte
+	split    *clients.Split
+	by       *popper
+	kind     Kind
+	high     message.QueueOffset
+	stored   queue.Stored
+	unplaced bool // the group has no offset, and its first one depends on how old the queue's first message is
+}
+
+// lookColdPop finds the first queue that a pop cannot look at in memory, and gives the views back; nil: there is none any more.
+func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
+	defer p.tx.Pause()
+	q, err := p.checkPop(r)
+	if err != nil {
+		return nil, err
+	}
+	by := p.poppers.find(r.Group, r.Topic)
+	by.mu.Lock()
+	defer by.mu.Unlock()
+	for kind := range popKinds {
+		d := p.tx.Find(by.names[kind])
+		if d == nil || kind != PopTopic && r.Order {
+			continue
+		}
+		for id := range min(d.Config.ReadQueues, int32(len(d.Queues.Queues))) {
+			if kind == PopTopic && r.QueueID >= 0 && r.QueueID != id {
+				continue
+			}
+			from, c := d.Queues.Queues[id], by.cursor(kind, id)
+			at := c.next
+			if c.flying == 0 {
+				at = p.store.Offsets.Of(r.Group, d.Name).At(id)
+			}
+			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split, scan: match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals}}
+			start, err := p.popStart(&q, kind, from, at)
+			if err != nil {
+				look.unplaced = at == offset.None
+				return look, nil
+			}
+			look.scan.Offset = start
+			if start >= from.End() || c.ahead != nil && c.ahead.covers(start, &q) {
+				continue
+			}
+			var one [1]queue.Entry
+			if _, err := from.Read(start, one[:]); err != nil || !q.filter.All() {
+				return look, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+func (a *ahead) covers(start message.QueueOffset, q *attempt) bool {
+	return a.begin <= start && (start < a.next || a.held && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
+}
+
+// chooseAhead picks what a pop wants of index entries, which may take the disk.
+func (p *Pass) chooseAhead(look *coldPop, found []queue.Entry, r *Request) (*ahead, error) {
+	start := look.scan.Offset
+	a := &ahead{begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
+	if len(found) > 0 {
+		a.next = found[len(found)-1].Offset + 1
+	} else if look.scan.Queue.Sparse() {
+		a.next = look.stored.End()
+	}
+	if look.scan.Filter.All() {
+		return a, nil
+	}
+	look.scan.Max = len(found)
+	next, err := p.picker.Choose(&look.scan, found, a.next, math.MaxInt, false)
+	if err != nil {
+		return nil, err
+	}
+	a.next, a.entries, a.held = next, p.picker.Entries, look.scan.Held
+	return a, nil
+}

@@ -1,0 +1,51 @@
+package popping
+
+import (
+	"math/bits"
+
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// popAgain serves a pop in order of a queue from which the group has messages that it has not acknowledged: nothing, until their time is
+// over; then those that are left of them. Whoever repeats a request gets them again at once.
+func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at message.QueueOffset, o *pop.InOrder) {
+	again := len(q.Attempt) > 0 && o.Attempt == string(q.Attempt)
+	if !again && o.Until > q.got.Time {
+		q.until(o.Until)
+		q.got.Rest++
+		return
+	}
+	if q.Only == Ask {
+		q.got.More = true
+		return
+	}
+	before := len(q.got.offsets)
+	places := p.pops.Places(nil, q.Group, d.Name, id)
+	for i, rest := 0, o.Left; rest != 0; i, rest = i+1, rest&(rest-1) {
+		q.got.take(queue.Entry{Offset: o.Base + message.QueueOffset(bits.TrailingZeros64(rest)), Position: places[i].Position, Size: places[i].Size})
+	}
+	count := o.Count
+	if !again {
+		count++
+	}
+	start := len(p.places)
+	last := entry.Place{}
+	for _, at := range places {
+		p.places = entry.AppendPlace(p.places, last, at)
+		last = at
+	}
+	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.places[start:]})
+	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets)})
+	q.by.cursor(kind, id).flying++
+}
+
+// until notes when a queue that is blocked may give something again.
+func (q *attempt) until(ms int64) {
+	if q.got.Blocked == 0 || ms < q.got.Blocked {
+		q.got.Blocked = ms
+	}
+}

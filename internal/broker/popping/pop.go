@@ -1,0 +1,361 @@
+package popping
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/match"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/view/group"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Request asks for messages that nobody else of the group gets for a while. The slices are kept only while Pop runs.
+type Request struct {
+	Group, Topic []byte
+	QueueID      int32 // negative: any
+	Max          int32
+	Invisible    int64         // ms until the messages that were not acknowledged come again
+	Wait         time.Duration // how long to wait when there is nothing; 0 = not at all
+	FromEnd      bool          // where a new group begins, unless the topic is young
+	// Expression filters; empty: everything matches.
+	ExpressionType, Expression []byte
+	Order                      bool   // queue by queue, one batch after the other
+	Attempt                    []byte // names a request in order, which may be repeated
+	Only                       Only
+
+	Client *clients.Client // set by the broker
+}
+
+// Only says that a pop takes nothing.
+type Only byte
+
+// What such a pop does.
+const (
+	Take Only = iota // it is a real one
+	Peek             // shows messages that a pop would give
+	Ask              // tells in Popped.More whether there are any, in order or not; a filter is not looked at
+)
+
+// MaxPop is how many messages a pop may ask for.
+const MaxPop = 32
+
+// attempt is a request whose names are looked up and checked.
+type attempt struct {
+	*Request
+	split  *clients.Split
+	rivals []*filter.Filter
+	held   bool // it has stopped in the queue at hand for one of them
+	group  *group.Group
+	dest   *store.Topic
+	filter filter.Filter
+	by     *popper
+	got    *Popped
+	cold   error // why a queue could not be looked at
+}
+
+// checkPop checks a request in the order of the protocol.
+func (p *Pass) checkPop(r *Request) (q attempt, err error) {
+	q.Request = r
+	if p.tx.Config.Permission&config.PermRead == 0 {
+		return q, refusal.New(refusal.NoPermission, "the broker[%s] pop message is forbidden", p.tx.Config.Name)
+	}
+	if r.Max > MaxPop {
+		return q, refusal.New(refusal.InvalidParameter, "the broker[%s] pop message's num is greater than %d: maxMsgNums is %d", p.tx.Config.Name, MaxPop, r.Max)
+	}
+	if r.Invisible < 0 || r.Invisible > maxInvisible {
+		return q, refusal.New(refusal.InvalidParameter, "invisibleTime is %d ms, 0 to %d (a month) are possible", r.Invisible, int64(maxInvisible))
+	}
+	if q.dest = p.tx.Find(r.Topic); q.dest == nil {
+		return q, refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+	}
+	if q.dest.Queues.Light() {
+		return q, refusal.New(refusal.Unsupported, "%s is a light queue: those are pulled, not popped", r.Topic)
+	}
+	if q.dest.Config.Compacted() {
+		return q, refusal.New(refusal.Unsupported, "topic %s keeps the newest message of each key (cleanup.policy=COMPACTION): such topics are pulled, not popped", r.Topic)
+	}
+	if !q.dest.Config.Readable() {
+		return q, refusal.New(refusal.NoPermission, "the topic[%s] peeking message is forbidden", r.Topic)
+	}
+	if r.QueueID >= q.dest.Config.ReadQueues {
+		return q, refusal.New(refusal.InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.Config.ReadQueues)
+	}
+	if q.group = p.store.Groups.Get(r.Group); q.group == nil {
+		if p.tx.Config.MayCreateGroup(string(r.Group)) {
+			return q, store.ErrNewGroup
+		}
+		return q, refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+	}
+	if !q.group.ConsumeEnable {
+		return q, refusal.New(refusal.NoPermission, "subscription group no permission, %s", r.Group)
+	}
+	if q.group.Forbids(r.Topic) {
+		return q, refusal.New(refusal.NoPermission, "the consumer group[%s] is forbidden for topic[%s]", r.Group, r.Topic)
+	}
+	if len(r.Expression) > 0 && (string(r.Expression) != "*" || !filter.IsTag(r.ExpressionType)) {
+		q.filter, err = p.clients.ParseFilter(r.ExpressionType, r.Expression)
+	}
+	q.rivals = p.rivals(&q)
+	return q, err
+}
+
+// maxInvisible bounds the time for which popped messages, and the log that has them, are held.
+const maxInvisible = 30 * 24 * 60 * 60 * 1000
+
+// Pop looks for messages, in the queues of the topic and of the group's retry topics of it, and puts into the pass's batch that the group has
+// them: the answer may leave once the batch is done. What it gives is to be given back with Spare. ErrNewGroup: make the group and pop again;
+// another ErrCold: call [Service.Warm], and pop again. An empty result may be waited for, see Park.
+func (p *Pass) Pop(r *Request) (*Popped, error) {
+	q, err := p.checkPop(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := p.checkPopper(q.group.Name, q.dest.Config.Name); err != nil {
+		return nil, err
+	}
+	q.by = p.poppers.find(r.Group, r.Topic)
+	return p.pop(&q)
+}
+
+// retryTurn is how often a pop looks at the retry topics first: one in so many. The others look there when the topic has not filled them.
+const retryTurn = 5
+
+func (p *Pass) pop(q *attempt) (*Popped, error) {
+	q.got = p.popped()
+	*q.got = Popped{
+		Time: p.store.Now(), Invisible: q.Invisible, Order: q.Order, by: q.by, store: p.store, takes: q.Only == Take,
+		Parts: q.got.Parts[:0], offsets: q.got.offsets[:0], entries: q.got.entries[:0],
+	}
+	w := q.by
+	w.mu.Lock()
+	w.turn++
+	retryFirst := w.turn%retryTurn == 0
+	if retryFirst && !q.Order {
+		p.popTopic(q, PopRetryV2)
+		p.popTopic(q, PopRetryV1)
+	}
+	p.popTopic(q, PopTopic)
+	if !retryFirst && !q.Order {
+		p.popTopic(q, PopRetryV2)
+		p.popTopic(q, PopRetryV1)
+	}
+	w.mu.Unlock()
+	if q.got.count == 0 && q.cold != nil {
+		p.Spare(q.got)
+		return nil, q.cold
+	}
+	if q.got.count > 0 && q.Only == Take {
+		p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
+	}
+	return q.got, nil
+}
+
+// full says whether the answer takes no more.
+func (q *attempt) full(p *Pass) bool {
+	return q.got.count >= max(int(q.Max), 1) || q.got.bytes >= p.tx.Config.MaxPullBytes
+}
+
+// popTopic takes messages of a topic until the answer is full. The queues take turns in being the first.
+func (p *Pass) popTopic(q *attempt, kind Kind) {
+	if q.full(p) {
+		return
+	}
+	d := q.dest
+	if kind != PopTopic {
+		if d = p.tx.Find(q.by.names[kind]); d == nil {
+			return
+		}
+	}
+	c := &p.command
+	c.Items, p.places = c.Items[:0], p.places[:0]
+	before := len(q.got.Parts)
+	switch n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues))); {
+	case n <= 0:
+	case kind == PopTopic && q.QueueID >= 0:
+		p.popQueue(q, kind, d, q.QueueID)
+	default:
+		for i, first := int32(0), rand.Int32N(n); i < n && !q.full(p); i++ {
+			p.popQueue(q, kind, d, (first+i)%n)
+		}
+	}
+	if len(q.got.Parts) == before || q.Only != Take {
+		return
+	}
+	c.Group, c.Topic, c.Time, c.Invisible = q.group.Name, d.Config.Name, q.got.Time, q.Invisible
+	c.Order, c.Attempt, c.Count = q.Order, "", 0
+	if q.Order {
+		c.Attempt, c.Count = string(q.Attempt), q.got.Parts[before].Count
+	}
+	p.tx.Batch.Command(c)
+}
+
+// popQueue takes messages of one queue.
+func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
+	from := d.Queues.Queues[id]
+	c := q.by.cursor(kind, id)
+	at := c.next
+	if c.flying == 0 {
+		at = p.store.Offsets.Of(q.Group, d.Name).At(id)
+	}
+	if at == from.End() && !q.Order {
+		return
+	}
+	if c.broken || q.Order && c.flying > 0 {
+		q.got.Rest++ // there is something, and it is not known yet who has it
+		return
+	}
+	if q.Order {
+		if o, ok := p.pops.InOrder(q.Group, d.Name, id); ok {
+			p.popAgain(q, kind, d, id, at, &o)
+			return
+		}
+	}
+	start, err := p.popStart(q, kind, from, at)
+	if err != nil {
+		q.cold = err
+		return
+	}
+	if start >= from.End() {
+		return
+	}
+	if q.Only == Ask {
+		q.got.More = true
+		return
+	}
+	if !q.Order && p.pops.Out(q.Group, d.Name, id) >= p.tx.Config.MaxPopped {
+		q.got.Rest += int64(from.End() - start)
+		q.got.Full = true
+		return
+	}
+	next, err := p.pick(q, from, c, start)
+	if err != nil {
+		q.cold = err
+		return
+	}
+	q.got.Rest += int64(from.End() - next)
+	n := len(q.got.offsets)
+	last := 0
+	if k := len(q.got.Parts); k > 0 {
+		last = q.got.Parts[k-1].end
+	}
+	if n == last {
+		q.got.More = q.got.More || next < from.End() && !q.held
+		if c.flying == 0 && next > at && q.Only == Take {
+			p.tx.Forward(q.group.Name, d.Config.Name, id, next) // nothing there was for the group
+		}
+		return
+	}
+	p.give(q, kind, id, at, next, last)
+	if q.Only != Take {
+		return
+	}
+	if !q.Order {
+		c.next = next
+	}
+	c.flying++
+	if q.split != nil { // others may have stopped in front of these
+		q.by.waiters.NotifyAll()
+	}
+}
+
+// popStart is the first offset to look at where a group's offset is at.
+func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.QueueOffset) (message.QueueOffset, error) {
+	low, high := from.Min(), from.End()
+	switch {
+	case at > high: // it is from another topic with this name
+		return low, nil
+	case at != offset.None:
+		return max(at, low), nil
+	case kind != PopTopic || !q.FromEnd || high == 0:
+		return low, nil
+	case low == 0:
+		var first [1]queue.Entry
+		if _, err := from.Read(0, first[:]); err != nil {
+			return 0, store.ErrCold
+		}
+		if p.store.MustBeYoung(first[0]) == nil {
+			return 0, nil
+		}
+	}
+	return max(high-1, low), nil
+}
+
+// pick appends the messages from an offset on that are for the group, as many as there is room for, and returns where to go on.
+func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.QueueOffset) (next message.QueueOffset, err error) {
+	got := q.got
+	room := max(int(q.Max), 1) - got.count
+	if a := c.ahead; a != nil {
+		if a.covers(start, q) {
+			q.held = start == a.next
+			return got.takeAhead(a, start, room, p.tx.Config.MaxPullBytes, q.Order), nil
+		}
+		if start >= a.next {
+			c.ahead = nil
+		}
+	}
+	p.scan = match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, Max: room}
+	if next, err = p.picker.Pick(&p.scan); err != nil {
+		return start, err
+	}
+	q.held = p.scan.Held
+	first := message.QueueOffset(-1)
+	for _, e := range p.picker.Entries {
+		if first < 0 {
+			first = e.Offset
+		}
+		if q.Order && e.Offset >= first+64 || got.count > 0 && got.bytes+int(e.Size) > p.tx.Config.MaxPullBytes {
+			return e.Offset, nil
+		}
+		got.take(e)
+	}
+	return next, nil
+}
+
+// give makes what was taken of a queue since number at a part of the answer and of the command: runs of 64 offsets at the most.
+func (p *Pass) give(q *attempt, kind Kind, id int32, from, next message.QueueOffset, at int) {
+	got, c := q.got, &p.command
+	got.Parts = append(got.Parts, Part{Kind: kind, Queue: id, from: from, at: at, end: len(got.offsets)})
+	for at < len(got.offsets) {
+		item := entry.Popped{Queue: id, From: from, Next: next, Base: got.offsets[at]}
+		places := len(p.places)
+		before := entry.Place{}
+		for ; at < len(got.offsets) && got.offsets[at] < item.Base+64; at++ {
+			item.Bits |= 1 << (got.offsets[at] - item.Base)
+			place := entry.Place{Position: got.entries[at].Position, Size: got.entries[at].Size}
+			p.places = entry.AppendPlace(p.places, before, place)
+			before = place
+		}
+		if at < len(got.offsets) {
+			item.Next = got.offsets[at]
+		}
+		item.Places = p.places[places:]
+		c.Items = append(c.Items, item)
+		from = item.Next
+	}
+}
+
+// Clone copies a request with everything that it refers to.
+func (r *Request) Clone() *Request {
+	own := *r
+	for _, b := range []*[]byte{&own.Group, &own.Topic, &own.ExpressionType, &own.Expression, &own.Attempt} {
+		*b = append([]byte(nil), *b...)
+	}
+	return &own
+}
+
+// checkPopper is CheckSubscription for a pop, which takes memory for a while also when it finds nothing.
+func (p *Pass) checkPopper(group, topic string) error {
+	s, limit := p.Service, p.tx.Config.MaxSubscriptions
+	if s.poppers.count.Load() >= int64(limit) && s.poppers.look(group, topic) == nil && s.store.Offsets.Named(group, topic) == nil {
+		return store.TooManySubscriptions(group, topic, limit)
+	}
+	return s.store.CheckSubscription(group, topic)
+}

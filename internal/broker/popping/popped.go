@@ -1,0 +1,143 @@
+package popping
+
+import (
+	"bytes"
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Popped is what a pop gives. It belongs to the pass that made it, until [Pass.Spare].
+type Popped struct {
+	Time, Invisible int64 // ms
+	Order           bool
+	Parts           []Part
+	Rest            int64 // messages that are left for the group in the queues that were looked at
+	More            bool  // some of them were not looked at, so it makes no sense to wait
+	Full            bool  // there are some that the group does not get, because it has as many of a queue as it may (max-popped)
+	Crowded         bool  // it could not wait, because too many requests do (max-waiters)
+	Blocked         int64 // ms, when the first queue may give something that gives nothing now; 0: none is blocked
+
+	takes   bool
+	store   *store.Store
+	records [][]byte // by part, if they had to be read from the disk
+	by      *popper
+	count   int
+	bytes   int
+	offsets []message.QueueOffset
+	entries []queue.Entry
+}
+
+// Part is the messages of one queue.
+type Part struct {
+	Kind  Kind
+	Queue int32
+	Count int32 // so often they were popped before; in order only
+	Void  bool  // it does not count: the messages are still there
+
+	from    message.QueueOffset // the group's offset before
+	at, end int                 // in offsets and entries
+}
+
+// Count is how many messages there are.
+func (g *Popped) Count() int { return g.count }
+
+// Topic is the one that was asked for.
+func (g *Popped) Topic() []byte { return g.by.names[PopTopic] }
+
+// Offsets are those of a part's messages.
+func (g *Popped) Offsets(i int) []message.QueueOffset { return g.offsets[g.Parts[i].at:g.Parts[i].end] }
+
+func (g *Popped) take(e queue.Entry) {
+	g.offsets, g.entries = append(g.offsets, e.Offset), append(g.entries, e)
+	g.count++
+	g.bytes += int(e.Size)
+}
+
+// takeAhead takes from what was read of the index before.
+func (g *Popped) takeAhead(a *ahead, start message.QueueOffset, room, limit int, order bool) (next message.QueueOffset) {
+	first := message.QueueOffset(-1)
+	for _, e := range a.entries {
+		off := e.Offset
+		if off < start {
+			continue
+		}
+		if first < 0 {
+			first = off
+		}
+		if room == 0 || g.count > 0 && g.bytes+int(e.Size) > limit || order && off >= first+64 {
+			return off
+		}
+		g.take(e)
+		room--
+	}
+	return a.next
+}
+
+// popped is an empty answer.
+func (p *Pass) popped() *Popped {
+	n := len(p.spare)
+	if n == 0 {
+		return &Popped{}
+	}
+	g := p.spare[n-1]
+	p.spare = p.spare[:n-1]
+	return g
+}
+
+// Spare gives back what Pop gave.
+func (p *Pass) Spare(g *Popped) {
+	g.by = nil
+	p.spare = append(p.spare, g)
+}
+
+// Bytes is how many the messages have.
+func (g *Popped) Bytes() int { return g.bytes }
+
+// Taken is how many messages the group gets: none of a peek, nor of parts that are void.
+func (g *Popped) Taken() (n int) {
+	for i := range g.Parts {
+		if p := &g.Parts[i]; g.takes && !p.Void {
+			n += p.end - p.at
+		}
+	}
+	return n
+}
+
+// Receipt is the one for a message of a part.
+func (g *Popped) Receipt(part int, offset message.QueueOffset) Receipt {
+	p := &g.Parts[part]
+	return Receipt{
+		Group: []byte(g.by.group), Topic: bytes.Clone(g.Topic()), Kind: p.Kind, Broker: []byte(g.store.Config().Name),
+		Queue: p.Queue, Time: g.Time, Invisible: g.Invisible, Order: g.Order, Base: offset, Bits: 1,
+	}
+}
+
+// AppendRecords appends the records of a part as they are stored. ErrCold, with dst as it was: call Load first.
+func (g *Popped) AppendRecords(dst []byte, part int) ([]byte, error) {
+	if g.records != nil {
+		return append(dst, g.records[part]...), nil
+	}
+	return g.store.AppendRecords(dst, g.entries[g.Parts[part].at:g.Parts[part].end], true)
+}
+
+// Load reads the records from the disk, within the budget of such reads. It needs no Tx; what was loaded is not given back with Spare.
+func (g *Popped) Load(ctx context.Context) error {
+	leave, err := g.store.Budget.Enter(ctx)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	g.records = make([][]byte, len(g.Parts))
+	for i, p := range g.Parts {
+		if p.Void {
+			continue
+		}
+		if g.records[i], err = g.store.AppendRecords(nil, g.entries[p.at:p.end], false); err != nil {
+			return err
+		}
+	}
+	return g.store.Budget.Spend(ctx, g.bytes)
+}

@@ -1,0 +1,20 @@
+package popping
+
+import "github.com/metaqio/metaq/internal/filter"
+
+// Members that pop have one offset for all, also where they differ. A pop stops in front of a message that it does not want and another
+// connected member does; that one's next pop takes it.
+
+// rivals are the filters of the other members that pop a topic; none where the group is not split, or a pop wants everything.
+func (p *Pass) rivals(q *attempt) (list []*filter.Filter) {
+	role := p.clients.Role(q.Client, q.group.Name)
+	if q.split = role.Split; q.filter.All() || q.Only != Take {
+		return nil
+	}
+	for _, g := range role.Split.All() {
+		if g.Name != role.Name && g.Reads(q.Topic) {
+			list = append(list, &g.Consumer.Of(q.Topic).Filter)
+		}
+	}
+	return list
+}

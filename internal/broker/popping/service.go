@@ -1,0 +1,65 @@
+package popping
+
+import (
+	"sync/atomic"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/clock"
+	"github.com/metaqio/metaq/internal/broker/match"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/pop"
+)
+
+// Service lends messages to the members of a group, and takes back those that they do not acknowledge.
+type Service struct {
+	Due clock.Trigger
+
+	store    *store.Store
+	registry *registry.Registry
+	clients  *clients.Table
+	sending  *sending.Service
+	retries  *retries.Service
+	meters   *metrics.Meters
+	pops     *pop.View
+
+	poppers poppers
+	returns store.Backoff // belongs to Run
+	wake    chan struct{}
+	until   atomic.Int64 // ms, when Run looks again
+}
+
+// New makes the service.
+func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, retry *retries.Service, m *metrics.Meters, pops *pop.View) *Service {
+	return &Service{
+		store: st, registry: reg, clients: t, sending: send, retries: retry, meters: m, pops: pops,
+		Due: make(clock.Trigger), returns: store.Backoff{}, wake: make(chan struct{}, 1),
+	}
+}
+
+// Tidy forgets the pairs of group and topic that nobody has popped since the last call.
+func (s *Service) Tidy() { s.poppers.tidy() }
+
+// Pass serves pops and acknowledgements in a Tx. It never blocks.
+type Pass struct {
+	*Service
+	tx     *store.Tx
+	picker *match.Picker
+	gets   metrics.Gets
+
+	scan       match.Scan // of the queue at hand
+	command    entry.Pop  // of the pop at hand
+	places     []byte     // of its messages
+	spare      []*Popped
+	acks       []pendingAck
+	ackCommand entry.AckPops
+}
+
+// In makes the pass that goes with a Tx.
+func (s *Service) In(tx *store.Tx, picker *match.Picker) *Pass {
+	return &Pass{Service: s, tx: tx, picker: picker, gets: s.meters.Gets(tx)}
+}

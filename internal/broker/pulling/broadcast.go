@@ -1,0 +1,196 @@
+package pulling
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// Members of a group that consume in broadcast mode keep their progress themselves, in a file, and drop what they cannot
+// consume. The group's attributes can say otherwise:
+//
+//   - broadcast.progress=server: the server notes how far each member is: where it commits, or, as long as it commits
+//     nothing, from where it pulls (every few seconds, as clients write their file). It is kept like the offsets of a
+//     group, under the name GROUP@CLIENT, and can be asked for and reset by that name, also while the member is away. A reset is
+//     told to each pull from elsewhere until the member pulls from there: an answer may be lost, and the member has its own file.
+//   - broadcast.retry=member: what a member sends back comes again, to this member only: the retry topic's messages name
+//     whom they are for, and members get their own.
+
+// Bounds of what is noted.
+const (
+	maxMembers = 1024            // of a group, with their progress; beyond that, those that are not connected are given up
+	maxNotes   = 1 << 16         // queues of members that wait to be noted
+	notePeriod = 5 * time.Second // as clients write their file
+)
+
+// forMember has a pull of a group's retry topic find what is for the member that asks.
+func (p *Pass) forMember(q *pull, c *clients.Client) (err error) {
+	if name, ok := message.GroupOfRetryTopic(q.dest.Config.Name); !ok || name != q.group.Name {
+		return nil
+	}
+	if id := p.clients.RetryMember(&q.group.Group, c); id != "" {
+		q.Filter, err = p.clients.ParseFilter([]byte("SQL92"), fmt.Appendf(nil, "%s = '%s'", clients.PropertyMember, strings.ReplaceAll(id, "'", "''")))
+	}
+	return err
+}
+
+// notes is how far members are, until that is put into the log.
+type notes struct {
+	mu sync.Mutex // guards at
+	at map[note]message.QueueOffset
+}
+
+// note is a queue as a member consumes it.
+type note struct {
+	member, topic string
+	queue         int32
+}
+
+func (n *notes) set(at note, off message.QueueOffset) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.at == nil {
+		n.at = map[note]message.QueueOffset{}
+	}
+	if _, ok := n.at[at]; ok || len(n.at) < maxNotes { // else with a later pull
+		n.at[at] = off
+	}
+}
+
+// drop forgets what was noted of a member's queues in a topic.
+func (n *notes) drop(member, topic string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.at, func(at note, _ message.QueueOffset) bool { return at.member == member && at.topic == topic })
+}
+
+func (n *notes) take() map[note]message.QueueOffset {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	at := n.at
+	n.at = nil
+	return at
+}
+
+// advance notes what a pull says of the progress of a member.
+func (p *Pass) advance(r *Request, q *pull, member string) {
+	if r.Commit >= 0 {
+		p.commitMember(member, r.Topic, r.QueueID, r.Commit)
+		r.Client.Commits.Store(true)
+		return
+	}
+	if !r.Client.Commits.Load() && p.store.Offsets.Of([]byte(member), r.Topic).At(r.QueueID) < r.Offset {
+		p.notes.set(note{member, q.dest.Config.Name, r.QueueID}, r.Offset)
+	}
+}
+
+// commitMember puts the progress of a member into the pass's batch, if it is further than what is known. It says whether there is something to wait for.
+func (p *Pass) commitMember(member string, topic []byte, queue int32, off message.QueueOffset) bool {
+	d := p.tx.Find(topic)
+	if d == nil || queue < 0 || int(queue) >= len(d.Queues.Queues) {
+		return false
+	}
+	off = min(off, d.Queues.Queues[queue].End())
+	t := p.store.Offsets.Of([]byte(member), topic)
+	if t.At(queue) >= off || t.Pending(queue) {
+		return false
+	}
+	p.admitMember(member)
+	p.tx.Forward(member, d.Config.Name, queue, off)
+	return true
+}
+
+// admitMember makes room for a member that is not known yet.
+func (p *Pass) admitMember(member string) {
+	s := p.Service
+	if len(s.store.Offsets.TopicsOf(member)) > 0 {
+		return
+	}
+	name, _, _ := store.SplitMember(member)
+	known := s.store.MembersOf(name)
+	others := map[string]bool{member: true} // that are new too
+	for _, other := range p.tx.Committing() {
+		if of, _, ok := store.SplitMember(other); ok && of == name && !slices.Contains(known, other) {
+			others[other] = true
+		}
+	}
+	over := len(known) + len(others) - maxMembers
+	if over <= 0 {
+		return
+	}
+	online := map[string]bool{}
+	for _, id := range s.clients.MemberIDs(name) {
+		online[store.MemberName(name, id)] = true
+	}
+	for _, old := range known {
+		if over > 0 && !online[old] {
+			over--
+			s.store.Log.Info("progress of a broadcast member given up, there are too many", "group", name, "member", old, "limit", maxMembers)
+			p.tx.Batch.Command(&entry.DeleteGroup{Name: old, CleanOffsets: true, Actor: "limit of members"})
+		}
+	}
+}
+
+// membersIn lists the members of a group whose progress in a topic is kept, by the names under which it is.
+func (s *Service) membersIn(name, topic string) (members []string) {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	for _, m := range s.store.MembersOf(name) {
+		if s.store.Offsets.Of([]byte(m), []byte(topic)) != nil {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
+// runNotes puts what was noted into the log, every few seconds and at the end.
+func (s *Service) runNotes(ctx context.Context) error {
+	tick := time.NewTicker(notePeriod)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			s.flushNotes(context.WithoutCancel(ctx))
+			return nil
+		case <-tick.C:
+			s.flushNotes(ctx)
+		}
+	}
+}
+
+// flushNotes puts what was noted into the log. What cannot be stored comes again with the next pulls.
+func (s *Service) flushNotes(ctx context.Context) {
+	at := s.notes.take()
+	if len(at) == 0 {
+		return
+	}
+	p := s.begin()
+	for n, off := range at {
+		p.commitMember(n.member, []byte(n.topic), n.queue, off)
+	}
+	p.tx.Prompt = true
+	if err := p.tx.Commit(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, shard.ErrNotLeader) {
+		s.store.Log.Warn("progress of broadcast members could not be noted", "queues", len(at), "error", err)
+	}
+}
+
+// commitOwn is Pass.Commit of a member whose progress the server keeps. It goes forth only: a reset takes it back.
+func (p *Pass) commitOwn(r *CommitRequest, member string) Committed {
+	r.Client.Commits.Store(true)
+	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) {
+		return CommitKnown
+	}
+	p.tx.Durable = true
+	return CommitPending
+}

@@ -1,0 +1,231 @@
+package pulling
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// CommitRequest says how far a group has consumed a queue.
+type CommitRequest struct {
+	Group, Topic []byte
+	QueueID      int32
+	Offset       message.QueueOffset
+
+	// What follows is set by the broker.
+	Client *clients.Client // nil: the connection has sent no heartbeat
+	From   netip.AddrPort  // the other end of the connection
+}
+
+// Committed says what became of a commit.
+type Committed byte
+
+const (
+	// CommitKnown: there is nothing new in it.
+	CommitKnown Committed = iota
+	// CommitPending: it counts, and is answered when it is stored.
+	CommitPending
+	// CommitLate: it does not count, for its client has lost the queue or has not heard of a reset.
+	CommitLate
+	// CommitUnknown: it does not count, for the connection has to say first whose it is.
+	CommitUnknown
+)
+
+// Commit stores a group's offset. The member that reads the queue may set it anywhere, and so may a client from outside the group. Other members can
+// only move it forward, and not even that once it was taken back. A connection without a heartbeat is taken for the member at its address: Java
+// clients up to 4.4 commit over a second one. ErrCold: call [Service.Commit].
+func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
+	g := p.store.GroupOf(r.Group)
+	if g == nil {
+		if p.tx.Config.MayCreateGroup(string(r.Group)) {
+			return CommitKnown, store.ErrCold
+		}
+		return CommitKnown, refusal.New(refusal.GroupNotFound, "Group %s not exist!", r.Group)
+	}
+	d := p.tx.Find(r.Topic)
+	if d == nil {
+		return CommitKnown, refusal.New(refusal.TopicNotFound, "Topic %s not exist!", r.Topic)
+	}
+	if r.QueueID < 0 || int(r.QueueID) >= len(d.Queues.Queues) {
+		return CommitKnown, refusal.New(refusal.InvalidParameter, "queueId %d is illegal, topic %s has %d queues", r.QueueID, r.Topic, len(d.Queues.Queues))
+	}
+	if r.Offset < 0 { // so Go clients say that they have consumed nothing yet
+		return CommitKnown, nil
+	}
+	o, q := committed{g.Name, d.Config.Name, r.QueueID}, d.Queues.Queues[r.QueueID]
+	m := p.clients.MemberOf(g, r.Client)
+	if err := p.store.CheckSubscription(cmp.Or(m, o.group), o.topic); err != nil {
+		return CommitKnown, err
+	}
+	if m != "" {
+		r.Offset = p.before.credible(o, q, r.Client, r.Offset, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
+		return p.commitOwn(r, m), nil
+	}
+	outcome := p.judge(r, o, q)
+	p.tx.Durable = p.tx.Durable || outcome == CommitPending
+	if outcome >= CommitLate {
+		p.meters.Stats.IgnoredCommits.Add(1)
+	}
+	return outcome, nil
+}
+
+// judge finds out whose a commit is, and stores it as far as it counts.
+func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
+	g := p.readings.reach(o)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	client, sure := r.Client, true
+	if client == nil {
+		client, sure = p.clients.At(o.group, r.Topic, r.From.Addr(), g.readerClient)
+	}
+	role := p.clients.Role(client, o.group)
+	early := r.Client == nil && p.clients.Returning(o.group)
+	if !sure || role.Split != nil && (early || r.Client == nil && g.leftFrom(r.From.Addr())) { // it would count for the wrong subgroup
+		return CommitUnknown
+	}
+	p.arrange(g, o, role.Split)
+	var c *pullCursor
+	if client != nil {
+		c = g.cursor(client)
+	}
+	if c != nil && role.Consumer == nil {
+		role.Name = c.name // it has left the group
+	}
+	at := p.table(role.Name, o).At(o.queue)
+	off := p.before.credible(o, q, r.Client, r.Offset, at)
+	back := off == r.Offset && !early
+	off = min(off, q.End())
+	var stored, late bool
+	if c == nil && role.Consumer == nil {
+		stored, late = p.commitOutside(g, r, o, off, back)
+	} else {
+		stored, late = p.commitInside(g, client, role.Name, o, off, back)
+	}
+	if role.Split != nil {
+		p.follow(g, o)
+		g.release(q)
+	}
+	switch {
+	case stored:
+		return CommitPending
+	case off < at && early:
+		return CommitUnknown
+	case off < at || off > at && late:
+		return CommitLate
+	}
+	return CommitKnown
+}
+
+// commitInside is the commit of a client that is a member, or was one.
+func (p *Pass) commitInside(g *reading, client *clients.Client, name string, o committed, off message.QueueOffset, back bool) (stored, late bool) {
+	t := p.table(name, o)
+	if t.Pending(o.queue) || p.locks.Denies(o.group, o.topic, o.queue, client) {
+		return false, true
+	}
+	c, reader := g.cursor(client), g.reader(name)
+	if c != nil {
+		g.rename(c, name)
+		if c.void {
+			return false, true
+		}
+	}
+	if c == nil || c != reader {
+		vacant := reader == nil || c == nil && p.clients.Consumer(reader.client, o.group) == nil
+		if vacant || reader.at() == offset.None && off > t.At(o.queue) || p.locks.Holds(o.group, o.topic, o.queue, client) { // where nobody pulls, it is who commits
+			c = g.join(client, name)
+			g.promote(c)
+		} else {
+			back = false
+		}
+	}
+	return p.accept(g, c, name, o, off, back), false
+}
+
+// commitOutside is the commit of an administrator or a tool. It counts for all subgroups, and takes the place of a reset that nobody has heard of.
+func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, off message.QueueOffset, back bool) (stored, late bool) {
+	for i := -1; i < len(g.split.All()); i++ {
+		name := o.group
+		if i >= 0 {
+			name = g.split.Subgroups[i].Name
+		}
+		t := p.table(name, o)
+		at, pending := t.At(o.queue), t.Pending(o.queue)
+		switch {
+		case back && (off < at || !pending && off < g.outside || pending && off > at && r.Client != nil):
+			g.rewind(name)
+			p.rewind(name, o, off, pending, clients.Actor(r.Client, r.From))
+		case off > at && !pending:
+			p.tx.Forward(name, o.topic, o.queue, off)
+		default:
+			late = true
+			continue
+		}
+		stored = true
+		if h := g.share(name); h != nil {
+			h.restart(off)
+		}
+	}
+	if stored {
+		g.outside = off
+	}
+	return stored, late
+}
+
+// accept puts a member's offset into the batch, if it is further than the one that is known, or else if it may go back. c may be nil if it may not.
+// REQUIRES: the lock of g.
+func (p *Pass) accept(g *reading, c *pullCursor, name string, o committed, off message.QueueOffset, back bool) bool {
+	at := p.table(name, o).At(o.queue)
+	switch {
+	case back && off < max(at, c.committed) && !p.poppedBeyond(o, c, at): // its last commit may be on its way still
+		g.rewind(name)
+		who := clients.Actor(c.client, c.client.Peer.Addr())
+		p.rewind(name, o, off, false, who)
+		if whole := p.table(o.group, o); name != o.group && off < whole.At(o.queue) && !whole.Pending(o.queue) {
+			p.rewind(o.group, o, off, false, who)
+		}
+	case off > at:
+		p.tx.Forward(name, o.topic, o.queue, off)
+	default:
+		return false
+	}
+	if c != nil {
+		c.committed = off
+	}
+	if h := g.share(name); h != nil {
+		h.commit(off)
+	}
+	return true
+}
+
+// poppedBeyond says whether pops have taken a queue over from the member that pulled it last.
+func (s *Service) poppedBeyond(o committed, c *pullCursor, at message.QueueOffset) bool {
+	mode, _ := s.pops.Mode(o.group, o.topic)
+	return at > c.committed && (mode.Pop || s.pops.Out([]byte(o.group), []byte(o.topic), o.queue) > 0)
+}
+
+// rewind sets an offset with the pass's batch.
+func (p *Pass) rewind(name string, o committed, off message.QueueOffset, pending bool, actor string) {
+	p.tx.Rewind(name, o.topic, entry.QueueAt{Queue: o.queue, Offset: off}, pending, actor)
+}
+
+// Commit is [Pass.Commit] for a group that has to be made first. It returns when the offset is stored.
+func (s *Service) Commit(ctx context.Context, r *CommitRequest) (Committed, error) {
+	if err := s.registry.EnsureGroups(ctx, []string{string(r.Group)}); err != nil {
+		return CommitKnown, err
+	}
+	p := s.begin()
+	outcome, err := p.Commit(r)
+	if errors.Is(err, store.ErrCold) {
+		err = refusal.New(refusal.GroupNotFound, "Group %s not exist!", r.Group)
+	}
+	return outcome, cmp.Or(err, p.tx.Commit(ctx))
+}

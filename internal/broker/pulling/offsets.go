@@ -1,0 +1,47 @@
+package pulling
+
+import (
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// table has the offset that counts for a group or a subgroup: one that has none of its own is where its group is.
+func (p *Pass) table(name string, o committed) *offset.Table {
+	t := p.tx.Offsets(name, o.topic)
+	if name != o.group && t.At(o.queue) == offset.None {
+		return p.store.Offsets.Named(o.group, o.topic)
+	}
+	return t
+}
+
+// Offset is how far a group has consumed a queue, or the client that asks, where the server keeps that for each member. A group without an offset begins
+// with the queue's first message if that is young, or still to come; else the error's reason is NoOffset
+// and the client decides where to begin. ErrCold: call [store.Store.FirstOffset].
+func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, client *clients.Client) (message.QueueOffset, error) {
+	o := committed{string(group), string(topic), queueID}
+	t := p.table(p.clients.Role(client, o.group).Name, o)
+	if m := p.clients.MemberOf(p.store.GroupOf(group), client); m != "" {
+		t = p.store.Offsets.Named(m, o.topic)
+	}
+	if at := t.At(queueID); at != offset.None {
+		return at, nil
+	}
+	q := p.tx.Find(topic).Queue(queueID)
+	if !zeroIfNone || q == nil {
+		return 0, store.ErrNoOffset
+	}
+	if q.Min() == q.End() { // told that there is none, the client would ask for the end, and skip what came in between
+		return q.End(), nil
+	}
+	if q.Min() > 0 {
+		return 0, store.ErrNoOffset
+	}
+	var first [1]queue.Entry
+	if _, err := q.Read(0, first[:]); err != nil {
+		return 0, store.ErrCold
+	}
+	return 0, p.store.MustBeYoung(first[0])
+}

@@ -1,0 +1,107 @@
+package pulling
+
+import (
+	"encoding/binary"
+
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Status says what a pull found.
+type Status byte
+
+// The statuses; they are those of RocketMQ's GetMessageStatus.
+const (
+	Found Status = iota
+	NoMatchedMessage
+	MessageWasRemoving
+	OffsetOverflowOne
+	OffsetOverflowBadly
+	OffsetTooSmall
+	NoMessageInQueue
+	OffsetReset
+)
+
+// Result is what a pull found: bounds of the queue, where to go on, and which records.
+type Result struct {
+	Status       Status
+	Asked, Next  message.QueueOffset // where the pull began, and where the next one is to
+	Min, Max     message.QueueOffset
+	TopicSysFlag int32
+	GroupSysFlag int32
+	Count        int // of records
+}
+
+// Idle says that the pull is at the end of its queue, so that it makes sense to wait.
+func (r *Result) Idle() bool {
+	return r.Status == OffsetOverflowOne || r.Status == NoMessageInQueue && r.Asked == 0
+}
+
+// Pulled is a result with the way to its records, which are copied once: from the log to where they are wanted.
+type Pulled struct {
+	Result
+	pass    *Pass
+	pull    *pull
+	records []byte // if they had to be read from the disk
+}
+
+// answerOf begins the pass's next answer.
+func (p *Pass) answerOf(q *pull, res Result) *Pulled {
+	a := &p.answer
+	a.Result, a.pass, a.pull = res, p, q
+	return a
+}
+
+// picked completes an answer with what the picker has chosen.
+func (a *Pulled) picked(next message.QueueOffset) {
+	a.pull.lead(next)
+	switch a.Next, a.Count = next, len(a.pass.picker.Entries); {
+	case a.pull.Held && next == a.pull.Offset:
+		a.Status = OffsetOverflowOne
+	case a.Count == 0:
+		a.Status = NoMatchedMessage
+	default:
+		a.Status = Found
+	}
+}
+
+// Bytes is the size of the records.
+func (a *Pulled) Bytes() (n int) {
+	entries := a.pass.picker.Entries[:a.Count]
+	for i := range entries {
+		n += int(entries[i].Size)
+	}
+	return n
+}
+
+// AppendRecords appends the records as they are stored, and counts them as delivered. ErrCold, with dst as it was: they have left the memory.
+func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
+	p, start := a.pass, len(dst)
+	switch {
+	case a.Status != Found:
+		p.meters.Stats.EmptyPulls.Add(1)
+		return dst, nil
+	case a.records != nil:
+		dst = append(dst, a.records...)
+	default:
+		if dst, err = p.store.AppendRecords(dst, p.picker.Entries, true); err != nil {
+			return dst, err
+		}
+	}
+	if a.pull.dest.Queues.Light() {
+		number(dst[start:], p.picker.Entries)
+	}
+	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start)
+	p.meters.Stats.Pulled.Add(int64(a.Count))
+	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
+	return dst, nil
+}
+
+// number gives records of a light queue their offsets there: clients commit what they find in a message.
+func number(records []byte, entries []queue.Entry) {
+	for _, e := range entries {
+		binary.BigEndian.PutUint64(records[message.RecordQueueOffsetAt:], uint64(e.Offset))
+		binary.BigEndian.PutUint32(records[message.RecordQueueIDAt:], 0)
+		records = records[e.Size:]
+	}
+}

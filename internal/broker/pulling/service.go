@@ -1,0 +1,76 @@
+package pulling
+
+import (
+	"context"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/match"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/message"
+)
+
+// Service serves consumers that say where they read, and keeps their offsets.
+type Service struct {
+	store    *store.Store
+	registry *registry.Registry
+	clients  *clients.Table
+	locks    *clients.Locks
+	meters   *metrics.Meters
+	pops     *pop.View     // a group may change between pulling and popping
+	folder   shard.Options // where the ends of queues are noted
+
+	before   *before // nil: nobody knows more than the log has
+	readings readings
+	notes    notes
+}
+
+// Open makes the service for a store that was just opened, and corrects the offsets of messages that it has lost.
+func Open(st *store.Store, reg *registry.Registry, t *clients.Table, m *metrics.Meters, pops *pop.View, folder shard.Options) *Service {
+	s := &Service{store: st, registry: reg, clients: t, locks: t.Locks, meters: m, pops: pops, folder: folder}
+	s.lookBefore()
+	s.followEnds(context.Background())
+	return s
+}
+
+// Run stores the progress of members that broadcast, and forgets old ends of queues, until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var g errgroup.Group
+	g.Go(func() error { return s.runNotes(ctx) })
+	g.Go(func() error { return s.runBefore(ctx) })
+	return g.Wait()
+}
+
+// Pass serves pulls and commits in a Tx. It never blocks.
+type Pass struct {
+	*Service
+	tx     *store.Tx
+	picker *match.Picker
+	gets   metrics.Gets
+	looked pull   // the request of the last Pull
+	answer Pulled // the last one
+}
+
+// In makes the pass that goes with a Tx.
+func (s *Service) In(tx *store.Tx, picker *match.Picker) *Pass {
+	return &Pass{Service: s, tx: tx, picker: picker, gets: s.meters.Gets(tx)}
+}
+
+// begin begins a pass of the calling goroutine's own.
+func (s *Service) begin() *Pass {
+	tx := s.store.Begin()
+	return s.In(tx, match.NewPicker(s.store, tx))
+}
+
+// Pulled is how far a group has been given a queue; 0 when that is not known.
+func (s *Service) Pulled(group, topic string, queue int32) message.QueueOffset {
+	return s.readings.pulled(committed{group, topic, queue})
+}
+
+// Forget drops who reads for a group ("": for all) in a topic ("": in all).
+func (s *Service) Forget(group, topic string) { s.readings.forget(group, topic) }

@@ -1,0 +1,139 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/store"
+)
+
+// Receive pops messages: nobody else of the group gets them for a while. It answers when that is stored, or waits for messages as long as the request
+// allows. The group is made first if it may be.
+func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
+	if to.OneWay { // nobody would get them
+		return
+	}
+	if r.Only == popping.Take {
+		l.b.Stats.Pops.Add(1)
+	}
+	r.Wait = min(r.Wait, maxWait)
+	l.receive(c, r, to)
+}
+
+func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
+	if r.Only != popping.Ask && to.Conn.Full() { // before the messages are the client's
+		own := r.Clone()
+		to.Conn.Later(func() { l.receive(c, own, to) })
+		return
+	}
+	r.Client = c.Client()
+	got, err := l.pass.pop.Pop(r)
+	switch {
+	case err != nil:
+		l.receiveFailed(c, r.Clone(), to, err)
+	case r.Wait > 0 && got.Idle() && !to.Conn.HalfClosed():
+		l.parkPop(r, got, to)
+	default:
+		l.answerPop(to, got)
+	}
+}
+
+// receiveFailed goes on with a pop that the pass could not serve.
+func (l *Loop) receiveFailed(c *Caller, r *popping.Request, to Reply, err error) {
+	again := func() { l.receive(c, r, to) }
+	switch {
+	case errors.Is(err, store.ErrNewGroup):
+		l.Go(to, prepare(func(ctx context.Context) error { return l.b.Registry.EnsureGroups(ctx, []string{string(r.Group)}) }, again))
+	case !errors.Is(err, store.ErrCold):
+		l.b.finish(to, err)
+	case r.Only == popping.Ask: // something old is there
+		l.deliver(to, l.pass.pop.Nothing(r, true))
+	default:
+		l.GoRead(to, prepare(func(ctx context.Context) error { return l.b.popping.Warm(ctx, r) }, again))
+	}
+}
+
+// answerPop answers a pop: if it has taken messages, when that is stored.
+func (l *Loop) answerPop(to Reply, got *popping.Popped) {
+	if got.Taken() == 0 {
+		l.deliver(to, got)
+		return
+	}
+	l.cur.pops, l.cur.popped = append(l.cur.pops, to), append(l.cur.popped, got)
+}
+
+// deliver gives the answer of a pop, as soon as there is room for it.
+func (l *Loop) deliver(to Reply, got *popping.Popped) {
+	if got.Count() > 0 && !to.Conn.Room(got.Bytes()) {
+		to.Conn.Later(func() { l.deliver(to, got) })
+		return
+	}
+	l.b.Stats.Popped.Add(int64(got.Taken()))
+	if to.Conn.Received(to, got) == nil {
+		l.pass.pop.Spare(got)
+		return
+	}
+	l.read(to, func(ctx context.Context, to Reply) error { // if this fails, the messages come again when their time is over
+		if err := got.Load(ctx); err != nil {
+			return err
+		}
+		return to.Conn.Received(to, got)
+	})
+}
+
+// waitingPop is a long poll.
+type waitingPop struct {
+	place
+	pop popping.Waiting
+}
+
+func (l *Loop) parkPop(r *popping.Request, got *popping.Popped, to Reply) {
+	w := &waitingPop{}
+	if !l.polls.Add(&w.pop.Poll, w, got.Patience(r.Wait), l.pass.tx.Config.MaxWaiters) {
+		got.Crowded = true
+		l.deliver(to, got)
+		return
+	}
+	l.park(w, to)
+	l.pass.pop.Park(&w.pop, r, got)
+	l.pass.pop.Spare(got)
+}
+
+// Retry implements longpoll.Request.
+func (w *waitingPop) Retry(due bool) {
+	l, r := w.loop, &w.pop.Request
+	if r.Only != popping.Ask && w.to.Conn.Full() {
+		if due {
+			w.answer(l.pass.pop.Nothing(r, true))
+			return
+		}
+		w.pop.Paused = true
+		w.to.Conn.Later(w.pop.Resume)
+		return
+	}
+	got, err := l.pass.pop.Pop(r)
+	switch left := w.pop.Left(); {
+	case errors.Is(err, store.ErrCold): // the client's next request is served beside the passes
+		w.answer(l.pass.pop.Nothing(r, true))
+	case err != nil:
+		w.end()
+		l.b.finish(w.to, err)
+	case !got.Idle() || left <= 0:
+		w.answer(got)
+	default:
+		l.polls.Reschedule(&w.pop.Poll, got.Patience(left))
+		l.pass.pop.Spare(got)
+	}
+}
+
+func (w *waitingPop) answer(got *popping.Popped) {
+	w.end()
+	w.loop.answerPop(w.to, got)
+}
+
+func (w *waitingPop) end() {
+	w.loop.polls.Remove(&w.pop.Poll)
+	w.pop.Unpark()
+	w.vacate()
+}

@@ -1,0 +1,93 @@
+package registry
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/group"
+	"github.com/metaqio/metaq/message"
+)
+
+// Groups lists all groups by name, with the table's version (changes, ms of the last one).
+func (reg *Registry) Groups() (list []entry.Group, counter, changed int64) {
+	rows, v := rowsOf(reg, reg.store.Groups.Table)
+	slices.SortFunc(rows, func(x, y *group.Group) int { return strings.Compare(x.Name, y.Name) })
+	list = make([]entry.Group, len(rows))
+	for i, g := range rows {
+		list[i] = g.Group
+	}
+	return list, v.Counter, v.Time
+}
+
+// groupsAtOnce is how many groups are made in one entry: many, for each entry takes a sync, but no more than others can wait for.
+const groupsAtOnce = 500
+
+// EnsureGroups makes groups, as far as they are missing and may be made, and their
+// retry topics. The error says why one of them may not be made, or why nothing could be written.
+func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
+	var refused error
+	for some := range slices.Chunk(names, groupsAtOnce) {
+		if reg.haveGroups(some) { // as a rule
+			continue
+		}
+		why, err := reg.makeGroups(ctx, some)
+		if err != nil {
+			return err
+		}
+		refused = graver(refused, why)
+	}
+	return refused
+}
+
+// graver is the one of two refusals that a client is told: that a limit is reached rather than that a group may not be.
+func graver(a, b error) error {
+	if a == nil || b != nil && refusal.Of(b).Reason == refusal.Internal && refusal.Of(a).Reason != refusal.Internal {
+		return b
+	}
+	return a
+}
+
+// makeGroups is EnsureGroups for as many as fit into one entry.
+func (reg *Registry) makeGroups(ctx context.Context, names []string) (refused, err error) {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	var commands []entry.Command
+	made := 0
+	for _, name := range names {
+		g, ok := reg.store.Group(name)
+		if !ok {
+			if why := reg.mayMakeGroup(name, made); why != nil {
+				refused = graver(refused, why)
+				continue
+			}
+			made++
+			g = entry.DefaultGroup(name)
+			commands = append(commands, &entry.PutGroup{Group: g})
+		}
+		retry := message.RetryTopic(name)
+		if _, ok := reg.store.Topic(retry); !ok && g.RetryQueues > 0 {
+			commands = append(commands, &entry.PutTopic{Topic: entry.Topic{Name: retry, ReadQueues: g.RetryQueues, WriteQueues: g.RetryQueues, Perm: config.PermReadWrite}})
+		}
+	}
+	if len(commands) == 0 {
+		return refused, nil
+	}
+	return refused, reg.store.Do(ctx, commands...)
+}
+
+// haveGroups says whether groups are there, with their retry topics.
+func (reg *Registry) haveGroups(names []string) bool {
+	reg.store.Shard.RLock()
+	defer reg.store.Shard.RUnlock()
+	for _, name := range names {
+		g := reg.store.GroupOf([]byte(name))
+		if g == nil || g.RetryQueues > 0 && reg.store.Topics.Get([]byte(message.RetryTopic(name))) == nil {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,30 @@
+package registry
+
+import (
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/catalog"
+)
+
+// Registry makes topics, groups and light queues when they are first needed, within their limits.
+type Registry struct {
+	// Changing is held by who changes topics or groups, because that means looking first.
+	Changing sync.Mutex
+
+	store *store.Store
+}
+
+// New makes the registry of a store.
+func New(st *store.Store) *Registry { return &Registry{store: st} }
+
+// rowsOf lists a table of topics or groups in no order, with its version. The rows never change, so they can be looked at without holding up others.
+func rowsOf[T any, R catalog.Row[T]](reg *Registry, t *catalog.Table[T, R]) ([]*T, catalog.Version) {
+	reg.store.Shard.RLock()
+	defer reg.store.Shard.RUnlock()
+	rows := make([]*T, 0, t.Len())
+	for name := range t.Names() {
+		rows = append(rows, t.Get([]byte(name)))
+	}
+	return rows, t.Version()
+}

@@ -1,0 +1,106 @@
+package registry
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/message"
+)
+
+// EnsureLights makes light queues, as far as they are missing. Other names are passed over.
+func (reg *Registry) EnsureLights(ctx context.Context, names ...[]byte) error {
+	var missing []string
+	reg.store.Shard.RLock()
+	for _, name := range names {
+		if reg.store.Queues.Topic(name) == nil && message.IsLight(name) && !slices.Contains(missing, string(name)) {
+			missing = append(missing, string(name))
+		}
+	}
+	n := reg.store.Queues.Lights()
+	reg.store.Shard.RUnlock()
+	if len(missing) == 0 {
+		return nil
+	}
+	for _, name := range missing {
+		if err := message.ValidLight(name); err != nil {
+			return &refusal.Error{Reason: refusal.MessageIllegal, Text: err.Error()}
+		}
+	}
+	if limit := reg.store.Config().MaxLights; n+len(missing) > limit {
+		return refusal.New(refusal.Internal, "light queue %s cannot be made: there are %d, the limit is %d (max-light-queues, maxLmqConsumeQueueNum); deleteTopic removes one", missing[0], n, limit)
+	}
+	return reg.store.Do(ctx, &entry.PutLights{Names: missing})
+}
+
+// Topics lists all topics by name, with the table's version (changes, ms of the last one).
+func (reg *Registry) Topics() (list []entry.Topic, counter, changed int64) {
+	rows, v := rowsOf(reg, reg.store.Topics.Table)
+	slices.SortFunc(rows, func(x, y *topic.Topic) int { return strings.Compare(x.Name, y.Name) })
+	list = make([]entry.Topic, len(rows))
+	for i, t := range rows {
+		list[i] = t.Topic
+	}
+	return list, v.Counter, v.Time
+}
+
+// EnsureRetry makes a group, if it may be made, and its retry topic.
+func (reg *Registry) EnsureRetry(ctx context.Context, group, name string) (entry.Group, error) {
+	if err := reg.EnsureGroups(ctx, []string{group}); err != nil {
+		return entry.Group{}, err
+	}
+	g, ok := reg.store.Group(group)
+	if !ok {
+		return g, refusal.New(refusal.GroupNotFound, "subscription group not exist, %s: it was deleted meanwhile", group)
+	}
+	queues := max(g.RetryQueues, 1)
+	return g, reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite})
+}
+
+// ensureTopic makes a topic that the broker needs for what is there, unless it is there itself. It may be one more than max-topics.
+func (reg *Registry) ensureTopic(ctx context.Context, t entry.Topic) error {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	if _, ok := reg.store.Topic(t.Name); ok {
+		return nil
+	}
+	return reg.store.Do(ctx, &entry.PutTopic{Topic: t})
+}
+
+// FromTemplate makes a topic like another one for a client, if it is missing and may be made, with so many queues at most.
+func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted int32, client netip.AddrPort) error {
+	if _, ok := reg.store.Topic(name); ok {
+		return nil
+	}
+	template, ok := reg.store.Topic(like)
+	inherits := template.Perm&1 != 0
+	if template.Name == message.TopicAutoCreate {
+		inherits = reg.store.Config().AutoCreateTopics
+	}
+	if !ok || !inherits {
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", name)
+	}
+	queues := max(min(wanted, template.WriteQueues), 0)
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	if _, ok := reg.store.Topic(name); ok {
+		return nil
+	}
+	if err := reg.CheckTopics(name, 0); err != nil {
+		return err
+	}
+	reg.store.Log.Info("topic created by a send", "topic", name, "queues", queues, "client", client.String())
+	return reg.store.Do(ctx, &entry.PutTopic{Topic: entry.Topic{
+		Name: name, ReadQueues: queues, WriteQueues: queues, Perm: template.Perm &^ 1, MultiTag: template.MultiTag,
+	}})
+}
+
+// EnsureQueue is EnsureTopic for a topic with one queue.
+func (reg *Registry) EnsureQueue(ctx context.Context, name string) error {
+	return reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite})
+}

@@ -1,0 +1,3 @@
+// Package replies gives the reply to a request to the client that asked.
+// That may take seconds, so each has a goroutine: see [Callbacks].
+package replies

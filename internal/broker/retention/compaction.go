@@ -1,0 +1,227 @@
+package retention
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/clock"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS), however old it is. The leader looks for those that have a
+// newer one, and takes them out of their queues with an entry of the log (entry.Compact). Messages that are younger than Config.CompactionLag are
+// left alone, so who keeps up sees each one.
+
+const (
+	// compactionCheap is how many messages a queue may have to be read again for a single new one. Above that, half as many new ones are waited for as
+	// there are: so however many there are, each one costs a few reads in all.
+	compactionCheap = 10_000
+	// compactionKeys bounds the memory of one run over a queue: the keys of messages that are new.
+	compactionKeys = 1 << 20
+	// compactionRead is how many bytes are read at once.
+	compactionRead = 256 << 10
+	// compactionBatch is how many messages one entry takes away.
+	compactionBatch = 4096
+	// deletionTime is how long a message without a body stays, which deletes its key: who reads a queue from the start within that time does not miss it.
+	deletionTime = 24 * time.Hour
+)
+
+// runCompaction compacts the topics that ask for it, until ctx ends.
+func (s *Service) runCompaction(ctx context.Context) error {
+	tick := time.NewTicker(s.store.Config().RetentionPeriod)
+	defer tick.Stop()
+	var topics []string
+	changes, last := int64(-1), int64(0)
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if now := s.store.Topics.Changes(); now != changes {
+			topics, changes = s.compactedTopics(), now
+		}
+		now := s.store.Now()
+		last = min(last, now) // the clock may be set back
+		if len(topics) == 0 || now-last < s.store.Config().CompactionLag.Milliseconds()/8 || !s.store.Shard.Leads() {
+			continue
+		}
+		last = now
+		for _, name := range topics {
+			if err := s.CompactTopic(ctx, name); err != nil && ctx.Err() == nil {
+				s.store.Log.Warn("a topic cannot be compacted yet", "topic", name, "error", err)
+			}
+		}
+	}
+}
+
+func (s *Service) compactedTopics() (list []string) {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	for name := range s.store.Topics.Names() {
+		if s.store.Topics.Get([]byte(name)).Compacted() {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// CompactTopic compacts those queues of a topic that have enough new messages.
+func (s *Service) CompactTopic(ctx context.Context, name string) error {
+	ages := s.store.Ages.Look()
+	for id := int32(0); ; id++ {
+		w, ok := s.store.Window(name, id)
+		if !ok {
+			return nil
+		}
+		s.store.Shard.RLock()
+		before, left := w.Queue.CompactedTo()
+		s.store.Shard.RUnlock()
+		end, err := w.Young(&ages, s.store.Config().CompactionLag)
+		if err != nil {
+			return err
+		}
+		if fresh := int64(end - before); fresh <= 0 || left > compactionCheap && fresh < left/2 {
+			continue
+		}
+		c := compaction{Window: w, service: s, ages: ages, command: entry.Compact{Topic: name, Queue: id, Before: before}}
+		if err := c.run(ctx, end); err != nil {
+			return err
+		}
+	}
+}
+
+// compaction is one run over a queue.
+type compaction struct {
+	store.Window
+	service *Service
+	ages    clock.Moment
+	command entry.Compact
+	left    int64
+	gone    int
+	keys    map[keyed]message.QueueOffset // the newest message of each key, of those that are new
+}
+
+// keyed stands for the KEYS of a message: so much of their SHA-256 that no two are the same.
+type keyed [16]byte
+
+func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
+	before := c.command.Before
+	c.keys = map[keyed]message.QueueOffset{}
+	err := c.each(ctx, before, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
+		if k, ok := keysOf(r); ok {
+			c.keys[k] = e.Offset
+		}
+		if len(c.keys) == compactionKeys {
+			end = e.Offset + 1
+		}
+		return e.Offset+1 < end, nil
+	})
+	if err != nil {
+		return err
+	}
+	err = c.each(ctx, c.Low, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
+		k, ok := keysOf(r)
+		newest, again := c.keys[k]
+		if ok && again && newest > e.Offset || len(r.Body) == 0 && c.ages.Of(e.Position, r.StoreTime) > deletionTime.Milliseconds() {
+			c.command.Gone = append(c.command.Gone, entry.Superseded{Offset: e.Offset, Position: e.Position})
+			if len(c.command.Gone) == compactionBatch {
+				err = c.commit(ctx)
+			}
+		} else {
+			c.left++
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return err
+	}
+	c.command.Before = end
+	if err := c.commit(ctx); err != nil {
+		return err
+	}
+	if c.gone > 0 {
+		c.service.store.Shard.CheckpointNow() // until then they can be read
+	}
+	c.service.store.Log.Info("queue compacted", "topic", c.command.Topic, "queue", c.command.Queue, "up_to", int64(end), "gone", c.gone, "left", c.left)
+	return nil
+}
+
+// commit takes away what was found. A topic that was deleted and made again meanwhile has other messages at these offsets, so no topic changes until
+// the entry is folded.
+func (c *compaction) commit(ctx context.Context) error {
+	c.service.registry.Changing.Lock()
+	defer c.service.registry.Changing.Unlock()
+	if w, ok := c.service.store.Window(c.command.Topic, c.command.Queue); !ok || w.Queue != c.Queue {
+		return refusal.New(refusal.TopicNotFound, "topic %s was deleted meanwhile", c.command.Topic)
+	}
+	c.command.Left = c.left
+	if err := c.service.store.Do(ctx, &c.command); err != nil {
+		return err
+	}
+	c.gone += len(c.command.Gone)
+	c.command.Gone = c.command.Gone[:0]
+	return nil
+}
+
+// each reads the messages between two offsets, one after the other, within the budget of reads from the disk.
+func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f func(*queue.Entry, *message.Record) (more bool, err error)) error {
+	var buffer [256]queue.Entry
+	var raw []byte
+	for from < to {
+		found, err := c.service.store.Entries(c.Queue, from, buffer[:])
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		n, bytes := 0, 0
+		for n < len(found) && (n == 0 || bytes+int(found[n].Size) <= compactionRead) {
+			bytes += int(found[n].Size)
+			n++
+		}
+		raw, err = c.service.store.AppendRecords(raw[:0], found[:n], false)
+		for ; errors.Is(err, commitlog.ErrDamaged) && n > 1; raw, err = c.service.store.AppendRecords(raw[:0], found[:n], false) {
+			n /= 2
+		}
+		if errors.Is(err, commitlog.ErrDamaged) { // nobody can tell its key: it stays
+			from = found[0].Offset + 1
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.service.store.Budget.Spend(ctx, len(raw)); err != nil {
+			return err
+		}
+		rest := raw
+		for i := range found[:n] {
+			var r message.Record
+			size, err := r.Parse(rest)
+			if err != nil || found[i].Offset >= to {
+				return err
+			}
+			rest = rest[size:]
+			if more, err := f(&found[i], &r); err != nil || !more {
+				return err
+			}
+		}
+		from = found[n-1].Offset + 1
+	}
+	return nil
+}
+
+// keysOf is by what a message of a compacted topic is told from others. One that has none, which only the broker itself can have sent, stays.
+func keysOf(r *message.Record) (k keyed, ok bool) {
+	keys, ok := message.Property(r.Properties, message.PropertyKeys)
+	if ok {
+		sum := sha256.Sum256(keys)
+		copy(k[:], sum[:])
+	}
+	return k, ok
+}

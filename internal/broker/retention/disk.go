@@ -1,0 +1,65 @@
+package retention
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// runDiskWatch watches the disk until ctx ends, whatever holds up retention meanwhile:
+// giving up segments may take long just when the disk is full and slow.
+func (s *Service) runDiskWatch(ctx context.Context) error {
+	tick := time.NewTicker(s.store.Config().RetentionPeriod)
+	defer tick.Stop()
+	unmade := s.store.Shard.Full() // see EnsureSystem
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			s.WatchDisk()
+			unmade = unmade && s.registry.MakeSystem(ctx) != nil
+		}
+	}
+}
+
+// diskUse is how full the disk is, by whomever.
+type diskUse struct {
+	used, free int64 // bytes
+	known      bool
+}
+
+// share is the part of the disk that is in use.
+func (u diskUse) share() float64 {
+	if !u.known {
+		return 0
+	}
+	return float64(u.used) / float64(u.used+u.free)
+}
+
+// above is how many bytes more are in use than a share of the disk; 0 when it is not known.
+func (u diskUse) above(share float64) int64 {
+	if u.share() <= share {
+		return 0
+	}
+	return u.used - int64(share*float64(u.used+u.free))
+}
+
+// WatchDisk refuses sends while the disk is fuller than it may be, and returns its use.
+func (s *Service) WatchDisk() (u diskUse) {
+	u.used, u.free, u.known = s.store.Shard.Room()
+	c, use := s.store.Config(), u.share()
+	if use <= c.DiskStopUse {
+		if s.store.Refusing.Swap(nil) != nil {
+			s.store.Log.Info("sends are accepted again", "disk_use", use)
+		}
+		return u
+	}
+	why := &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
+	if s.store.Refusing.Swap(why) == nil {
+		s.store.Log.Warn("sends are refused: the disk is full", "disk_use", use, "limit", c.DiskStopUse)
+	}
+	return u
+}

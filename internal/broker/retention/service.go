@@ -1,0 +1,37 @@
+package retention
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/store"
+)
+
+// Service gives up messages that are not to be kept any more.
+type Service struct {
+	store    *store.Store
+	registry *registry.Registry
+	meters   *metrics.Meters
+
+	givenUp  atomic.Int64 // the log is to be dropped up to here
+	trimming sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
+}
+
+// New makes the service.
+func New(st *store.Store, reg *registry.Registry, m *metrics.Meters) *Service {
+	return &Service{store: st, registry: reg, meters: m}
+}
+
+// Run looks after the log, the topics and the disk until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	var g errgroup.Group
+	for _, run := range []func(context.Context) error{s.runRetention, s.runTopicRetention, s.runCompaction, s.runDiskWatch} {
+		g.Go(func() error { return run(ctx) })
+	}
+	return g.Wait()
+}

@@ -1,0 +1,170 @@
+package retries
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/message"
+)
+
+// Service gives a group again what it could not consume.
+type Service struct {
+	store    *store.Store
+	registry *registry.Registry
+	clients  *clients.Table
+	sending  *sending.Service
+	meters   *metrics.Meters
+}
+
+// New makes the service.
+func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, m *metrics.Meters) *Service {
+	return &Service{store: st, registry: reg, clients: t, sending: send, meters: m}
+}
+
+// Request says that a group could not consume a message.
+type Request struct {
+	Group    string
+	Position message.Position
+	// DelayLevel says when to try again: negative: never; 0: by the number of attempts.
+	DelayLevel int32
+	// MaxReconsume overrides the group's limit; negative: it does not.
+	MaxReconsume int32
+
+	// What follows is set by the broker.
+	Client *clients.Client // who sends it back, as far as known
+	From   string          // its address
+}
+
+// SendBack puts a copy of a message into the group's retry topic, after a delay, or
+// into its dead-letter topic when it has been tried often enough.
+func (s *Service) SendBack(ctx context.Context, r *Request) error {
+	if message.IsLight(r.Group) {
+		return refusal.New(refusal.NoPermission, "group %s has no retries: it exists only for light queues", r.Group)
+	}
+	conf := s.store.Config()
+	if err := s.registry.EnsureGroups(ctx, []string{r.Group}); err != nil {
+		return err
+	}
+	g, ok := s.store.Group(r.Group)
+	if !ok {
+		return refusal.New(refusal.GroupNotFound, "subscription group not exist, %s", r.Group)
+	}
+	if conf.Permission&config.PermWrite == 0 {
+		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)
+	}
+	if g.RetryQueues <= 0 {
+		return nil
+	}
+	if _, err := s.registry.EnsureRetry(ctx, r.Group, message.RetryTopic(r.Group)); err != nil {
+		return err
+	}
+	retry, _ := s.store.Topic(message.RetryTopic(r.Group))
+	if retry.Perm&config.PermWrite == 0 {
+		return refusal.New(refusal.NoPermission, "the topic[%s] sending message is forbidden", retry.Name)
+	}
+	_, rec, err := s.store.RecordAt(r.Position)
+	if err != nil {
+		return refusal.New(refusal.Internal, "look message by offset failed, %d", r.Position)
+	}
+	limit := g.RetryMaxTimes
+	if r.MaxReconsume >= 0 {
+		limit = r.MaxReconsume
+	}
+	switch {
+	case r.DelayLevel < 0:
+		return s.sendToDLQ(ctx, r, &rec, sending.GivenUp)
+	case rec.ReconsumeTimes >= limit:
+		return s.sendToDLQ(ctx, r, &rec, sending.MaxAttempts)
+	}
+	level := r.DelayLevel
+	if level == 0 {
+		level = 3 + rec.ReconsumeTimes
+	}
+	last := ""
+	if rec.ReconsumeTimes+1 >= limit {
+		last = "true"
+	}
+	s.meters.CountSendBack(string(rec.Topic), r.Group, len(rec.Body))
+	send := sending.NextAttempt(&rec, message.RetryTopic(r.Group))
+	send.QueueID = rand.Int32N(max(min(g.RetryQueues, retry.ReadQueues, retry.WriteQueues), 1)) // one that is consumed (C067)
+	send.Properties = retryProperties(&rec, level)
+	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
+	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, s.clients.RetryMember(&g, r.Client))
+	if _, err := s.sending.Send(ctx, send); !errors.Is(err, sending.ErrNoRoom) {
+		return err
+	}
+	s.store.Log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
+	return s.sendToDLQ(ctx, r, &rec, sending.NoRoom)
+}
+
+func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record, reason string) error {
+	dlq := message.DLQTopic(r.Group)
+	if err := s.registry.EnsureQueue(ctx, dlq); err != nil {
+		return err
+	}
+	s.meters.Stats.DeadLetters.Add(1)
+	_, err := s.sending.Send(ctx, s.DeadCopy(r.Group, rec, reason, r.clientName()))
+	return err
+}
+
+// DeadCopy is a message for the dead letters of a group.
+func (s *Service) DeadCopy(group string, rec *message.Record, reason, client string) *sending.Request {
+	send := sending.NextAttempt(rec, message.DLQTopic(group))
+	send.Arrived = true // whatever delay the message had once
+	letter := sending.DeadLetter{Reason: reason, Attempts: rec.ReconsumeTimes + 1, Client: client, At: s.store.Now()}
+	send.Properties = sending.Fitting(letter.Append(retryProperties(rec, 0), 0), rec)
+	return send
+}
+
+func (r *Request) clientName() string {
+	if r.Client == nil {
+		return r.From
+	}
+	return r.Client.ID + "@" + r.From
+}
+
+// retryProperties are those of rec with the topic and the id of the first attempt, and the delay level.
+func retryProperties(rec *message.Record, level int32) []byte {
+	topic, id := string(rec.Topic), string(message.AppendOffsetID(nil, rec.StoreHost, rec.Position))
+	if t, ok := message.Property(rec.Properties, message.PropertyRetryTopic); ok {
+		topic = string(t)
+	}
+	if o, ok := message.Property(rec.Properties, message.PropertyOriginMessageID); ok {
+		id = string(o)
+	}
+	props := append([]byte(nil), rec.Properties...)
+	for _, p := range []struct{ name, value string }{
+		{message.PropertyRealTopic, ""}, {message.PropertyRealQueueID, ""}, {message.PropertyTimerOutMs, ""},
+		{message.PropertyRetryTopic, topic}, {message.PropertyOriginMessageID, id}, {message.PropertyWait, "false"},
+		{message.PropertyLastAttempt, ""},
+		{message.PropertyDelayLevel, strconv.Itoa(int(level))},
+	} {
+		props = message.AppendProperty(message.AppendWithout(nil, props, p.name), p.name, p.value)
+	}
+	return props
+}
+
+// ForPullers is a message for the next attempt of a group that pulls, with one attempt more. The topic is where the group had it from first.
+func (s *Service) ForPullers(ctx context.Context, group, topic string, rec *message.Record) (*sending.Request, error) {
+	name := message.RetryTopic(group)
+	g, err := s.registry.EnsureRetry(ctx, group, name)
+	if err != nil {
+		return nil, err
+	}
+	retry, _ := s.store.Topic(name)
+	rec.Topic = []byte(topic)
+	send := sending.NextAttempt(rec, name)
+	send.Arrived = true // it has waited
+	send.QueueID = rand.Int32N(max(min(g.RetryQueues, retry.ReadQueues, retry.WriteQueues), 1))
+	send.Properties = sending.Fitting(retryProperties(rec, 0), rec)
+	return send, nil
+}

@@ -1,0 +1,123 @@
+package sending
+
+import (
+	"errors"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// sendBatch encodes the members of a batch; all of them or none.
+func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, error) {
+	if len(d.name) > message.MaxTopic {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "a batch cannot be sent to topic %s: its name has %d bytes, the limit for batches is %d", d.topic.Name, len(d.name), message.MaxTopic)
+	}
+	if int(queueID) >= len(d.queues.Queues) {
+		return Ticket{}, refusal.New(refusal.InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", queueID, d.topic.Name, len(d.queues.Queues))
+	}
+	if err := checkFlags(r); err != nil {
+		return Ticket{}, err
+	}
+	if info := scan(r.Properties); info.half {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "a batch cannot be a half message (TRAN_MSG)")
+	}
+	b := p.tx.Batch
+	msgs, records := len(b.Msgs), len(b.Records)
+	rec := message.Record{
+		Topic: d.name, QueueID: queueID, SysFlag: p.sysFlag(r, d), ReconsumeTimes: r.Reconsumed,
+		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost,
+	}
+	keys, onces, alsos := len(b.Keys), len(b.Onces), len(b.Alsos)
+	err := p.addMembers(r, &rec, d, d.queues.Queues[queueID])
+	if size := len(b.Records) - records; err == nil && size > p.store.Shard.MaxBatch() {
+		err = refusal.New(refusal.MessageIllegal, "the batch has %d bytes as it would be stored, the limit is %d (ring-bytes / 8)", size, p.store.Shard.MaxBatch())
+	}
+	if err != nil || len(b.Msgs) == msgs {
+		b.Msgs, b.Records, b.Keys, b.Onces, b.Alsos = b.Msgs[:msgs], b.Records[:records], b.Keys[:keys], b.Onces[:onces], b.Alsos[:alsos]
+		if err == nil {
+			err = refusal.New(refusal.MessageIllegal, "the batch has no message in it")
+		}
+		return Ticket{}, err
+	}
+	return Ticket{first: msgs, count: len(b.Msgs) - msgs, queue: queueID, to: d}, nil
+}
+
+func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *queue.Queue) error {
+	b := p.tx.Batch
+	members := message.NewBatchReader(r.Body)
+	for {
+		flag, body, props, ok := members.Next()
+		if !ok {
+			break
+		}
+		if members.Len() > message.MaxBatch {
+			return refusal.New(refusal.MessageIllegal, "the batch has more than %d messages", message.MaxBatch)
+		}
+		rec.Flag, rec.Body = flag, body
+		info := scan(props)
+		if info.half {
+			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
+		}
+		if d.ruled {
+			if err := p.obey(d, &info); err != nil {
+				return err
+			}
+		}
+		lights, err := p.lightsOf(&props, &info, d, r.internal)
+		if err != nil {
+			return err
+		}
+		if err := checkProperties(props, &info, len(lights)); err != nil {
+			return badMember(members.Len(), err)
+		}
+		start := len(b.Records)
+		dst := message.BeginRecord(b.Records, rec)
+		at := len(dst)
+		dst = append(dst, props...)
+		keyAt, keyLen := at+info.keyAt, info.keyLen
+		if keyLen == 0 {
+			if len(props) > 0 && dst[len(dst)-1] != 2 {
+				dst = append(dst, 2)
+			}
+			dst = append(dst, message.PropertyUniqueKey+"\x01"...)
+			keyAt = len(dst)
+			dst = message.AppendUniqueKey(dst)
+			keyLen = len(dst) - keyAt
+			dst = append(dst, 2)
+		}
+		if len(lights) > 0 {
+			var lightsAt int
+			dst, lightsAt = appendOffsets(dst, at, lights)
+			p.also(lights, lightsAt)
+		}
+		if dst, err = message.EndRecord(dst, start, at); err != nil {
+			return badMember(members.Len(), err)
+		}
+		b.Records = dst
+		b.Msgs = append(b.Msgs, shard.Msg{
+			Target: q, Start: int32(start), Size: int32(len(dst) - start), Tag: info.tagHash(props), TimeAt: int32(message.StoreTimeAt(dst[start:])), Watched: len(lights) > 0,
+		})
+		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
+		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
+		if d.window != nil {
+			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
+			p.once(d, dst, unique, d.keys.Bare(b.Keys[keys].Hash), at, rec.QueueID, traits, false)
+		}
+	}
+	return badMember(members.Len()+1, members.Err())
+}
+
+// badMember says what is wrong with a member of a batch. The length of its
+// properties has 16 bits, so one that is too large is known by not agreeing with its size.
+func badMember(n int, err error) error {
+	if err == nil {
+		return nil
+	}
+	if f, ok := errors.AsType[*message.FormatError](err); ok && f.Field == "properties length" && f.Limit > message.MaxProperties {
+		err = propertiesTooLarge(int(f.Limit))
+	}
+	return refusal.New(refusal.MessageIllegal, "message %d of the batch: %v", n, err)
+}

@@ -1,0 +1,174 @@
+package sending
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/view/key"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/message"
+)
+
+// destination is a topic as a send needs it.
+type destination struct {
+	name   []byte
+	topic  *topic.Topic
+	queues *queue.Topic
+	odd    bool // sends to it are checked further: see oddDestination
+	ruled  bool // it has rules
+	rules  rules
+	keys   key.Hash      // of its messages' keys
+	lights bool          // its messages stand in the light queues that they name
+	window *dedup.Window // nil: messages are stored as often as they are sent
+}
+
+// find looks up a topic; nil when there is none.
+func (p *Pass) find(name []byte) *destination {
+	if p.last == nil || !bytes.Equal(p.last.name, name) {
+		if p.last = p.known[string(name)]; p.last == nil {
+			p.last = p.learn(name)
+		}
+	}
+	return p.last
+}
+
+// learn is find for a topic that is not known yet.
+func (p *Pass) learn(name []byte) *destination {
+	t := p.store.TopicOf(name)
+	if t == nil {
+		return nil
+	}
+	d := &destination{
+		name: []byte(t.Name), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
+		odd: t.Name[0] == '%' || sendForbidden(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
+	}
+	d.ruled = d.rules != rules{}
+	if len(p.known) >= store.MaxKnown {
+		clear(p.known)
+	}
+	p.known[t.Name] = d
+	return d
+}
+
+// destination finds the topic that a message is for, after what has to be checked first.
+func (p *Pass) destination(r *Request) (*destination, error) {
+	d := p.find(r.Topic)
+	if d == nil {
+		return nil, p.unknownTopic(r)
+	}
+	if d.odd {
+		return p.oddDestination(r, d)
+	}
+	if p.tx.Config.Permission&config.PermWrite == 0 && d.topic.Order && !r.internal {
+		return nil, refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", p.tx.Config.Name)
+	}
+	return d, nil
+}
+
+// unknownTopic says what to do about a topic that is not there.
+func (p *Pass) unknownTopic(r *Request) error {
+	name := string(r.Topic)
+	if err := message.ValidTopic(name); err != nil && message.ValidLight(name) != nil {
+		return &refusal.Error{Reason: refusal.InvalidName, Text: err.Error()}
+	}
+	if sendForbidden(name) {
+		return refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", name)
+	}
+	return store.ErrCold // it may be made
+}
+
+// sendForbidden says whether clients may not send to a topic. Delayed messages lie
+// in the timer topic, and what says when they are due is the broker's to write.
+func sendForbidden(topic string) bool {
+	return message.SendForbidden(topic) || topic == message.TopicTimer
+}
+
+// oddDestination is destination for topics with a meaning of their own.
+func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) {
+	if sendForbidden(d.topic.Name) && !r.internal {
+		return nil, refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", d.topic.Name)
+	}
+	name, ok := message.GroupOfRetryTopic(d.topic.Name)
+	if !ok || r.internal {
+		return d, nil
+	}
+	if r.Batch {
+		return nil, refusal.New(refusal.MessageIllegal, "a batch cannot be sent to the retry topic %s", d.topic.Name)
+	}
+	g := p.store.Groups.Get([]byte(name))
+	if g == nil {
+		if p.tx.Config.MayCreateGroup(name) {
+			return nil, store.ErrCold
+		}
+		return nil, refusal.New(refusal.GroupNotFound, "subscription group not exist, %s", name)
+	}
+	if why := p.isDead(r, &g.Group); why != "" {
+		dead := p.find([]byte(message.DLQTopic(name)))
+		if dead == nil {
+			return nil, store.ErrCold
+		}
+		r.QueueID, r.dead = 0, why
+		return dead, nil
+	}
+	return d, nil
+}
+
+// isDead says why a message for the retry topic of g goes to the dead letters
+// instead: it was tried too often, or the group consumes in order (it holds queue
+// locks), and then sends only what it gives up. "" when it does not.
+func (s *Service) isDead(r *Request, g *entry.Group) string {
+	if r.internal {
+		return ""
+	}
+	limit := g.RetryMaxTimes
+	if r.MaxReconsume >= 0 {
+		limit = r.MaxReconsume
+	}
+	switch {
+	case r.Reconsumed > limit:
+		return MaxAttempts
+	case s.locks.Held(g.Name):
+		return GivenUp
+	}
+	return ""
+}
+
+func (p *Pass) chooseQueue(r *Request, d *destination) (int32, error) {
+	n := max(d.topic.WriteQueues, d.topic.ReadQueues)
+	if r.QueueID >= n && r.internal && n > 0 {
+		return r.QueueID % n, nil // the topic has shrunk while the message was delayed
+	}
+	if r.QueueID >= n {
+		return 0, refusal.New(refusal.InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", r.QueueID, d.topic.Name, n)
+	}
+	if r.QueueID >= 0 {
+		return r.QueueID, nil
+	}
+	if d.topic.WriteQueues <= 0 {
+		return 0, refusal.New(refusal.InvalidQueue, "topic %s has no queue to write to", d.topic.Name)
+	}
+	return rand.Int32N(d.topic.WriteQueues), nil
+}
+
+// ensureDestination makes the topic that a message is sent to, if it may be made.
+func (s *Service) ensureDestination(ctx context.Context, r *Request) error {
+	name := string(r.Topic)
+	if message.IsLight(name) {
+		return nil // see ensureLightsOf
+	}
+	if group, ok := message.GroupOfRetryTopic(name); ok {
+		g, err := s.registry.EnsureRetry(ctx, group, name)
+		if err != nil || s.isDead(r, &g) == "" {
+			return err
+		}
+		return s.registry.EnsureQueue(ctx, message.DLQTopic(group))
+	}
+	return s.registry.FromTemplate(ctx, name, string(r.DefaultTopic), r.DefaultQueues, r.BornHost)
+}

@@ -1,0 +1,83 @@
+package sending
+
+import (
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/message"
+)
+
+// AttributeMessageType is the attribute of a topic that says what its messages are like; see RocketMQ's TopicAttributes.
+const AttributeMessageType = "message.type"
+
+// Types of messages, as attribute message.type has them.
+const (
+	TypeNormal      = "NORMAL"
+	TypeFIFO        = "FIFO"
+	TypeDelay       = "DELAY"
+	TypeTransaction = "TRANSACTION"
+	TypePriority    = "PRIORITY"
+	TypeLite        = "LITE"
+	TypeMixed       = "MIXED"       // of a topic: any
+	TypeUnspecified = "UNSPECIFIED" // of a topic: any
+)
+
+// messageType derives the type of a message from its properties.
+func (s *scanned) messageType() string {
+	switch {
+	case s.half:
+		return TypeTransaction
+	case s.delay > 0 || s.timer != 0:
+		return TypeDelay
+	case s.sharded:
+		return TypeFIFO
+	case s.priority:
+		return TypePriority
+	case s.lite:
+		return TypeLite
+	}
+	return TypeNormal
+}
+
+// rules are what a topic's attributes ask of its messages. Most topics have none.
+type rules struct {
+	kind string // "": any
+	keys bool   // they need KEYS
+}
+
+func rulesOf(t *topic.Topic) (r rules) {
+	if len(t.Attributes) == 0 {
+		return r
+	}
+	if kind := t.Attributes[AttributeMessageType]; kind != TypeMixed && kind != TypeUnspecified {
+		r.kind = kind
+	}
+	r.keys = t.Compacted()
+	return r
+}
+
+// obey refuses a message that is not what its topic is for.
+func (p *Pass) obey(d *destination, info *scanned) error {
+	if d.rules.keys && info.keysLen == 0 {
+		return refusal.New(refusal.MessageIllegal, "topic %s keeps the newest message of each key (cleanup.policy=COMPACTION), so a message needs a key (KEYS)", d.topic.Name)
+	}
+	if kind := info.messageType(); p.tx.Config.CheckTypes && d.rules.kind != "" && kind != d.rules.kind {
+		return refusal.New(refusal.MessageIllegal, "topic %s is for messages of type %s (message.type), this one is %s; check-message-types looks at it", d.topic.Name, d.rules.kind, kind)
+	}
+	return nil
+}
+
+// rank puts a message with a priority into the queue for it: of two queues, the one with the higher number. In a message of another type the priority means nothing, and is taken away.
+func (p *Pass) rank(r *Request, d *destination, queueID int32, info *scanned) int32 {
+	if info.messageType() == TypePriority {
+		value, _ := message.Property(r.Properties, message.PropertyPriority)
+		if n, err := strconv.ParseInt(string(value), 10, 32); err == nil && n >= 0 && d.topic.WriteQueues > 0 {
+			return min(int32(n), d.topic.WriteQueues-1)
+		}
+		return queueID
+	}
+	r.Properties = message.AppendWithout(nil, r.Properties, message.PropertyPriority)
+	*info = scan(r.Properties)
+	return queueID
+}

@@ -1,0 +1,60 @@
+package sending
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// Ticket says where the messages of a request are in a batch.
+type Ticket struct {
+	first, count  int   // of Batch.Msgs
+	queue         int32 // that the client is told
+	keyAt, keyLen int32 // of the unique key in Batch.Records; a request with several messages has none there
+	due           int64 // ms, of a message that can be recalled; 0: it cannot
+	to            *destination
+}
+
+// Sent says where the messages of a request are stored. Of a duplicate it tells where the original is.
+type Sent struct {
+	Queue     int32
+	Offset    message.QueueOffset // of the first message; of a half message, among the half messages
+	Positions []message.Position  // of each
+	Time      int64               // ms, when they were stored
+	Key       []byte              // unique key; of several messages, that of the request, if it has one
+	Handle    []byte              // by which a timed message can be recalled; empty for others
+}
+
+// Clone copies a result with everything that it refers to.
+func (s *Sent) Clone() Sent {
+	own := *s
+	own.Positions, own.Key, own.Handle = slices.Clone(s.Positions), bytes.Clone(s.Key), append([]byte(nil), s.Handle...)
+	return own
+}
+
+// Result says what has become of a request whose batch is done, in the memory of sent and of the batch.
+func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
+	if batch.Err != nil {
+		return batch.Err
+	}
+	first := &batch.Msgs[t.first]
+	if first.Gone {
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
+	}
+	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, batch.Records[t.keyAt:t.keyAt+t.keyLen]
+	sent.Positions, sent.Handle = sent.Positions[:0], sent.Handle[:0]
+	for i := range t.count {
+		sent.Positions = append(sent.Positions, batch.Position(t.first+i))
+	}
+	parked := sent.Positions[0]
+	if d, ok := batch.Duplicate(t.first); ok {
+		sent.Queue, parked = d.Queue, -1 // the original may be due at another time
+	}
+	if t.due != 0 {
+		sent.Handle = message.AppendRecallHandle(sent.Handle, t.to.name, s.store.Config().Name, t.due, sent.Key, parked)
+	}
+	return nil
+}

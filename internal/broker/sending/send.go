@@ -1,0 +1,133 @@
+package sending
+
+import (
+	"bytes"
+	"net/netip"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/message"
+)
+
+// Request is a message, or a batch of messages, to be stored. The slices are not kept.
+type Request struct {
+	Topic         []byte
+	DefaultTopic  []byte // template when the topic has to be made
+	DefaultQueues int32
+	QueueID       int32 // negative: any
+	SysFlag, Flag int32
+	BornTime      int64 // ms
+	Reconsumed    int32
+	// MaxReconsume overrides the group's limit when the message goes to a retry topic; negative: it does not.
+	MaxReconsume int32
+	Batch        bool   // Body holds several messages, see message.BatchReader
+	Properties   []byte // "name\1value\2…"
+	Body         []byte
+
+	// What follows is set by the broker.
+	Caller              *clients.Caller // nil: it sends the message itself
+	BornHost, StoreHost netip.AddrPort
+
+	dead     string           // why it goes to a dead-letter topic instead; "" when it does not
+	internal bool             // the broker itself sends it: limits for clients do not count
+	Arrived  bool             // its delay is over
+	Resumed  bool             // an internal one: it is a half message again
+	Sender   txn.Sender       // of one that is resumed
+	Prepared message.Position // of the half message that is committed; 0: none is
+	lean     bool             // there is no room for informative properties
+	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
+}
+
+// Full says whether a request has no room beside what is in the pass's batch
+// already: then the pass is to be ended, and a new one begun.
+func (p *Pass) Full(r *Request) bool {
+	size := len(p.tx.Batch.Records) + len(p.tx.Batch.Commands)
+	if size == 0 {
+		return false
+	}
+	size += len(r.Body) + RecordRoom
+	if r.Batch {
+		size += len(r.Body) / memberMin * (memberRoom + len(r.Topic))
+	}
+	return size > p.store.Shard.MaxBatch()
+}
+
+// Sizes in bytes for Full.
+const (
+	RecordRoom = 48 << 10 // more than a record has besides its body
+	memberMin  = 22       // what a member of a batch has at least
+	memberRoom = 160      // more than becomes of it, besides body, properties and topic
+)
+
+// Send puts messages into the pass's batch. They are stored once the batch is done. ErrCold: see [Service.Send].
+func (p *Pass) Send(r *Request) (Ticket, error) {
+	if why := p.store.Refusing.Load(); why != nil && !r.internal && !r.Reply {
+		return Ticket{}, why
+	}
+	if p.version != p.tx.Version {
+		p.refresh()
+	}
+	p.tx.Batch.Epoch = p.windows.Epoch()
+	d, err := p.destination(r)
+	if err != nil {
+		return Ticket{}, err
+	}
+	queueID, err := p.chooseQueue(r, d)
+	if err != nil {
+		return Ticket{}, err
+	}
+	if len(r.Body) > p.tx.Config.MaxMessageBytes && !r.internal {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "the message body has %d bytes, the limit is %d (maxMessageSize, max-message-bytes)", len(r.Body), p.tx.Config.MaxMessageBytes)
+	}
+	if r.SysFlag&message.FlagCompressionMask > message.FlagCompressionZLIB {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "unknown compression type %d in sysFlag, known are 0 to 3", r.SysFlag&message.FlagCompressionMask>>8)
+	}
+	if r.Batch {
+		return p.sendBatch(r, d, queueID)
+	}
+	return p.sendOne(r, d, queueID)
+}
+
+func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {
+	info := scan(r.Properties)
+	if !info.half {
+		if err := checkFlags(r); err != nil {
+			return Ticket{}, err
+		}
+	}
+	if info.oddDelay && !r.internal {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "the delay level (DELAY) is not a number")
+	}
+	if d.ruled && !r.internal {
+		if err := p.obey(d, &info); err != nil {
+			return Ticket{}, err
+		}
+	}
+	if info.priority && !r.internal {
+		queueID = p.rank(r, d, queueID, &info)
+	}
+	if p.isHalf(r, &info) {
+		return p.sendHalf(r, d, queueID, &info)
+	}
+	if info.timed() && r.dead == "" && !r.Arrived {
+		return p.sendTimed(r, d, queueID, &info)
+	}
+	return p.add(r, d, queueID, &info, parking{})
+}
+
+// checkFlags refuses messages that say they are half or rolled back and have
+// nothing else of a transaction: RocketMQ acknowledges them and shows them to nobody.
+func checkFlags(r *Request) error {
+	if t := r.SysFlag & message.FlagTransactionMask; t != 0 && t != message.FlagTransactionCommit && !r.internal {
+		return refusal.New(refusal.MessageIllegal, "sysFlag %#x says that the message is part of a transaction, its properties do not (TRAN_MSG)", r.SysFlag)
+	}
+	return nil
+}
+
+// Clone copies a request with everything that it refers to.
+func (r *Request) Clone() *Request {
+	own := *r
+	own.Topic, own.DefaultTopic, own.Properties, own.Body = bytes.Clone(r.Topic), bytes.Clone(r.DefaultTopic), bytes.Clone(r.Properties), bytes.Clone(r.Body)
+	return &own
+}

@@ -1,0 +1,127 @@
+package sending
+
+import (
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/timer"
+	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/message"
+)
+
+// Service stores messages.
+type Service struct {
+	store    *store.Store
+	registry *registry.Registry
+	locks    *clients.Locks
+	senders  *clients.Senders
+	meters   *metrics.Meters
+	timers   *timer.View
+	txns     *txn.View
+	windows  *dedup.View
+}
+
+// New makes the service. The views of timers and transactions are asked for their limits.
+func New(st *store.Store, reg *registry.Registry, l *clients.Locks, from *clients.Senders, m *metrics.Meters, timers *timer.View, txns *txn.View, windows *dedup.View) *Service {
+	return &Service{store: st, registry: reg, locks: l, senders: from, meters: m, timers: timers, txns: txns, windows: windows}
+}
+
+// Pass puts messages into the batches of a Tx. It never blocks.
+type Pass struct {
+	*Service
+	tx *store.Tx
+
+	// What is known in one version of the Tx.
+	version int64
+	known   map[string]*destination
+	last    *destination
+	own     []byte // properties that the broker adds to each message
+
+	lightQueues []*queue.Queue // that the message at hand names
+}
+
+// In makes the pass that goes with a Tx.
+func (s *Service) In(tx *store.Tx) *Pass {
+	return &Pass{Service: s, tx: tx, known: map[string]*destination{}}
+}
+
+// refresh forgets what was known in another version of the Tx.
+func (p *Pass) refresh() {
+	c := p.tx.Config
+	p.version, p.last = p.tx.Version, nil
+	clear(p.known)
+	p.own = message.AppendProperty(p.own[:0], message.PropertyRegion, c.Region)
+	p.own = message.AppendProperty(p.own, message.PropertyTraceOn, strconv.FormatBool(c.TraceOn))
+	p.own = message.AppendProperty(p.own, message.PropertyCluster, c.Cluster)
+}
+
+// Send is Stage and Submit: it returns when the messages are stored.
+func (s *Service) Send(ctx context.Context, r *Request) (Sent, error) {
+	staged, err := s.Stage(ctx, r)
+	if err != nil {
+		return Sent{}, err
+	}
+	return s.Submit(ctx, &staged)
+}
+
+// Staged is a request that is checked and encoded, in a batch of its own.
+type Staged struct {
+	request *Request
+	batch   *shard.Batch
+	ticket  Ticket
+}
+
+// Queue is the one that was chosen.
+func (st *Staged) Queue() int32 { return st.ticket.queue }
+
+// Stage makes the topic and the light queues that a request needs, checks it and encodes it.
+func (s *Service) Stage(ctx context.Context, r *Request) (Staged, error) {
+	staged, err := s.stage(r)
+	if !errors.Is(err, store.ErrCold) {
+		return staged, err
+	}
+	if err := s.ensureDestination(ctx, r); err != nil {
+		return Staged{}, err
+	}
+	if err := s.ensureLightsOf(ctx, r); err != nil {
+		return Staged{}, err
+	}
+	if staged, err = s.stage(r); errors.Is(err, store.ErrCold) {
+		err = refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+	}
+	return staged, err
+}
+
+func (s *Service) stage(r *Request) (Staged, error) {
+	tx := s.store.Begin()
+	defer tx.Finish()
+	t, err := s.In(tx).Send(r)
+	return Staged{r, tx.Batch, t}, err
+}
+
+// Submit stores what was staged, and waits for it.
+func (s *Service) Submit(ctx context.Context, st *Staged) (sent Sent, err error) {
+	if err := s.store.Submit(ctx, st.batch); err != nil {
+		return sent, err
+	}
+	if err := s.Result(&sent, st.batch, &st.ticket); err != nil {
+		return sent, err
+	}
+	if st.request.Batch {
+		sent.Key, _ = message.Property(st.request.Properties, message.PropertyUniqueKey)
+	}
+	if !st.request.internal {
+		s.meters.Stats.Sends.Add(int64(st.ticket.count))
+		s.meters.Stats.SendBytes.Add(int64(len(st.batch.Records)))
+	}
+	return sent, nil
+}

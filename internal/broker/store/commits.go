@@ -1,0 +1,70 @@
+package store
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/message"
+)
+
+// pendingCommit is an offset that a Tx commits.
+type pendingCommit struct {
+	group, topic string
+	at           entry.QueueAt
+	known        *offset.Table // what is known of the group's offsets in the topic
+}
+
+// Offsets finds the offsets that are kept under a name; a request needs the same ones several times.
+func (tx *Tx) Offsets(name, topic string) *offset.Table {
+	if of := (Pair{name, topic}); tx.lastTable == nil || tx.lastPair != of {
+		tx.lastPair, tx.lastTable = of, tx.store.Offsets.Named(name, topic)
+	}
+	return tx.lastTable
+}
+
+// Forward notes an offset that is kept under a name, for the batch. It takes none back.
+func (tx *Tx) Forward(name, topic string, queue int32, off message.QueueOffset) {
+	for i := range tx.commits {
+		if c := &tx.commits[i]; c.at.Queue == queue && c.topic == topic && c.group == name {
+			c.at.Offset = max(c.at.Offset, off)
+			return
+		}
+	}
+	known := tx.Offsets(name, topic)
+	tx.Prompt = tx.Prompt || known.At(queue) == offset.None
+	tx.commits = append(tx.commits, pendingCommit{name, topic, entry.QueueAt{Queue: queue, Offset: off}, known})
+}
+
+// Rewind sets an offset in the place of what was noted for its queue. Who asks for it right behind is told the new one.
+func (tx *Tx) Rewind(name, topic string, at entry.QueueAt, pending bool, actor string) {
+	tx.commits = slices.DeleteFunc(tx.commits, func(c pendingCommit) bool { return c.group == name && c.topic == topic && c.at.Queue == at.Queue })
+	tx.Offsets(name, topic).AnnounceReset(at.Queue, at.Offset)
+	tx.Batch.Command(&entry.ResetOffsets{Group: name, Topic: topic, Items: []entry.QueueAt{at}, Pending: pending, Actor: actor})
+}
+
+// Committing lists the names under which offsets were noted.
+func (tx *Tx) Committing() (names []string) {
+	for i := range tx.commits {
+		names = append(names, tx.commits[i].group)
+	}
+	return names
+}
+
+// flushCommits puts the noted offsets into the batch. When it has nothing else, and nobody is told of them, it may come late.
+func (tx *Tx) flushCommits() {
+	tx.Batch.Lazy = !tx.Durable && len(tx.Batch.Msgs) == 0
+	tx.Batch.Late = tx.Batch.Lazy && !tx.Prompt && tx.Batch.Empty()
+	tx.Durable, tx.Prompt = false, false
+	for i := range tx.commits {
+		c := &tx.commits[i]
+		if tx.Batch.Late {
+			c.known.Announce(c.at.Queue, c.at.Offset)
+		}
+		tx.items[0] = c.at
+		tx.commitCommand = entry.CommitOffsets{Group: c.group, Topic: c.topic, Items: tx.items[:]}
+		tx.Batch.Command(&tx.commitCommand)
+	}
+	clear(tx.commits)
+	tx.commits = tx.commits[:0]
+}

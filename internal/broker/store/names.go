@@ -1,0 +1,53 @@
+package store
+
+import (
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/group"
+	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/message"
+)
+
+// Group finds a group's configuration.
+func (s *Store) Group(name string) (entry.Group, bool) {
+	s.Shard.RLock()
+	defer s.Shard.RUnlock()
+	g := s.GroupOf([]byte(name))
+	if g == nil {
+		return entry.Group{}, false
+	}
+	return g.Group, true
+}
+
+// TopicOf finds a topic; a light queue is one. REQUIRES: the state lock, shared.
+func (s *Store) TopicOf(name []byte) *topic.Topic {
+	if t := s.Topics.Get(name); t != nil || !message.IsLight(name) {
+		return t
+	}
+	q := s.Queues.Topic(name)
+	if q == nil {
+		return nil
+	}
+	return &topic.Topic{Topic: entry.Topic{Name: q.Name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite}}
+}
+
+// GroupOf finds a group. REQUIRES: the state lock, shared.
+func (s *Store) GroupOf(name []byte) *group.Group {
+	if g := s.Groups.Get(name); g != nil || !message.IsLight(name) || message.ValidLight(string(name)) != nil {
+		return g
+	}
+	g := entry.DefaultGroup(string(name))
+	g.RetryQueues, g.NotifyIDsChanged = 0, false
+	return &group.Group{Group: g}
+}
+
+// Topic finds a topic's configuration.
+func (s *Store) Topic(name string) (entry.Topic, bool) {
+	s.Shard.RLock()
+	defer s.Shard.RUnlock()
+	t := s.TopicOf([]byte(name))
+	if t == nil {
+		return entry.Topic{}, false
+	}
+	return t.Topic, true
+}

@@ -1,0 +1,135 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// AppendRecords appends the records of entries. Hot reads take only what is in
+// memory or in the page cache, and answer ErrCold for anything else.
+func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
+	start := len(dst)
+	log := s.Shard.Log()
+	dst, ok := log.Gather(dst, len(entries), func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) })
+	if ok {
+		return dst, nil
+	}
+	if hot {
+		return dst, ErrCold
+	}
+	for i := 0; i < len(entries); { // neighbours are read in one go
+		first, pos, n := i, entries[i].Position, int(entries[i].Size)
+		for i++; i < len(entries) && entries[i].Position == pos+message.Position(n); i++ {
+			n += int(entries[i].Size)
+		}
+		var err error
+		if dst, err = log.Read(dst, pos, n); errors.Is(err, commitlog.ErrDropped) {
+			dst, err = s.appendKept(dst, entries[first:i])
+		}
+		if err != nil {
+			return dst[:start], fmt.Errorf("read records: %w", err)
+		}
+	}
+	return dst, nil
+}
+
+// appendKept appends records of a part of the log that is gone, or partly, as far as they were kept.
+func (s *Store) appendKept(dst []byte, entries []queue.Entry) ([]byte, error) {
+	for _, e := range entries {
+		out, err := s.Shard.Log().Read(dst, e.Position, int(e.Size))
+		if errors.Is(err, commitlog.ErrDropped) {
+			out, err = s.Shard.ReadKept(dst, e.Position)
+		}
+		if err != nil {
+			return dst, err
+		}
+		dst = out
+	}
+	return dst, nil
+}
+
+// Record reads one record and parses it. [commitlog.ErrDamaged] says that the log has lost it.
+func (s *Store) Record(e queue.Entry) (message.Record, error) {
+	var r message.Record
+	if e.Size == 0 {
+		return r, fmt.Errorf("record of offset %d: %w", e.Offset, commitlog.ErrDamaged)
+	}
+	raw, err := s.AppendRecords(nil, []queue.Entry{e}, false)
+	if err != nil {
+		return r, err
+	}
+	if _, err := r.Parse(raw); err != nil {
+		return r, fmt.Errorf("record at %d: %w", e.Position, err)
+	}
+	return r, nil
+}
+
+// RecordAt reads the record that begins at a position, as clients name it; a
+// position that is not one is an error.
+func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
+	log := s.Shard.Log()
+	if pos < log.Start() && pos >= 0 {
+		var r message.Record
+		if raw, err := s.Shard.ReadKept(nil, pos); err == nil {
+			if _, err = r.Parse(raw); err == nil {
+				return raw, r, nil
+			}
+		}
+	}
+	if pos < log.Start() || pos >= s.Shard.Applied() {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
+	}
+	head, err := log.Read(nil, pos, 4)
+	if errors.Is(err, commitlog.ErrDamaged) {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "the message at the offset %d is lost: the disk has damaged it", pos)
+	}
+	if err != nil {
+		return nil, message.Record{}, notRead(pos, err)
+	}
+	size := int32(binary.BigEndian.Uint32(head))
+	if size <= 0 || message.Position(size) > s.Shard.Applied()-pos || size > maxRecord {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
+	}
+	var r message.Record
+	raw, err := s.AppendRecords(nil, []queue.Entry{{Position: pos, Size: size}}, false)
+	if err != nil {
+		return nil, message.Record{}, notRead(pos, err)
+	}
+	if _, err = r.Parse(raw); err != nil || r.Position != pos {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
+	}
+	return raw, r, nil
+}
+
+// maxRecord is more than any record has: a frame of the classic protocol is not longer.
+const maxRecord = 32 << 20
+
+// Entries reads index entries from memory or the store: some of those from an offset on, or none if there is none.
+func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+	for {
+		s.Shard.RLock()
+		n, err := in.Read(from, dst)
+		stored := in.Stored()
+		s.Shard.RUnlock()
+		if err == nil {
+			return dst[:n], nil
+		}
+		n, err = stored.Read(from, dst)
+		if err != nil || n > 0 || !in.Sparse() {
+			return dst[:n], err
+		}
+		from = stored.End()
+	}
+}
+
+// Limits of a list of transactions or of delayed messages: the messages themselves have to be read for it.
+const (
+	MaxListed      = 1000
+	MaxListedBytes = 16 << 20
+)

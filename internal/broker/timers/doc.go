@@ -1,0 +1,2 @@
+// Package timers delivers delayed messages when they are due, recalls them and lists them.
+package timers

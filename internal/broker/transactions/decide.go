@@ -1,0 +1,140 @@
+package transactions
+
+import (
+	"context"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// How a transaction gets one outcome, whoever decides, and however often:
+//
+//   - In one process: who is about to decide takes the half message (deciding), looks at the views, and keeps it until
+//     its batch is folded or has failed. So the next one sees what became of it.
+//   - Across a change of leaders: the batch is bound to the term that was read before the views (shard.Batch.Term). It is
+//     refused when another node may have decided meanwhile, and nobody leads before all that was decided earlier is folded.
+//   - Across a restart: the decision stands in the entry of the message. Both are there, or neither is.
+
+// deciding is the half messages that are being decided.
+type deciding struct {
+	mu   sync.Mutex                         // guards busy
+	busy map[message.Position]chan struct{} // nil until somebody waits
+}
+
+// take marks a half message as being decided. If it is already, it returns what is closed when that is over.
+func (d *deciding) take(half message.Position) <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if over, taken := d.busy[half]; taken {
+		if over == nil {
+			over = make(chan struct{})
+			d.busy[half] = over
+		}
+		return over
+	}
+	if d.busy == nil {
+		d.busy = map[message.Position]chan struct{}{}
+	}
+	d.busy[half] = nil
+	return nil
+}
+
+// await takes a half message as soon as nobody else has it.
+func (d *deciding) await(ctx context.Context, half message.Position) error {
+	for {
+		over := d.take(half)
+		if over == nil {
+			return nil
+		}
+		select {
+		case <-over:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// free ends what take began.
+func (d *deciding) free(half message.Position) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if over := d.busy[half]; over != nil {
+		close(over)
+	}
+	delete(d.busy, half)
+}
+
+// ending is how a transaction is to end, and what becomes of its message.
+type ending struct {
+	command entry.EndTransaction
+	message *sending.Request // nil: nothing
+}
+
+// put puts an ending into the pass's batch. The half message is free when the batch is done. REQUIRES: it is taken.
+func (p *Pass) put(e ending) error {
+	if e.message != nil {
+		if _, err := p.send.Send(e.message); err != nil {
+			return err
+		}
+	}
+	p.endings = append(p.endings, ending{command: e.command})
+	p.tx.Batch.Command(&p.endings[len(p.endings)-1].command)
+	p.tx.Batch.Term, p.tx.Durable = p.tx.Term, true
+	return nil
+}
+
+// Flush has the half messages of the pass freed, and the endings counted, when its batch is done.
+func (p *Pass) Flush() {
+	if len(p.endings) == 0 {
+		return
+	}
+	s, endings, before := p.Service, p.endings, p.tx.Batch.Done
+	p.endings = nil
+	p.tx.Batch.Done = func(done *shard.Batch) {
+		done.Done = before // the batch is used again
+		for i := range endings {
+			if done.Err == nil {
+				s.meters.Stats.Ended[endings[i].command.Decision].Add(1)
+			}
+			s.deciding.free(endings[i].command.Half)
+		}
+		before(done)
+	}
+}
+
+// decide ends a transaction on the caller's goroutine, when nobody else decides it. how looks at the views and says what
+// to do, if anything.
+func (s *Service) decide(ctx context.Context, half message.Position, how func() (e ending, do bool, err error)) error {
+	if err := s.deciding.await(ctx, half); err != nil {
+		return err
+	}
+	term := s.store.Shard.LeadingTerm()
+	e, do, err := ending{}, false, error(errFollower)
+	if term != 0 {
+		e, do, err = how()
+	}
+	if err != nil || !do {
+		s.deciding.free(half)
+		return err
+	}
+	tx := s.store.Begin()
+	tx.Term = term
+	p := s.In(tx, s.sending.In(tx))
+	if err := p.put(e); err != nil {
+		tx.Pause()
+		s.deciding.free(half)
+		return notMade(err, e.message.Topic)
+	}
+	p.Flush()
+	if err := tx.Commit(ctx); err != nil {
+		return err
+	}
+	if msgs := tx.Batch.Msgs; len(msgs) > 0 && msgs[0].Gone {
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", e.message.Topic)
+	}
+	return nil
+}

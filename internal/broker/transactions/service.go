@@ -1,0 +1,46 @@
+package transactions
+
+import (
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/clock"
+	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/view/txn"
+)
+
+// Service ends transactions, and asks producers about those that they have not ended.
+type Service struct {
+	Due clock.Trigger
+
+	store   *store.Store
+	clients *clients.Table
+	senders *clients.Senders
+	sending *sending.Service
+	meters  *metrics.Meters
+	txns    *txn.View
+
+	deciding deciding
+	halves   store.Backoff // belongs to Run
+}
+
+// New makes the service.
+func New(st *store.Store, t *clients.Table, from *clients.Senders, send *sending.Service, m *metrics.Meters, txns *txn.View) *Service {
+	return &Service{store: st, clients: t, senders: from, sending: send, meters: m, txns: txns, Due: make(clock.Trigger), halves: store.Backoff{}}
+}
+
+// Pass ends transactions in a Tx. It never blocks.
+type Pass struct {
+	*Service
+	tx   *store.Tx
+	send *sending.Pass
+
+	endings []ending // in the batch
+	scratch []byte   // the half message at hand
+	props   []byte   // of its copy
+}
+
+// In makes the pass that goes with a Tx and the pass that sends in it.
+func (s *Service) In(tx *store.Tx, send *sending.Pass) *Pass {
+	return &Pass{Service: s, tx: tx, send: send}
+}
