@@ -21,10 +21,11 @@ func popMessage(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	w.loop.Receive(&conn.caller, &popping.Request{
+	w.receive = popping.Request{
 		Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Max: h.MaxMsgNums, Invisible: h.InvisibleTime, FromEnd: h.InitMode == 1,
 		ExpressionType: h.ExpType, Expression: h.Exp, Order: h.Order, Attempt: h.AttemptId, Wait: pollTime(h.PollTime),
-	}, conn.reply(c, 0))
+	}
+	w.loop.Receive(&conn.caller, &w.receive, conn.reply(c, 0))
 	return nil
 }
 

@@ -2,6 +2,7 @@ package remotingdoor
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -14,13 +15,14 @@ type worker struct {
 	loop   *broker.Loop
 
 	// Memory for the request or the answer at hand.
-	props []byte // unescaped
-	send  protocol.SendMessageRequest
-	pull  protocol.PullMessageRequest
-	pop   protocol.PopMessageRequest
-	ack   protocol.AckMessageRequest
-	hide  protocol.ChangeInvisibleTimeRequest
-	heads heads
+	props   []byte // unescaped
+	send    protocol.SendMessageRequest
+	pull    protocol.PullMessageRequest
+	pop     protocol.PopMessageRequest
+	ack     protocol.AckMessageRequest
+	hide    protocol.ChangeInvisibleTimeRequest
+	receive popping.Request
+	heads   heads
 }
 
 // NewWorker makes the worker of a driver; it is what remoting.Options wants.

@@ -19,7 +19,7 @@ import (
 //
 // So such a group is split: members with the same subscriptions are a subgroup. They are told only of each other, and so divide all queues among
 // themselves. Each subgroup has offsets of its own, under the name GROUP@subscription-HASH; those of the group follow the slowest one that is connected.
-// A message that several subgroups want goes to one of them: see share.go.
+// A message that several subgroups want goes to one of them: see package pulling.
 
 const (
 	subgroupMark = "subscription-"
