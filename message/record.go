@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 	"net/netip"
+	"slices"
 )
 
 // A Position is a byte position in a shard's log. Classic clients call it the
@@ -113,15 +114,19 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		magic = MagicV2
 	}
 	be := binary.BigEndian
-	dst = append(dst, 0, 0, 0, 0) // the total size, see EndRecord
-	dst = be.AppendUint32(dst, magic)
-	dst = be.AppendUint32(dst, bodyCRC(r.Body))
-	dst = be.AppendUint32(dst, uint32(r.QueueID))
-	dst = be.AppendUint32(dst, uint32(r.Flag))
-	dst = be.AppendUint64(dst, uint64(r.QueueOffset))
-	dst = be.AppendUint64(dst, uint64(r.Position))
-	dst = be.AppendUint32(dst, sysFlag)
-	dst = be.AppendUint64(dst, uint64(r.BornTime))
+	const headBytes = 48 // up to the first host
+	sum, at := bodyCRC(r.Body), len(dst)
+	dst = slices.Grow(dst, headBytes)[:at+headBytes]
+	head := (*[headBytes]byte)(dst[at:])
+	be.PutUint32(head[0:], 0) // the total size, see EndRecord
+	be.PutUint32(head[4:], magic)
+	be.PutUint32(head[8:], sum)
+	be.PutUint32(head[12:], uint32(r.QueueID))
+	be.PutUint32(head[16:], uint32(r.Flag))
+	be.PutUint64(head[20:], uint64(r.QueueOffset))
+	be.PutUint64(head[28:], uint64(r.Position))
+	be.PutUint32(head[36:], sysFlag)
+	be.PutUint64(head[40:], uint64(r.BornTime))
 	dst = appendHost(dst, born, r.BornHost.Port())
 	dst = be.AppendUint64(dst, uint64(r.StoreTime))
 	dst = appendHost(dst, store, r.StoreHost.Port())
@@ -162,7 +167,7 @@ func appendHost(dst []byte, a netip.Addr, port uint16) []byte {
 		dst = append(dst, b[:]...)
 	case a.Is4():
 		b := a.As4()
-		dst = append(dst, b[:]...)
+		return binary.BigEndian.AppendUint64(dst, uint64(binary.BigEndian.Uint32(b[:]))<<32|uint64(port))
 	default:
 		dst = append(dst, 0, 0, 0, 0)
 	}

@@ -159,11 +159,16 @@ func (r *ring) copyRanges(dst []byte, i, n int, at func(i int) (message.Position
 	pin.Add(1)
 	defer pin.Add(-1)
 	var some apart
-	k := 0
-	for ; i < n && k < len(some)-1; i++ {
+	k, end := 0, message.Position(-1)
+	for most := min(n, i+len(some)); i < most && k < len(some)-1; i++ {
 		pos, size := at(i)
 		if !r.holds(pos, size) {
 			break
+		}
+		neighbour := pos == end && r.mapped // as the messages of a batch are: one copy takes them all
+		if end = pos + message.Position(size); neighbour {
+			some[k-1] = some[k-1][:len(some[k-1])+size]
+			continue
 		}
 		a, b := r.view(pos, int64(size))
 		some[k] = a
