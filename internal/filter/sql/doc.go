@@ -12,8 +12,6 @@
 // [Error] that says where and why. Match walks the tree (eval.go); it allocates
 // nothing and cannot fail.
 //
-// # Values
-//
 // A property is a text, or NULL when the message does not have it. It becomes a
 // number or a truth value where it meets one (value.go): the whole number 3 makes a
 // whole number of the text, 3.0 a fraction, TRUE a truth value. A text that is not a
@@ -21,15 +19,11 @@
 // NOT stand around it. AND, OR and NOT have three values, and a message matches only
 // if the result is TRUE.
 //
-// # Cost
-//
 // An expression has a largest length, depth and number of operators; there are no
 // loops and no wildcards. Each operator looks at the properties once at most, so that
 // [Expression.Weight] times their length bounds the work for a message.
 //
-// What it does not do: know messages beyond their properties, or know subscriptions.
-//
-// Goroutines: none; an Expression may be used by any number. Files: none.
+// An Expression may be used by any number of goroutines.
 package sql
 
 //go:generate env GOWORK=off go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o zz_generated_parser.go grammar.y
