@@ -2,38 +2,24 @@ package admin
 
 import (
 	"bytes"
-	"compress/zlib"
-	"io"
+	"cmp"
 	"strings"
 
+	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/message"
 )
 
-// maxUnpacked bounds what a compressed body may become.
-const maxUnpacked = 64 << 20
+var compressions = map[int32]string{0: "ZLIB", message.FlagCompressionZLIB: "ZLIB", message.FlagCompressionLZ4: "LZ4", message.FlagCompressionZSTD: "ZSTD"}
 
-// unpack gives the body of a record as its producer knew it. Compressions that clients must ask for are left as they are, and named.
+// unpack gives the body of a record as its producer knew it. One that cannot be unpacked is left as it is, and its compression named.
 func unpack(r *message.Record) (body []byte, packed string) {
 	body = bytes.Clone(r.Body)
 	if r.SysFlag&message.FlagCompressed == 0 {
 		return body, ""
 	}
-	switch r.SysFlag & message.FlagCompressionMask {
-	case message.FlagCompressionLZ4:
-		return body, "LZ4"
-	case message.FlagCompressionZSTD:
-		return body, "ZSTD"
-	case 0, message.FlagCompressionZLIB:
-	default:
-		return body, "unknown"
-	}
-	z, err := zlib.NewReader(bytes.NewReader(body))
+	plain, err := compress.Unpack(body, r.SysFlag)
 	if err != nil {
-		return body, "ZLIB"
-	}
-	plain, err := io.ReadAll(io.LimitReader(z, maxUnpacked+1))
-	if err != nil || len(plain) > maxUnpacked {
-		return body, "ZLIB"
+		return body, cmp.Or(compressions[r.SysFlag&message.FlagCompressionMask], "unknown")
 	}
 	return plain, ""
 }

@@ -101,7 +101,7 @@ var floors = []room{
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
 	"client":       {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
-	"client/admin": {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/internal/namespace", "internal/filter", "internal/filter/sql"},
+	"client/admin": {"message", "internal/protocol", "internal/remoting", "internal/eventloop", "client/internal/namespace", "client/internal/compress", "internal/filter", "internal/filter/sql"},
 }
 
 // An owner is a big library and the packages that may import it.
