@@ -207,7 +207,7 @@ func newReset(o GroupOffset, to int64) Reset {
 	from, to := max(o.Committed, o.Min), max(to, o.Min) // what retention took is neither replayed nor skipped
 	switch {
 	case o.Committed == NoOffset:
-		r.Replay = max(o.Max-to, 0)
+		r.Replay, r.Skip = max(o.Max-to, 0), to-from
 	case to < from:
 		r.Replay = from - to
 	default:

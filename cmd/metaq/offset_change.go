@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -43,27 +44,32 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, ch chang
 
 // effect says what a change means for the group.
 func (ch *change) effect() string {
-	var replay, skip int64
+	var read, replay, skip, fresh int64
 	for _, r := range ch.plan {
-		replay += r.Replay
 		skip += r.Skip
-	}
-	would := func(verb string, n int64) string {
-		noun := "messages"
-		if n == 1 {
-			noun = "message"
+		if r.From == admin.NoOffset {
+			read += r.Replay
+			fresh++
+		} else {
+			replay += r.Replay
 		}
-		return fmt.Sprintf("would %s %s %s", verb, thousands(float64(n)), noun)
 	}
-	switch {
-	case replay > 0 && skip > 0:
-		return would("replay", replay) + " and " + would("skip", skip)[len("would "):]
-	case replay > 0:
-		return would("replay", replay)
-	case skip > 0:
-		return would("skip", skip)
+	var parts []string
+	why := ""
+	if fresh > 0 {
+		parts = append(parts, "read "+counted(read, "message"))
+		why = fmt.Sprintf(": group %s has no offsets yet in %s", ch.group, counted(fresh, "queue"))
 	}
-	return "would change nothing: no message is replayed or skipped"
+	if replay > 0 {
+		parts = append(parts, "replay "+counted(replay, "message"))
+	}
+	if skip > 0 {
+		parts = append(parts, "skip "+counted(skip, "message"))
+	}
+	if parts == nil {
+		return "would change nothing: no message is replayed or skipped"
+	}
+	return "would " + strings.Join(parts, " and ") + why
 }
 
 func resetGrid(plan []admin.Reset) grid {

@@ -25,22 +25,22 @@ func newOffsetClone() *cobra.Command {
 		if err := of.check(); err != nil {
 			return err
 		}
-		if *from == "" || *from == of.group {
+		if *from == "" || *from == of.whose() {
 			return usagef("--from is needed, and must be another group than --group")
 		}
-		what := fmt.Sprintf("give group %s the offsets of %s in topic %s", of.group, *from, of.topic)
+		what := fmt.Sprintf("give group %s the offsets of %s in topic %s", of.whose(), *from, of.topic)
 		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
 		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanClone(ctx, *from, of.group, of.topic)
+			plan, err := c.PlanClone(ctx, *from, of.whose(), of.topic)
 			if err != nil {
 				return err
 			}
 			if len(plan) == 0 {
 				return fmt.Errorf("group %s has no offset in topic %s", *from, of.topic)
 			}
-			return carryOut(ctx, cmd, c, change{group: of.group, what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
+			return carryOut(ctx, cmd, c, change{group: of.whose(), what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

@@ -23,16 +23,16 @@ func newOffsetSkip() *cobra.Command {
 		if err := of.check(); err != nil {
 			return err
 		}
-		what := fmt.Sprintf("have group %s skip what it has not consumed of topic %s", of.group, of.topic)
+		what := fmt.Sprintf("have group %s skip what it has not consumed of topic %s", of.whose(), of.topic)
 		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
 		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanReset(ctx, of.group, of.topic, admin.Latest())
+			plan, err := c.PlanReset(ctx, of.whose(), of.topic, admin.Latest())
 			if err != nil {
 				return err
 			}
-			return carryOut(ctx, cmd, c, change{group: of.group, what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
+			return carryOut(ctx, cmd, c, change{group: of.whose(), what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

@@ -63,3 +63,11 @@ func thousands(n float64) string {
 	}
 	return sign + digits
 }
+
+// counted writes a number with its noun: "1 message", "1,200 messages".
+func counted[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return thousands(float64(n)) + " " + noun
+}
