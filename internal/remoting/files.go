@@ -4,15 +4,22 @@ package remoting
 // are there. Half of them are enough for it where there are few.
 func diskFiles(files int) int { return min(files/2, max(files/8, 1024)) }
 
-// limitConns lowers MaxConns to what the process can have, and says so.
-func (srv *Server) limitConns() {
-	srv.limitedBy = "max-connections"
-	files := maxFiles()
-	possible := files - diskFiles(files)
-	if files == 0 || possible >= srv.opts.MaxConns {
+// connLimit is how many connections there may be at a time.
+type connLimit struct {
+	wanted, max int
+	by          string // what max comes from
+}
+
+// SetMaxConns replaces Options.MaxConns; connections that are open stay. It is lowered to what the process can have, and that is said.
+func (srv *Server) SetMaxConns(n int) {
+	if old := srv.limit.Load(); old != nil && old.wanted == n {
 		return
 	}
-	srv.opts.Log.Info("fewer connections than max-connections are possible, because the process may open too few files; raise that limit (ulimit -n, LimitNOFILE of systemd)",
-		"max_connections", srv.opts.MaxConns, "possible", possible, "open_files", files)
-	srv.opts.MaxConns, srv.limitedBy = possible, "open files of the process (ulimit -n, LimitNOFILE)"
+	limit, files := connLimit{n, n, "max-connections"}, maxFiles()
+	if possible := files - diskFiles(files); files > 0 && possible < n {
+		srv.opts.Log.Info("fewer connections than max-connections are possible, because the process may open too few files; raise that limit (ulimit -n, LimitNOFILE of systemd)",
+			"max_connections", n, "possible", possible, "open_files", files)
+		limit.max, limit.by = possible, "open files of the process (ulimit -n, LimitNOFILE)"
+	}
+	srv.limit.Store(&limit)
 }

@@ -21,7 +21,7 @@ var (
 // protocol driven.
 type Server struct {
 	opts      Options
-	limitedBy string // what opts.MaxConns comes from
+	limit     atomic.Pointer[connLimit]
 	loops     []*loop
 	counters  *counters
 	throttles throttles
@@ -72,7 +72,7 @@ func New(o Options) (*Server, error) {
 		opts: o.withDefaults(), counters: new(counters),
 		routines: make(map[*routine]struct{}),
 	}
-	srv.limitConns()
+	srv.SetMaxConns(srv.opts.MaxConns)
 	srv.running, srv.quit = context.WithCancel(context.Background())
 	if o.NoLoop {
 		return srv, nil
@@ -222,12 +222,12 @@ func (srv *Server) accept(l *listener) {
 
 // take gives an accepted connection to a driver.
 func (srv *Server) take(conn net.Conn, l *listener) {
-	if srv.open.Add(1) > int64(srv.opts.MaxConns) {
+	if limit := srv.limit.Load(); srv.open.Add(1) > int64(limit.max) {
 		srv.open.Add(-1)
 		l.refused.Add(1)
 		srv.counters.closed[reasonIndex(ErrTooMany)].Add(1)
 		srv.warn(&srv.throttles.tooMany, "closing connection: too many", "listener", l.name,
-			"remote", conn.RemoteAddr(), "max", srv.opts.MaxConns, "limited_by", srv.limitedBy)
+			"remote", conn.RemoteAddr(), "max", limit.max, "limited_by", limit.by)
 		conn.Close()
 		return
 	}
