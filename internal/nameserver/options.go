@@ -37,6 +37,9 @@ type Options struct {
 	// Changed is called after an administrator has changed something: "put KV configuration", "NAMESPACE/key=value", his address. It may
 	// block; the answer waits for it. Default: nobody is told.
 	Changed func(what, detail, by string)
+	// Override takes settings that the administrator at an address has changed, once they are checked. It keeps them in the place of the file, and
+	// gives them to Configure. It may block. Default: they are kept in the file.
+	Override func(values map[string]string, by string) error
 	// BrokerExpiry is the silence after which a broker that named no time of its own is forgotten: default 120 s.
 	BrokerExpiry time.Duration
 }

@@ -120,7 +120,8 @@ func same(t *testing.T, code int32, want, got *protocol.Command) {
 		require.NoError(t, err)
 		ours, err := parseProperties(string(got.Body))
 		require.NoError(t, err)
-		require.Len(t, ours, len(settingKeys)+1)
+		require.Len(t, ours, len(settingKeys)+2)
+		theirs["listenPort"] = "9876" // it was recorded on another one
 		for key, value := range ours {
 			require.Equal(t, theirs[key], value, key)
 		}

@@ -30,6 +30,9 @@ type Server struct {
 	warned  rate.Sometimes                // lines that brokers can cause at any rate
 	told    func(what, detail, by string) // Options.Changed
 
+	initial  Settings // Options.Settings
+	override func(values map[string]string, by string) error
+
 	fileMu sync.Mutex // held by who changes kv, settings and changed; guards the file
 
 	localMu sync.Mutex // held while the local broker's topics are taken over, so that none is overwritten by an older one; before mu
@@ -48,7 +51,10 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		fs: o.FS, dir: o.Dir, now: o.Now, log: o.Log, limits: o.Limits, expiry: o.BrokerExpiry, started: o.Now(),
 		notices: make(chan *notice, maxNotices), warned: rate.Sometimes{First: 10, Interval: 10 * time.Second},
-		table: newTable(), settings: *o.Settings, told: o.Changed,
+		table: newTable(), settings: *o.Settings, told: o.Changed, initial: *o.Settings, override: o.Override,
+	}
+	if s.override == nil {
+		s.override = s.keepInFile
 	}
 	if err := s.load(); err != nil {
 		return nil, err

@@ -83,7 +83,13 @@ var settingKeys = map[string]settingKey{
 		time.Millisecond, 100*time.Millisecond, time.Hour),
 	"productEnvName": {
 		get: func(s *Settings) string { return s.ProductEnvName },
-		set: func(s *Settings, v string) error { s.ProductEnvName = v; return nil },
+		set: func(s *Settings, v string) error {
+			if len(v) > 255 {
+				return errors.New("must have 255 bytes at most")
+			}
+			s.ProductEnvName = v
+			return nil
+		},
 	},
 	"clusterTest": {
 		get: func(*Settings) string { return "false" },
@@ -119,19 +125,21 @@ func (s Settings) with(values map[string]string) (Settings, error) {
 	return s, nil
 }
 
-// text writes settings as properties.
-func (s *Settings) text() []byte {
-	var b strings.Builder
-	names := slices.AppendSeq([]string{"configBlackList"}, maps.Keys(settingKeys))
-	slices.Sort(names)
-	for _, name := range names {
-		value := strings.Join(settingBlackList, ";")
-		if key, ok := settingKeys[name]; ok {
-			value = key.get(s)
-		}
-		fmt.Fprintf(&b, "%s=%s\n", name, value)
+// fixedSettings are the keys that are shown to who asks over c, and cannot be changed.
+func fixedSettings(c Conn) map[string]string {
+	return map[string]string{"configBlackList": strings.Join(settingBlackList, ";"), "listenPort": strconv.Itoa(int(c.Local().Port()))}
+}
+
+// text writes settings as properties, for who asks over c.
+func (s *Settings) text(c Conn) (b []byte) {
+	values := fixedSettings(c)
+	for name, key := range settingKeys {
+		values[name] = key.get(s)
 	}
-	return []byte(b.String())
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		b = fmt.Appendf(b, "%s=%s\n", name, values[name])
+	}
+	return b
 }
 
 // parseProperties reads what Java calls properties: a key and a value a line.
@@ -157,12 +165,8 @@ func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	if err != nil {
 		return cmd.Reply(protocol.RespSystemError, "string2Properties error: "+err.Error())
 	}
-	s.fileMu.Lock()
-	defer s.fileMu.Unlock()
-	s.mu.RLock()
-	settings, err := s.settings.with(values)
-	kv, changed := s.kv, maps.Clone(s.changed)
-	s.mu.RUnlock()
+	maps.DeleteFunc(values, func(key, value string) bool { return value != "" && fixedSettings(c)[key] == value }) // as getConfig gave them
+	_, err = s.initial.with(values)
 	switch {
 	case errors.Is(err, errBlackList):
 		return cmd.Reply(protocol.RespNoPermission, err.Error())
@@ -171,14 +175,9 @@ func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	case len(values) == 0:
 		return cmd.Reply(protocol.RespSuccess, "")
 	}
-	maps.Copy(changed, values)
-	if err := s.save(kv, changed); err != nil {
+	if err := s.override(values, c.Remote().String()); err != nil {
 		return cmd.Reply(protocol.RespSystemError, err.Error())
 	}
-	s.mu.Lock()
-	s.settings, s.changed = settings, changed
-	s.table.generation++
-	s.mu.Unlock()
 	s.log.Info("name server settings changed", "by", c.Remote(), "values", values)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		s.administered(c, "put name server setting", "%s=%s", name, values[name])
@@ -186,9 +185,41 @@ func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
+// keepInFile is the default of Options.Override.
+func (s *Server) keepInFile(values map[string]string, _ string) error {
+	s.fileMu.Lock()
+	defer s.fileMu.Unlock()
+	changed := maps.Clone(s.changed)
+	maps.Copy(changed, values)
+	if err := s.save(s.kv, changed); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.changed = changed
+	s.mu.Unlock()
+	s.Configure(nil, nil)
+	return nil
+}
+
+// Configure puts settings into force, by their keys in namesrv.conf: the configured ones, over them those of the name server's file, and over
+// both the overrides. Keys that are not the name server's are passed over.
+func (s *Server) Configure(configured, overrides map[string]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.settings = s.initial
+	for _, values := range []map[string]string{configured, s.changed, overrides} {
+		for name, value := range values {
+			if key, ok := settingKeys[name]; ok {
+				_ = key.set(&s.settings, value) // it was checked when it came
+			}
+		}
+	}
+	s.table.generation++
+}
+
 // getConfig answers 319.
-func (s *Server) getConfig(_ Conn, cmd *protocol.Command) *protocol.Command {
+func (s *Server) getConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.withBody(cmd, s.settings.text())
+	return s.withBody(cmd, s.settings.text(c))
 }
