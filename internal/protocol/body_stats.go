@@ -160,3 +160,10 @@ type HAConnectionInfo struct {
 	TransferFromWhere       int64  `json:"transferFromWhere"`
 	TransferredByteInSecond int64  `json:"transferredByteInSecond"`
 }
+
+// Setting is an item of the answer to DESCRIBE_SETTINGS.
+type Setting struct {
+	Name   string `json:"name"`
+	Source string `json:"source"` // where the value comes from, in words
+	Value  string `json:"value"`
+}

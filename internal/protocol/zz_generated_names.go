@@ -309,6 +309,12 @@ func ReqName(code int32) string {
 		return "AUTH_LIST_ACL"
 	case ReqSwitchTimerEngine:
 		return "SWITCH_TIMER_ENGINE"
+	case ReqDescribeSettings:
+		return "DESCRIBE_SETTINGS"
+	case ReqDeleteOffsets:
+		return "DELETE_OFFSETS"
+	case ReqResendDeadLetter:
+		return "RESEND_DEAD_LETTER"
 	case ReqPopMessage:
 		return "POP_MESSAGE"
 	case ReqAckMessage:
