@@ -26,7 +26,7 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 	return parseProperties(string(answer.Body)), nil
 }
 
-// SetConfig changes settings of a broker.
+// SetConfig changes settings of a broker, also beyond its next start. With servers of ours, the value "unset" takes such a change back.
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
 	var lines []string
 	for k, v := range settings {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"testing"
 
@@ -66,16 +65,13 @@ func TestC169RoutesAreThereBeforeThePortOpens(t *testing.T) {
 
 // C179: what only takes effect with a start is refused, and changes nothing.
 func TestC179SettingsThatNeedAStartAreRefused(t *testing.T) {
-	flags := &settingsFlags{flags: newServer().Flags()}
-	current, _, err := flags.load()
-	require.NoError(t, err)
-	reload := daemon.NewReload(current, flags.load, slog.New(slog.DiscardHandler))
-	for _, changes := range []map[string]string{{"namesrvAddr": "10.0.0.1:9876"}, {"maxMessageSize": "1000000", "namesrvAddr": "10.0.0.1:9876"}} {
-		err = flags.override(changes, reload)
-		require.ErrorContains(t, err, "nameservers cannot change while the server runs")
-		require.Equal(t, current, reload.Current())
+	l := startLive(t)
+	before := l.ok("cluster config")
+	for _, changes := range []string{"namesrvAddr=127.0.0.1:1", "maxMessageSize=1000000 namesrvAddr=127.0.0.1:1"} {
+		require.Contains(t, l.fails("cluster config "+changes), "nameservers cannot change while the server runs")
+		require.Equal(t, before, l.ok("cluster config"))
 	}
-	require.NoError(t, flags.override(map[string]string{"maxMessageSize": "1000000"}, reload))
-	require.Equal(t, 1_000_000, reload.Current().MaxMessageBytes)
-	require.NoError(t, flags.override(map[string]string{"namesrvAddr": ""}, reload), "it is so already")
+	l.ok("cluster config maxMessageSize=1000000")
+	require.Regexp(t, `maxMessageSize +1000000 +set over the network by 127.0.0.1:\d+ on \S+; overrides default`, l.ok("cluster config"))
+	l.ok("cluster config namesrvAddr=") // it is so already
 }

@@ -1,9 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -16,12 +16,14 @@ func newClusterConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [NAME=VALUE…]",
 		Short: "Show the settings of brokers, or change some while they run",
-		Long: "Shows the settings of brokers by RocketMQ's names, or changes those that are given. What cannot be changed while a broker\n" +
-			"runs is refused.",
-		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config fileReservedTime=48",
+		Long: "Shows the settings of brokers, by RocketMQ's names where they have one, and where each value comes from; or changes those that are given.\n" +
+			"A change lasts over restarts, until NAME=unset takes it back or a file, variable or flag gives the setting a new value.\n" +
+			"What cannot be changed while a broker runs is refused.",
+		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config fileReservedTime=48\n  metaq cluster config fileReservedTime=unset",
 	}
 	server, output := addRemoteFlags(cmd), outputFlag(cmd)
 	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`")
+	sources := cmd.Flags().Bool("sources", false, "with --output json, list name, value and source of each setting")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		changes := map[string]string{}
 		for _, a := range args {
@@ -43,7 +45,7 @@ func newClusterConfig() *cobra.Command {
 				return fmt.Errorf("broker %s %w", *name, admin.ErrNotThere)
 			}
 			if len(changes) == 0 {
-				return showConfig(ctx, cmd, c, brokers, *output)
+				return showConfig(ctx, cmd, c, brokers, *output, *sources)
 			}
 			for _, b := range brokers {
 				if err := c.SetConfig(ctx, b.Addr, changes); err != nil {
@@ -57,18 +59,35 @@ func newClusterConfig() *cobra.Command {
 	return cmd
 }
 
-func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, brokers []admin.Broker, output format) error {
-	g := grid{Header: []any{"BROKER", "SETTING", "VALUE"}}
-	all := map[string]map[string]string{}
+func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, brokers []admin.Broker, output format, sources bool) error {
+	g := grid{Header: []any{"BROKER", "SETTING", "VALUE", "SOURCE"}}
+	all := map[string]any{}
 	for _, b := range brokers {
-		config, err := c.Config(ctx, b.Addr)
+		list, err := c.Settings(ctx, b.Addr)
 		if err != nil {
 			return err
 		}
-		all[b.Name] = config
-		for _, k := range slices.Sorted(maps.Keys(config)) {
-			g.add(b.Name, k, config[k])
+		values := map[string]string{}
+		for _, s := range list {
+			values[s.Name] = s.Value
+			g.add(b.Name, s.Name, cmp.Or(s.Value, "-"), s.Source)
+		}
+		if all[b.Name] = values; sources {
+			all[b.Name] = list
 		}
 	}
 	return printResult(cmd, output, all, g)
+}
+
+// firstSetting is a setting of the first broker; it is empty if that has none of the name.
+func firstSetting(ctx context.Context, c *admin.Client, name string) (admin.Setting, error) {
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return admin.Setting{}, err
+	}
+	list, err := c.Settings(ctx, brokers[0].Addr)
+	if i := slices.IndexFunc(list, func(s admin.Setting) bool { return s.Name == name }); i >= 0 {
+		return list[i], nil
+	}
+	return admin.Setting{}, err
 }

@@ -51,7 +51,7 @@ func startLive(t *testing.T, change ...func(*daemon.Settings)) *live {
 
 // serveQuietly runs a server that logs nothing.
 func serveQuietly(ctx context.Context, s daemon.Settings) error {
-	return server.Run(ctx, server.Options{Settings: s, Override: func(map[string]string) error { return nil }})
+	return server.Run(ctx, server.Options{Settings: s})
 }
 
 // ok runs a command that must succeed, and gives what it prints.

@@ -57,6 +57,10 @@ func topicOf(c entry.Command) string {
 		return c.Name
 	case *entry.CommitOffsets:
 		return c.Topic
+	case *entry.DeleteOffsets:
+		return c.Topic
+	case *entry.PopMode:
+		return c.Topic
 	case *entry.ResetOffsets:
 		return c.Topic
 	}

@@ -17,7 +17,7 @@ func newMessage() *cobra.Command {
 		Short:   "Send, get, follow and trace messages",
 		Example: "  metaq message send --topic orders --body hello\n  metaq message get --topic orders\n  metaq message tail --topic orders",
 	})
-	cmd.AddCommand(newMessageSend(), newMessageGet(), newMessageTail(), newMessageTrack(), newMessageTrace(), newMessagePush())
+	cmd.AddCommand(newMessageSend(), newMessageGet(), newMessageTail(), newMessageTrack(), newMessageTrace(), newMessagePush(), newMessageResend())
 	return cmd
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,6 +19,7 @@ type getFlags struct {
 	queue                 int32
 	count                 int
 	raw                   bool
+	end                   string
 }
 
 func newMessageGet() *cobra.Command {
@@ -42,7 +42,8 @@ func newMessageGet() *cobra.Command {
 	flags.IntVarP(&f.count, "count", "c", 10, "how many")
 	flags.StringVar(&f.tag, "tag", "*", "only with a tag; several are joined by ||")
 	flags.StringVarP(&f.key, "key", "k", "", "only with that key")
-	flags.BoolVar(&f.raw, "raw", false, "print bodies and nothing else")
+	flags.BoolVar(&f.raw, "raw", false, "print only bodies, byte for byte as their producers gave them")
+	flags.StringVar(&f.end, "terminator", "", "with --raw, `TEXT` to print after each body; by default a line break if there are several, else nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.topic == "" && len(args) == 0 {
 			return usagef("an id or --topic is needed")
@@ -169,15 +170,7 @@ func (f *getFlags) between(ctx context.Context, c *admin.Client, q admin.Queue, 
 func (f *getFlags) print(cmd *cobra.Command, output format, found []admin.Message, single bool) error {
 	switch {
 	case f.raw:
-		var errs []error
-		for _, m := range found {
-			_, err := cmd.OutOrStdout().Write(m.Body)
-			if errs = append(errs, err); !single {
-				_, err = cmd.OutOrStdout().Write([]byte("\n"))
-				errs = append(errs, err)
-			}
-		}
-		return errors.Join(errs...)
+		return f.printRaw(cmd, found)
 	case output == formatTable && single:
 		return printResult(cmd, output, nil, messageDetails(&found[0]))
 	case len(found) == 0 && output == formatTable:
@@ -185,6 +178,25 @@ func (f *getFlags) print(cmd *cobra.Command, output format, found []admin.Messag
 		return nil
 	}
 	return printResult(cmd, output, shown(found), messageGrid(found))
+}
+
+func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
+	if len(found) == 0 {
+		done(cmd, "no messages")
+	}
+	end := f.end
+	if len(found) > 1 && !cmd.Flags().Changed("terminator") {
+		end = "\n"
+	}
+	for _, m := range found {
+		if m.Packed != "" {
+			done(cmd, "warning: message %s is printed as it is stored: its compression (%s) cannot be undone", m.OffsetID, m.Packed)
+		}
+		if _, err := cmd.OutOrStdout().Write(append(m.Body, end...)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // messageDetails has a row for everything that is known of a message.

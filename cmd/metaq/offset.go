@@ -13,7 +13,7 @@ func newOffset() *cobra.Command {
 		Short:   "Show and change the offsets of a consumer group",
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset reset --group billing --topic orders --to earliest --dry-run",
 	})
-	cmd.AddCommand(newOffsetShow(), newOffsetReset(), newOffsetSkip(), newOffsetClone())
+	cmd.AddCommand(newOffsetShow(), newOffsetReset(), newOffsetSkip(), newOffsetClone(), newOffsetDelete())
 	return cmd
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-// serverVariable names the environment variable with the default of --server.
+// serverVariable names the environment variable with the default of --server. Without it, that of RocketMQ's tools counts.
 const serverVariable = "METAQ_SERVER"
 
 // remote are the flags of every command that talks to a server.
@@ -28,8 +28,8 @@ type remote struct {
 
 func addRemoteFlags(cmd *cobra.Command) *remote {
 	r := &remote{}
-	cmd.Flags().StringVarP(&r.server, "server", "s", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:9876"),
-		"`ADDRESS` of a name server or broker, ours or RocketMQ's; several are separated by ;")
+	cmd.Flags().StringVarP(&r.server, "server", "s", cmp.Or(os.Getenv(serverVariable), os.Getenv("NAMESRV_ADDR"), "127.0.0.1:9876"),
+		"`ADDRESS` of a name server or broker, ours or RocketMQ's; several are separated by ;. Also from $METAQ_SERVER or $NAMESRV_ADDR")
 	cmd.Flags().DurationVar(&r.timeout, "timeout", 5*time.Second, "for connecting and for each request")
 	return r
 }
@@ -40,7 +40,7 @@ func (r *remote) run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.C
 	defer stop()
 	c, err := admin.Connect(ctx, r.server, admin.Options{Timeout: r.timeout})
 	if err != nil {
-		return fmt.Errorf("%w; is a server running there? --server says where", err)
+		return fmt.Errorf("%w; is a server running there? --server says where, or else $METAQ_SERVER or $NAMESRV_ADDR", err)
 	}
 	return errors.Join(fn(ctx, c), c.Close())
 }

@@ -3,11 +3,8 @@ package main
 import (
 	"context"
 	"log/slog"
-	"maps"
 	"os"
-	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -26,9 +23,7 @@ var serverFlags = []string{
 type settingsFlags struct {
 	files []string
 	flags *pflag.FlagSet
-
-	mu  sync.Mutex // guards the following once the server runs
-	set []string
+	set   []string
 }
 
 func addSettingsFlags(cmd *cobra.Command) *settingsFlags {
@@ -78,33 +73,7 @@ func (f *settingsFlags) sources() daemon.Sources {
 			given[name] = flag.Value.String()
 		}
 	}
-	f.mu.Lock()
-	set := f.set
-	f.mu.Unlock()
-	return daemon.Sources{Files: f.files, Environ: os.Environ(), Flags: given, Assignments: set}
-}
-
-// override changes settings of the running server, by their RocketMQ names or ours, all or none, until it ends. What would
-// not take effect at once is refused.
-func (f *settingsFlags) override(changes map[string]string, reload *daemon.Reload) error {
-	if err := daemon.CheckLive(changes, reload.Current()); err != nil {
-		return err
-	}
-	f.mu.Lock()
-	before := f.set
-	for _, name := range slices.Sorted(maps.Keys(changes)) {
-		f.set = append(slices.Clone(f.set), name+"="+changes[name])
-	}
-	f.mu.Unlock()
-	_, _, err := f.load()
-	if err != nil {
-		f.mu.Lock()
-		f.set = before
-		f.mu.Unlock()
-		return err
-	}
-	reload.Do()
-	return nil
+	return daemon.Sources{Files: f.files, Environ: os.Environ(), Flags: given, Assignments: f.set}
 }
 
 func newServer() *cobra.Command {
@@ -134,8 +103,8 @@ func newServer() *cobra.Command {
 		for _, warning := range report.Warnings {
 			log.Warn("configuration", "warning", warning)
 		}
-		reload := daemon.NewReload(settings, flags.load, log)
-		reload.Subscribe(func(s daemon.Settings) { level.Set(s.LogLevel) })
+		reload := daemon.NewReload(settings, report.Origins, flags.load, log)
+		reload.Subscribe(func(s daemon.State) { level.Set(s.LogLevel) })
 		ctx, stop := daemon.Signals(context.WithoutCancel(cmd.Context()), daemon.SignalOptions{Reload: reload.Do, Log: log})
 		defer stop()
 		if limit, err := daemon.LimitMemory(); err != nil {
@@ -143,10 +112,7 @@ func newServer() *cobra.Command {
 		} else if limit > 0 {
 			log.Debug("memory limit", "bytes", limit)
 		}
-		return server.Run(ctx, server.Options{
-			Settings: settings, Reload: reload, Override: func(changes map[string]string) error { return flags.override(changes, reload) },
-			Version: version, Log: log,
-		})
+		return server.Run(ctx, server.Options{Settings: settings, Reload: reload, Version: version, Log: log})
 	}
 	return cmd
 }

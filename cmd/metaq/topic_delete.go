@@ -25,6 +25,9 @@ func newTopicDelete() *cobra.Command {
 				return err
 			}
 			done(cmd, "topic %s deleted", args[0])
+			if auto, _ := firstSetting(ctx, c, "autoCreateTopicEnable"); auto.Value == "true" { // it is deleted, even if this is not answered
+				done(cmd, "note: a producer that still sends to it creates it again, with default queues and no attributes (autoCreateTopicEnable)")
+			}
 			return nil
 		})
 	}

@@ -36,6 +36,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
 	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/override"
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -111,6 +112,8 @@ type views struct {
 	pops    *pop.View
 	windows *dedup.View
 	owners  *owner.View
+
+	overrides *override.View
 }
 
 // Open opens a broker on its data.
@@ -134,8 +137,8 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so, offsets := o.Shard, offset.New()
 	so.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
-	so.Views = []shard.View{b.timers, b.txns, b.pops, b.owners}
+	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New(), overrides: override.New()}
+	so.Views = []shard.View{b.timers, b.txns, b.pops, b.owners, b.overrides}
 	so.Keys, so.Windows, so.Folded = b.keys, b.windows, b.folded
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Now: o.Now, Raise: o.Raise, Applied: b.applied,
@@ -165,7 +168,7 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping,
-		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Windows: b.windows,
+		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows,
 	}
 }
 

@@ -111,6 +111,8 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 			x.cold(t, ctx)
 		case 8:
 			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
+			require.NoError(t, b.StoreOverrides(ctx, []entry.Override{{Name: g, Value: name}}))
+			require.NoError(t, b.store.Do(ctx, &entry.DeleteOffsets{Group: g, Topic: name}))
 			require.NoError(t, b.Admin(tester).Note(ctx, "test", name))
 			_ = b.popping.SetPopMode(ctx, &entry.PopMode{Group: g, Topic: name, Pop: true})
 		case 9: // of the first segment, so that it stays

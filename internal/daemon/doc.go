@@ -8,7 +8,8 @@
 // not know with the nearest one it knows, and fills the plain struct [Settings]. It reports all problems at once ([ProblemsError]).
 // A file is YAML, or a RocketMQ broker.conf or namesrv.conf: foreign.go and its neighbours say for each well-known key whether it
 // is mapped, not needed (and why), or refused because ignoring it would change a guarantee. [Settings.RocketMQ] is the way back.
-// [Reload] reads everything again on SIGHUP and hands the values that may change to its subscribers.
+// [Reload] reads everything again on SIGHUP and hands the values that may change to its subscribers, with the values that
+// administrators have set over the network on top ([Override], [CheckLive]).
 //
 // # Process
 //

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ const (
 	mapped   verdict = iota + 1 // it sets one of our settings
 	unneeded                    // it is read and reported as not needed, with the reason
 	guarded                     // it is refused, unless its value promises nothing that we would break
+	passed                      // it is a switch of the name server, and goes into Settings.Extra
 )
 
 // A foreign is a key of RocketMQ's configuration files.
@@ -109,6 +111,11 @@ func cleanForcibly(v string) (string, error) {
 	}
 	return "100", nil
 }
+
+// deleteWhen has no effect, but scripts set it and read it back. What it asks for holds: expired segments go in its hours, as in all others.
+const deleteWhen = "deleteWhen"
+
+var hoursOfDay = regexp.MustCompile(`^(([01]?\d|2[0-3])(;|$)){1,24}$`)
 
 // brokerIP maps the address that an Apache broker registers onto a rule for its two ports.
 func brokerIP(v string) (string, error) {

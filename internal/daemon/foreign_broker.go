@@ -16,6 +16,7 @@ const (
 	becauseTxn      = "decisions about transactions are entries of the log; there is no second topic for them"
 	becausePop      = "popped messages are a view of the log without such parts"
 	becauseServed   = "consumers would get the messages all the same"
+	becauseAnyHour  = "expired segments are dropped when they expire, at any hour"
 	becauseStatic   = "it changes no behaviour that clients rely on"
 )
 
@@ -84,7 +85,7 @@ var brokerConf = slices.Concat(
 	unless(isEmpty, "this version has no tiered storage, so messages would be gone after retention-time", "messageStorePlugIn"),
 	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
 	not("Apache's files are not read; messages and settings are brought over through the protocol", "readOnlyCommitLogStorePaths"),
-	not("expired segments are dropped when they expire, at any hour", "deleteWhen", "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
+	not(becauseAnyHour, deleteWhen, "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
 		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "redeleteHangedFileInterval", "cleanResourceInterval"),
 	not("all files are in the data folder", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",
 		"storePathEpochFile", "brokerConfigPath", "rocketmqHome", "storeType"),

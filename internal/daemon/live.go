@@ -1,37 +1,105 @@
 package daemon
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 )
 
-// CheckLive says why settings of a running server, by RocketMQ's names or ours, cannot be changed as asked; nil when all
-// of them take effect at once. now are the settings in force. The error is a *ProblemsError.
-func CheckLive(changes map[string]string, now Settings) error {
-	l := loader{}
-	for _, key := range slices.Sorted(maps.Keys(changes)) {
-		l.live(key, changes[key], &now)
+// Unset is the value that ends an override, so that the configuration counts again.
+const Unset = "unset"
+
+// An Override is a value that an administrator has set over the network. It counts until it is unset or the configuration of its setting changes.
+type Override struct {
+	Value    string // as Setting.Value writes it
+	Replaces string // what the configuration said at that time
+	Actor    string
+	Time     int64 // ms since 1970
+}
+
+// value is a setting, or a key of Extra, as a user would write it.
+func (s *Settings) value(name string) string {
+	if t := byName[name]; t != nil {
+		return t.get(s)
 	}
-	if len(l.problems) > 0 {
-		return &ProblemsError{Problems: l.problems}
+	return s.Extra[name]
+}
+
+// put is the reverse of value.
+func (s *Settings) put(name, value string) error {
+	if t := byName[name]; t != nil {
+		return t.set(s, value)
 	}
+	extra := map[string]string{}
+	maps.Copy(extra, s.Extra)
+	extra[name] = value
+	s.Extra = extra
 	return nil
 }
 
-func (l *loader) live(key, value string, now *Settings) {
+// with lays overrides over s. The error is a *ProblemsError.
+func (s Settings) with(overrides map[string]Override) (Settings, error) {
+	var problems []string
+	known := s.Validate()
+	for name, o := range overrides {
+		if err := s.put(name, o.Value); err != nil {
+			problems = append(problems, fmt.Sprintf("%s: %v", name, err))
+		}
+	}
+	problems = append(problems, slices.DeleteFunc(s.Validate(), func(p string) bool { return slices.Contains(known, p) })...)
+	if len(problems) > 0 {
+		return s, &ProblemsError{Problems: problems}
+	}
+	return s, nil
+}
+
+// CheckLive turns changes of a running server, by RocketMQ's names or ours, into values for Reload.Set. now are the settings in force. The error is
+// a *ProblemsError that names all that would not take effect at once.
+func CheckLive(changes map[string]string, now Settings) (map[string]string, error) {
+	l, values := loader{}, map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		name, value, ok := l.live(pair{key: key, value: changes[key], origin: key}, now)
+		if before, twice := values[name]; ok && twice && before != value {
+			l.problem(key, "another key sets %s to %s; keep one of them", name, before)
+		} else if ok {
+			values[name] = value
+		}
+	}
+	if len(l.problems) > 0 {
+		return nil, &ProblemsError{Problems: l.problems}
+	}
+	return values, nil
+}
+
+// live resolves one change. ok is false if it is a problem, or sets nothing.
+func (l *loader) live(p pair, now Settings) (name, value string, ok bool) {
+	name = p.setting()
+	if _, extra := now.Extra[p.key]; extra {
+		name = p.key
+	}
+	on, _ := parseBool(p.value)
+	switch {
+	case name != "" && p.value == Unset:
+		return name, Unset, true
+	case name != "" && p.value == "" && now.value(name) != "":
+		l.problem(p.key, "is empty; the value %q returns to the configuration", Unset)
+		return "", "", false
+	case p.key == "cleanFileForciblyEnable" && on && now.DiskMaxUse == 100: // in a file it leaves the default alone
+		return name, byName[name].Default, true
+	}
 	notes := len(l.notes)
-	setting, converted, ok := l.resolve(pair{key: key, value: value, origin: key}, false)
-	if !ok {
+	if name, value, ok = l.resolve(p, false); !ok {
 		l.problems = append(l.problems, l.notes[notes:]...) // what is not needed would have no effect
-		return
+		return "", "", false
 	}
-	t := byName[setting]
-	wanted := *now
-	if err := t.set(&wanted, converted); err != nil {
-		l.problem(key, "%v", err)
-		return
+	wanted := now
+	if err := wanted.put(name, value); err != nil {
+		l.problem(p.key, "%v", err)
+		return "", "", false
 	}
-	if !t.Reloadable && t.get(&wanted) != t.get(now) {
-		l.problem(key, "%s cannot change while the server runs: put it into the configuration and restart", setting)
+	fixed := byName[name] != nil && !byName[name].Reloadable
+	if fixed && wanted.value(name) != now.value(name) {
+		l.problem(p.key, "%s cannot change while the server runs: put it into the configuration and restart", name)
 	}
+	return name, wanted.value(name), !fixed
 }

@@ -1,8 +1,10 @@
 package daemon
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/knadh/koanf/v2"
@@ -103,6 +105,11 @@ func (l *loader) settings() (s Settings) {
 			_ = t.set(&s, t.Default) // Defaults checks that this works
 		}
 	}
+	for key := range l.given {
+		if byName[key] == nil {
+			_ = s.put(key, l.values.String(key)) // Extra takes any text
+		}
+	}
 	return s
 }
 
@@ -167,6 +174,13 @@ func (l *loader) resolve(p pair, namesrv bool) (setting, converted string, ok bo
 		l.problem(p.place(), "there is no setting %q%s; %s", p.key, lookalike(p.key), advice)
 	case f.verdict == unneeded:
 		l.notes = append(l.notes, fmt.Sprintf("%s: not needed, because %s", p.place(), f.reason))
+		return deleteWhen, p.value, p.key == deleteWhen && hoursOfDay.MatchString(p.value)
+	case f.verdict == passed:
+		on, err := parseBool(cmp.Or(p.value, "false"))
+		if err != nil {
+			l.refuse(p, err)
+		}
+		return p.key, strconv.FormatBool(on), err == nil
 	case f.verdict == guarded:
 		if !f.accept.has(p.value) {
 			l.refuse(p, fmt.Errorf("%s=%s is refused, because %s; expected is %s", p.key, p.value, f.reason, f.accept))

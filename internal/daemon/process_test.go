@@ -99,7 +99,7 @@ func TestDataFolderThatIsNotOurs(t *testing.T) {
 	t.Run("newer", func(t *testing.T) {
 		dir := write(t, `{"id":"x","format":99,"needs":"7.1.0"}`)
 		_, err := OpenData(dir)
-		require.ErrorContains(t, err, "has format 99, this program knows formats up to 2: it needs metaq 7.1.0 or newer; nothing was changed")
+		require.ErrorContains(t, err, "has format 99, this program knows formats up to 3: it needs metaq 7.1.0 or newer; nothing was changed")
 		_, err = os.Stat(filepath.Join(dir, lockName))
 		require.ErrorIs(t, err, fs.ErrNotExist)
 	})
@@ -298,9 +298,11 @@ func TestGroupReportsTheFirstFailure(t *testing.T) {
 func TestReload(t *testing.T) {
 	var lines bytes.Buffer
 	fresh, loadErr := Defaults(), error(nil)
-	r := NewReload(Defaults(), func() (Settings, Report, error) { return fresh, Report{}, loadErr }, slog.New(slog.NewTextHandler(&lines, nil)))
+	r := NewReload(Defaults(), nil, func() (Settings, Report, error) { return fresh, Report{}, loadErr }, slog.New(slog.NewTextHandler(&lines, nil)))
 	var seen []Settings
-	r.Subscribe(func(s Settings) { seen = append(seen, s) })
+	r.Subscribe(func(s State) { seen = append(seen, s.Settings) })
+	require.Equal(t, []Settings{Defaults()}, seen)
+	seen = nil
 
 	r.Do()
 	require.Empty(t, seen, "nothing changed")
@@ -321,7 +323,7 @@ func TestReload(t *testing.T) {
 	// Fine with a bigger ring, which only a restart gives.
 	loadErr = nil
 	fresh.MaxMessageBytes, fresh.RingBytes, fresh.SegmentBytes = 15*mib, 128*mib, gib
-	r.current.RingBytes = 32 * mib
+	r.state.Configured.RingBytes = 32 * mib
 	r.Do()
 	require.Equal(t, 4*mib, r.Current().MaxMessageBytes)
 	require.Len(t, seen, 1)

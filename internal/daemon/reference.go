@@ -54,14 +54,17 @@ type foreignRow struct {
 
 // foreignRows joins keys with the same verdict and reason, refused ones first.
 func foreignRows() (rows []foreignRow) {
-	for _, v := range []verdict{guarded, unneeded} {
+	for _, v := range []verdict{guarded, passed, unneeded} {
 		for _, f := range slices.Concat(brokerConf, namesrvConf) {
 			if f.verdict != v {
 				continue
 			}
 			text := "Ignored: " + f.reason
-			if v == guarded {
+			switch v {
+			case guarded:
 				text = "Rejected unless harmless: " + f.reason
+			case passed:
+				text = "Applied to the name server, as in RocketMQ"
 			}
 			i := slices.IndexFunc(rows, func(r foreignRow) bool { return r.text == text })
 			if i < 0 {

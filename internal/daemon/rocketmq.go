@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"net"
 	"strconv"
 	"time"
@@ -51,6 +52,7 @@ func (s Settings) RocketMQ() map[string]string {
 		"traceOn":                           strconv.FormatBool(s.TraceOn),
 		"useServerSideResetOffset":          strconv.FormatBool(s.ServerSideReset),
 		"channelExpiredTimeout":             itoa64(s.ClientExpiry.Milliseconds()),
+		deleteWhen:                          cmp.Or(s.Extra[deleteWhen], "04"),
 		// What tools look for and what is always so here.
 		"brokerId":          "0",
 		"brokerRole":        "ASYNC_MASTER",
@@ -62,6 +64,13 @@ func (s Settings) RocketMQ() map[string]string {
 		"slaveReadEnable":   "false",
 
 		"enablePropertyFilter": "true",
+		"traceTopicEnable":     "true",
+		"msgTraceTopicName":    "RMQ_SYS_TRACE_TOPIC",
+		"timerWheelEnable":     "true",
+		"recallMessageEnable":  "true",
+		"enableLmq":            "true",
+		"enableMultiDispatch":  "true",
+		"useTLS":               "false",
 	}
 	if list, _ := Lookup("nameservers"); len(s.Nameservers) > 0 {
 		m["namesrvAddr"] = list.Value(s)

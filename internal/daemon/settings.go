@@ -99,6 +99,9 @@ type Settings struct {
 	MetricsMaxLags int
 	Profiling      bool
 
+	// Extra are RocketMQ's keys that have no row in Table: those of the name server, and deleteWhen.
+	Extra map[string]string
+
 	vipAuto bool // VIPPort follows BrokerPort
 }
 

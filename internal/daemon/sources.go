@@ -33,6 +33,9 @@ func (l *loader) environment(environ []string) {
 	pairs := map[string]string{}
 	for _, e := range environ {
 		variable, value, _ := strings.Cut(e, "=")
+		if variable == "NAMESRV_ADDR" && value != "" { // a shell that has it for its tools must not add a broker to that cluster
+			l.notes = append(l.notes, variable+": is for clients and tools; a server registers only with those of METAQ_NAMESERVERS or namesrvAddr")
+		}
 		if !strings.HasPrefix(variable, EnvPrefix) || isServiceLink(variable, value) {
 			continue
 		}

@@ -59,6 +59,8 @@ func actorOf(c Command) string {
 		return c.Actor
 	case *ResetOffsets:
 		return c.Actor
+	case *DeleteOffsets:
+		return c.Actor
 	case *PutSetting:
 		return c.Actor
 	case *EndTransaction: // who decides in the usual course is not asked for

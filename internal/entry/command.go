@@ -38,6 +38,10 @@ const (
 	KindPopMode    Kind = 45
 
 	KindOwnQueues Kind = 50
+
+	KindPutOverride    Kind = 60
+	KindDeleteOverride Kind = 61
+	KindDeleteOffsets  Kind = 62
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

@@ -147,3 +147,32 @@ func parseItems(n protowire.Number, f field, items []QueueAt) []QueueAt {
 	}
 	return items
 }
+
+// DeleteOffsets forgets how far a group has consumed a topic, and what it has popped of it.
+type DeleteOffsets struct {
+	Group, Topic string
+	Actor        string
+}
+
+// Kind implements Command.
+func (*DeleteOffsets) Kind() Kind { return KindDeleteOffsets }
+
+// AppendBody implements Command.
+func (c *DeleteOffsets) AppendBody(dst []byte) []byte {
+	return appendString(appendString(appendString(dst, 1, c.Group), 2, c.Topic), 15, c.Actor)
+}
+
+// ParseBody implements Command.
+func (c *DeleteOffsets) ParseBody(b []byte) error {
+	*c = DeleteOffsets{}
+	return fields(b, func(n protowire.Number, f field) {
+		switch n {
+		case 1:
+			c.Group = f.str()
+		case 2:
+			c.Topic = f.str()
+		case 15:
+			c.Actor = f.str()
+		}
+	})
+}

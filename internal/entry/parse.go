@@ -38,10 +38,14 @@ var kinds = map[Kind]struct {
 	KindPopMode:    {"pop mode", func() Command { return new(PopMode) }},
 
 	KindOwnQueues: {"own queues", func() Command { return new(OwnQueues) }},
+
+	KindPutOverride:    {"put override", func() Command { return new(PutOverride) }},
+	KindDeleteOverride: {"delete override", func() Command { return new(DeleteOverride) }},
+	KindDeleteOffsets:  {"delete offsets", func() Command { return new(DeleteOffsets) }},
 }
 
 // formats are the kinds that not every program knows, with the format of data folders that came with them.
-var formats = map[Kind]int{KindOwnQueues: 2}
+var formats = map[Kind]int{KindOwnQueues: 2, KindPutOverride: 3, KindDeleteOverride: 3, KindDeleteOffsets: 3}
 
 // Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would
 // pass over it without a word.

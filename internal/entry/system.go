@@ -2,7 +2,7 @@ package entry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// PutSetting changes a setting of the broker at run time (RocketMQ: updateBrokerConfig).
+// PutSetting records a change of a setting in the administrator's words, for the audit log. PutOverride is what lasts.
 type PutSetting struct {
 	Name  string
 	Value string

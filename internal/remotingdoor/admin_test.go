@@ -235,11 +235,11 @@ func TestTheProgressOfAllGroupsIsTold(t *testing.T) {
 	}
 	list := ask(false)
 	require.Equal(t, storeHost.String(), list.BrokerAddr)
-	require.Equal(t, int64(2+4), list.TotalDiff)
+	require.Equal(t, int64(2+2+4), list.TotalDiff, "with the ordered topic")
 	require.Len(t, list.ConsumeStatsList, 2)
 	g := list.ConsumeStatsList[0]["G"]
-	require.Len(t, g, 1)
-	require.Equal(t, int64(3), g[0].OffsetTable[queueOf("T", 0)].ConsumerOffset)
+	require.Len(t, g, 2)
+	require.Equal(t, int64(3), g[1].OffsetTable[queueOf("T", 0)].ConsumerOffset)
 	require.Contains(t, list.ConsumeStatsList[1], "H")
 	ordered := ask(true)
 	require.Equal(t, int64(2), ordered.TotalDiff)

@@ -49,6 +49,7 @@ func allConsumeStats(ctx context.Context, r *request) *protocol.Command {
 		list[group] = append(list[group], r.consumeStats(g.Queues, g.Rate))
 		for _, q := range g.Queues {
 			body.TotalDiff += int64(q.Max - q.Consumed)
+			body.TotalInflightDiff += int64(max(q.Pulled-q.Consumed, 0))
 		}
 	}
 	return r.json(protocol.AppendJSON(nil, &body))
@@ -163,4 +164,11 @@ func correction(_ context.Context, r *request) *protocol.Command {
 		body.CorrectionOffsets[id] = int64(at)
 	}
 	return r.json(protocol.AppendJSON(nil, &body))
+}
+
+// GET_BROKER_HA_STATUS (907): a master without slaves, and where its log ends.
+func haStatus(_ context.Context, r *request) *protocol.Command {
+	return r.json(protocol.AppendJSON(nil, &protocol.HARuntimeInfo{
+		Master: true, MasterCommitLogMaxOffset: r.d.b.Info().LogMax, HaConnectionInfo: []protocol.HAConnectionInfo{},
+	}))
 }

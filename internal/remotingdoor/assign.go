@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -65,9 +66,12 @@ func (r *request) queuesOf(topic string) (list []popping.QueueOf) {
 
 // SET_MESSAGE_REQUEST_MODE (401): whether the members of a group that ask (400) pull a topic or pop it.
 func setRequestMode(ctx context.Context, r *request) *protocol.Command {
-	var body protocol.SetMessageRequestMode
+	body := protocol.SetMessageRequestMode{Mode: protocol.ModePull}
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
+	}
+	if body.Mode != protocol.ModePop && body.Mode != protocol.ModePull {
+		return r.fail(refusal.New(refusal.InvalidParameter, "the mode must be PULL or POP"))
 	}
 	m := entry.PopMode{Group: body.ConsumerGroup, Topic: body.Topic, Pop: body.Mode == protocol.ModePop, Share: body.PopShareQueueNum}
 	if err := r.admin().SetPopMode(ctx, &m); err != nil {

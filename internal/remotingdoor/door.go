@@ -32,6 +32,8 @@ type Options struct {
 	StoreHost func(s *remoting.Session) netip.AddrPort
 	// Settings are the broker's settings by their RocketMQ names (GET_BROKER_CONFIG).
 	Settings func() map[string]string
+	// Describe lists all settings with their sources (DESCRIBE_SETTINGS).
+	Describe func() []protocol.Setting
 	// Set changes settings by their RocketMQ names, all or none (UPDATE_BROKER_CONFIG).
 	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
 	// Started is when the process began.

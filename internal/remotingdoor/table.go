@@ -100,6 +100,10 @@ func addAdministration(t map[int32]handler) {
 		protocol.ReqDeleteExpiredCommitlog:      dropExpired,
 		protocol.ReqSetMessageRequestMode:       setRequestMode,
 		protocol.ReqGetAllMessageRequestMode:    allRequestModes,
+		protocol.ReqGetBrokerHaStatus:           haStatus,
+		protocol.ReqDescribeSettings:            describeSettings,
+		protocol.ReqDeleteOffsets:               deleteOffsets,
+		protocol.ReqResendDeadLetter:            resendDeadLetter,
 	} {
 		t[code] = handler{cold: serve}
 	}

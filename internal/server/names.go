@@ -29,7 +29,7 @@ func (d nameDoor) Closed(s *remoting.Session) { d.Server.Closed(s) }
 
 // openNames makes the name server of this node, and the registration with others.
 func (n *Server) openNames(dir string) (err error) {
-	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.noteNames})
+	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.noteNames, Override: n.setNames})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/httpdoor"
 	"github.com/metaqio/metaq/internal/nameserver"
@@ -27,10 +26,8 @@ import (
 // Options are what a node is made of.
 type Options struct {
 	Settings daemon.Settings // as daemon.Load gives them
-	// Reload tells of settings that change while the server runs; nil when none do.
+	// Reload tells of settings that change while the server runs; nil when the configuration is never read again.
 	Reload *daemon.Reload
-	// Override changes settings of the running server on behalf of an administrator; nil refuses that.
-	Override func(map[string]string) error
 	// Version of the program, for the log and the metrics.
 	Version string
 	// Disk is where everything is kept: default the machine's. With another one the data folder is only a name on it: the machine's is neither
@@ -52,6 +49,8 @@ type Server struct {
 	started   time.Time
 	failed    chan error             // the shard can't go on
 	raise     func(format int) error // of the data folder; nil where that is only a name
+	changed   chan struct{}          // settings have changed
+	storing   chan struct{}          // taken by who stores the overrides
 
 	broker    *broker.Broker
 	door      *remotingdoor.Door
@@ -78,9 +77,9 @@ func Open(o Options) (_ *Server, err error) {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Reload == nil {
-		o.Reload = daemon.NewReload(o.Settings, nil, o.Log)
+		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
-	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1)}
+	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())
@@ -99,11 +98,7 @@ func Open(o Options) (_ *Server, err error) {
 	if err := n.open(folder); err != nil {
 		return nil, daemon.Explain(folder, err)
 	}
-	o.Reload.Subscribe(func(s daemon.Settings) {
-		n.broker.Configure(n.config(s))
-		n.allTopicsChanged()
-		n.http.Configure(httpConfig(s))
-	})
+	n.followSettings()
 	return n, nil
 }
 
@@ -201,7 +196,7 @@ func (n *Server) open(data string) (err error) {
 	}
 	n.door = remotingdoor.New(remotingdoor.Options{
 		Broker: b, NameServer: nameDoor{n.names}, StoreHost: n.storeHost,
-		Settings: func() map[string]string { return n.opts.Reload.Current().RocketMQ() }, Set: n.set, Started: n.started, Log: n.log,
+		Settings: func() map[string]string { return n.settings().RocketMQ() }, Describe: n.describe, Set: n.set, Started: n.started, Log: n.log,
 	})
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	n.openHTTP()
@@ -232,6 +227,7 @@ func (n *Server) run(ctx context.Context) error {
 	}()
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
+	g.Add("settings", n.runOverrides)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil {
 		g.Add("registration", n.registrar.Run)
@@ -243,21 +239,6 @@ func (n *Server) run(ctx context.Context) error {
 		err = cause
 	}
 	return err
-}
-
-// set changes settings of the running server (UPDATE_BROKER_CONFIG).
-func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
-	if n.opts.Override == nil {
-		return &refusal.Error{Reason: refusal.InvalidParameter, Text: "the settings of this server cannot be changed over the network"}
-	}
-	if err := n.opts.Override(changes); err != nil {
-		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
-	}
-	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
-		n.log.Warn("a change of settings is not in the log", "error", err)
-	}
-	n.log.Info("settings changed over the network", "by", by.Actor(), "changes", fmt.Sprint(changes))
-	return nil
 }
 
 // config is the broker's configuration from the settings.

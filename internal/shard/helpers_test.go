@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/group"
 	"github.com/metaqio/metaq/internal/view/key"
 	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/override"
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -35,18 +36,19 @@ import (
 // replica is a shard with all its views.
 type replica struct {
 	*shard.Shard
-	rec     commitlog.Recovery
-	queues  *queue.View
-	topics  *topic.View
-	groups  *group.View
-	offsets *offset.View
-	timers  *timer.View
-	txns    *txn.View
-	pops    *pop.View
-	owners  *owner.View
-	windows *dedup.View
-	keys    *key.View // nil but in the simulation
-	failed  error
+	rec       commitlog.Recovery
+	queues    *queue.View
+	topics    *topic.View
+	groups    *group.View
+	offsets   *offset.View
+	timers    *timer.View
+	txns      *txn.View
+	pops      *pop.View
+	owners    *owner.View
+	overrides *override.View
+	windows   *dedup.View
+	keys      *key.View // nil but in the simulation
+	failed    error
 }
 
 // Close closes the shard and the files of its views.
@@ -59,7 +61,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.queues.Records()}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.queues.Records()}
 }
 
 type setup struct {
@@ -79,7 +81,7 @@ type setup struct {
 var logTo io.Writer = io.Discard
 
 func (s setup) open() (*replica, error) {
-	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), windows: dedup.New()}
+	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
 	r.pops = pop.New(r.offsets)
 	if s.segment == 0 {
 		s.segment = 1 << 20

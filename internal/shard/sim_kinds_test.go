@@ -71,6 +71,12 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.OwnQueues{Group: group, Topic: topic, Queues: []int32{items[0].Queue}, Client: []string{"", "c1", "c2"}[rng.IntN(3)]}
 	case entry.KindPutSetting:
 		return &entry.PutSetting{Name: "name", Value: fmt.Sprint(rng.IntN(10))}
+	case entry.KindPutOverride:
+		return &entry.PutOverride{Override: entry.Override{Name: group, Value: topic}}
+	case entry.KindDeleteOverride:
+		return &entry.DeleteOverride{Name: group}
+	case entry.KindDeleteOffsets:
+		return &entry.DeleteOffsets{Group: group, Topic: topic}
 	case entry.KindNote:
 		return &entry.Note{What: "test"}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/retention"
+	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
@@ -26,6 +27,7 @@ type Features struct {
 	Timers       *timers.Service
 	Transactions *transactions.Service
 	Retention    *retention.Service
+	Retries      *retries.Service
 	Windows      *dedup.View
 }
 

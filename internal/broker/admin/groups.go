@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -75,6 +76,9 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool)
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	defer a.f.Pulling.Forget(name, "")
+	if g, ok := a.f.Store.Group(name); ok {
+		a.remember(g)
+	}
 	commands := []entry.Command{&entry.DeleteGroup{Name: name, CleanOffsets: cleanOffsets, Actor: a.caller.Actor()}}
 	if cleanOffsets {
 		defer a.f.Clients.ForgetSubgroups(name)
@@ -85,6 +89,27 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool)
 		a.f.Store.Shard.RUnlock()
 	}
 	return a.f.Store.Do(ctx, commands...)
+}
+
+// remember keeps the settings of a group that is about to be deleted for its members, and warns of them. REQUIRES: Registry.Changing.
+func (a *Admin) remember(g entry.Group) {
+	table := a.f.Clients
+	ids := table.MemberIDs(g.Name)
+	modes := slices.DeleteFunc(a.PopModes(), func(m entry.PopMode) bool { return m.Group != g.Name })
+	a.f.Registry.Remember(registry.Deleted{
+		Group: g, Modes: slices.Clone(modes),
+		InUse: func() bool {
+			return slices.ContainsFunc(ids, func(id string) bool { return table.Newest(g.Name, id) != nil })
+		},
+	})
+	if len(ids) == 0 {
+		return
+	}
+	next := "their requests are refused, because auto-create-groups is off"
+	if a.f.Store.Config().MayCreateGroup(g.Name) {
+		next = "they create it again, with the settings that it had; stop them and delete it once more"
+	}
+	a.f.Store.Log.Warn("a group is deleted while it has members", "group", g.Name, "members", len(ids), "next", next)
 }
 
 // SetPopMode says how the members of a group consume a topic that ask the server.

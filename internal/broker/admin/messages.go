@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/timers"
@@ -51,4 +52,15 @@ func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
 // DropExpired gives up at once what retention would give up next, and says whether there was anything.
 func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 	return a.f.Retention.DropExpired(ctx, a.caller.Actor())
+}
+
+// Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.
+func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
+	if topic, err = a.f.Retries.Resend(ctx, group, pos); err != nil {
+		return "", err
+	}
+	if err := a.Note(ctx, "resend dead letter", fmt.Sprintf("group %s, position %d", group, pos)); err != nil {
+		a.f.Store.Log.Warn("a dead letter was sent again, and that is not in the audit log", "group", group, "error", err)
+	}
+	return topic, nil
 }

@@ -225,3 +225,8 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 	}
 	return items, nil
 }
+
+// DeleteOffsets forgets how far a group, or one of its broadcast members, has consumed a topic. It is refused while members subscribe the topic.
+func (a *Admin) DeleteOffsets(ctx context.Context, group, topic string) error {
+	return a.f.Pulling.DeleteOffsets(ctx, group, topic, a.caller.Actor())
+}

@@ -122,13 +122,13 @@ type GroupProgress struct {
 	Rate         float64 // messages a second that it got in the last minute
 }
 
-// AllProgress tells how far all groups are in all topics in which they have offsets, ordered topics only or the others
-// only. Topics that no connected member of a group subscribes are left out.
+// AllProgress tells how far all groups are in all topics in which they have offsets, or only in the ordered
+// ones. Topics that no connected member of a group subscribes are left out.
 func (a *Admin) AllProgress(ctx context.Context, ordered bool) (out []GroupProgress, err error) {
 	groups, _, _ := a.f.Registry.Groups()
 	for _, g := range groups {
 		for _, topic := range a.topicsOfGroup(g.Name) {
-			if t, ok := a.f.Store.Topic(topic); !ok || t.Order != ordered {
+			if t, ok := a.f.Store.Topic(topic); !ok || ordered && !t.Order {
 				continue
 			}
 			queues, err := a.Progress(ctx, g.Name, []string{topic})

@@ -102,7 +102,8 @@ func (a *Admin) isOwnTopic(name string) bool {
 
 // DeleteTopic removes a topic, its queues, its offsets and the pop retry topics of its groups.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
-	if err := message.ValidTopic(name); err != nil && message.ValidLight(name) != nil {
+	_, exists := a.f.Store.Topic(name) // retry topics of pops have names that no client may choose
+	if err := message.ValidTopic(name); err != nil && !exists && message.ValidLight(name) != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
 	if message.IsSystemTopic(name) || a.isOwnTopic(name) {

@@ -65,8 +65,7 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string) (refused, e
 				continue
 			}
 			made++
-			g = entry.DefaultGroup(name)
-			commands = append(commands, &entry.PutGroup{Group: g})
+			g, commands = reg.usedGroup(commands, name)
 		}
 		retry := message.RetryTopic(name)
 		if _, ok := reg.store.Topic(retry); !ok && g.RetryQueues > 0 {

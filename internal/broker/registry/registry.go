@@ -12,11 +12,12 @@ type Registry struct {
 	// Changing is held by who changes topics or groups, because that means looking first.
 	Changing sync.Mutex
 
-	store *store.Store
+	store   *store.Store
+	deleted map[string]Deleted // guarded by Changing
 }
 
 // New makes the registry of a store.
-func New(st *store.Store) *Registry { return &Registry{store: st} }
+func New(st *store.Store) *Registry { return &Registry{store: st, deleted: map[string]Deleted{}} }
 
 // rowsOf lists a table of topics or groups in no order, with its version. The rows never change, so they can be looked at without holding up others.
 func rowsOf[T any, R catalog.Row[T]](reg *Registry, t *catalog.Table[T, R]) ([]*T, catalog.Version) {

@@ -163,6 +163,9 @@ func (s *Service) ensureDestination(ctx context.Context, r *Request) error {
 	if message.IsLight(name) {
 		return nil // see ensureLightsOf
 	}
+	if _, ok := s.store.Topic(name); ok && r.internal { // it may be a retry topic of pops, which names no group
+		return nil
+	}
 	if group, ok := message.GroupOfRetryTopic(name); ok {
 		g, err := s.registry.EnsureRetry(ctx, group, name)
 		if err != nil || s.isDead(r, &g) == "" {

@@ -132,7 +132,7 @@ func (v *View) Groups() []string { return slices.Sorted(maps.Keys(v.groups)) }
 
 // Commands implements shard.CommandView.
 func (v *View) Commands() []entry.Kind {
-	return []entry.Kind{entry.KindCommitOffsets, entry.KindResetOffsets, entry.KindDeleteTopic, entry.KindDeleteGroup}
+	return []entry.Kind{entry.KindCommitOffsets, entry.KindResetOffsets, entry.KindDeleteOffsets, entry.KindDeleteTopic, entry.KindDeleteGroup}
 }
 
 // FoldCommand implements shard.CommandView.
@@ -159,6 +159,12 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 				t.offsets[it.Queue] = max(t.offsets[it.Queue], it.Offset)
 			}
 		}
+	case entry.KindDeleteOffsets:
+		var d entry.DeleteOffsets
+		if err := d.ParseBody(c.Body); err != nil {
+			return err
+		}
+		v.remove(key{d.Group, d.Topic})
 	case entry.KindDeleteTopic:
 		var d entry.DeleteTopic
 		if err := d.ParseBody(c.Body); err != nil {

@@ -52,7 +52,7 @@ func New(offsets Offsets) *View {
 func (v *View) Commands() []entry.Kind {
 	return []entry.Kind{
 		entry.KindPop, entry.KindAckPops, entry.KindHidePop, entry.KindEndPops, entry.KindReturnPops, entry.KindPopMode,
-		entry.KindResetOffsets, entry.KindDeleteTopic, entry.KindDeleteGroup, entry.KindDropLog,
+		entry.KindResetOffsets, entry.KindDeleteOffsets, entry.KindDeleteTopic, entry.KindDeleteGroup, entry.KindDropLog,
 	}
 }
 
@@ -206,6 +206,12 @@ func (v *View) foldOthers(c entry.Raw) error {
 				q.clear()
 			}
 		}
+	case entry.KindDeleteOffsets:
+		var d entry.DeleteOffsets
+		if err := d.ParseBody(c.Body); err != nil {
+			return err
+		}
+		v.remove(d.Group, d.Topic)
 	case entry.KindDeleteTopic:
 		var d entry.DeleteTopic
 		if err := d.ParseBody(c.Body); err != nil {

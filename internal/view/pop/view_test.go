@@ -374,6 +374,21 @@ func TestModes(t *testing.T) {
 	require.False(t, ok)
 }
 
+func TestDeletedOffsetsTakeTheirPopsAndLeaveTheMode(t *testing.T) {
+	r := newRig(t)
+	r.fold(&entry.PopMode{Group: "G", Topic: "T", Pop: true})
+	for _, topic := range []string{"T", "U"} {
+		clear(r.at)
+		items := []entry.Popped{popped(0, -1, 0, 1, 1)}
+		r.fold(&entry.Pop{Group: "G", Topic: topic, Time: 5, Invisible: 9, Items: items})
+	}
+	r.reload()
+	r.fold(&entry.DeleteOffsets{Group: "G", Topic: "T"})
+	r.reload()
+	require.Equal(t, []int{0, 1}, []int{r.view.Out([]byte("G"), []byte("T"), 0), r.view.Out([]byte("G"), []byte("U"), 0)})
+	require.Equal(t, 1, r.view.ModeCount())
+}
+
 // What the store has is checked, whatever it is.
 func FuzzLoad(f *testing.F) {
 	r := newRig(f)

@@ -1,0 +1,38 @@
+package registry
+
+import (
+	"maps"
+
+	"github.com/metaqio/metaq/internal/entry"
+)
+
+// Deleted is a group that is deleted while it has members. They make it again with their next request, and it then gets the settings that it had:
+// the defaults would lift limits and bans without anybody having asked for that.
+type Deleted struct {
+	Group entry.Group
+	Modes []entry.PopMode
+	InUse func() bool // whether one of these members is still connected
+}
+
+// Remember keeps a deleted group for as long as it is in use. REQUIRES: Changing.
+func (reg *Registry) Remember(d Deleted) {
+	maps.DeleteFunc(reg.deleted, func(_ string, old Deleted) bool { return !old.InUse() })
+	if reg.deleted[d.Group.Name] = d; !d.InUse() {
+		delete(reg.deleted, d.Group.Name)
+	}
+}
+
+// usedGroup is the group that a client makes by using it; it appends the commands for that. REQUIRES: Changing.
+func (reg *Registry) usedGroup(commands []entry.Command, name string) (entry.Group, []entry.Command) {
+	d, ok := reg.deleted[name]
+	if !ok || !d.InUse() {
+		d = Deleted{Group: entry.DefaultGroup(name)}
+	}
+	commands = append(commands, &entry.PutGroup{Group: d.Group})
+	for _, m := range d.Modes {
+		if _, ok := reg.store.Topic(m.Topic); ok {
+			commands = append(commands, &m)
+		}
+	}
+	return d.Group, commands
+}

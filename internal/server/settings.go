@@ -1,0 +1,136 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/protocol"
+)
+
+// storeAgain is the pause between attempts to store overrides.
+const storeAgain = time.Second
+
+// followSettings puts the stored overrides into force, and all changes from now on. Retention must not have begun.
+func (n *Server) followSettings() {
+	n.opts.Reload.Restore(n.storedOverrides())
+	n.opts.Reload.Subscribe(func(s daemon.State) {
+		overrides := map[string]string{}
+		for name, o := range s.Overrides {
+			overrides[name] = o.Value
+		}
+		n.broker.Configure(n.config(s.Settings))
+		n.names.Configure(s.Configured.Extra, overrides)
+		n.allTopicsChanged()
+		n.http.Configure(httpConfig(s.Settings))
+		n.remote.SetMaxConns(s.MaxConnections)
+		select {
+		case n.changed <- struct{}{}:
+		default:
+		}
+	})
+}
+
+func (n *Server) storedOverrides() map[string]daemon.Override {
+	stored := map[string]daemon.Override{}
+	for _, o := range n.broker.Overrides() {
+		stored[o.Name] = daemon.Override{Value: o.Value, Replaces: o.Replaces, Actor: o.Actor, Time: o.Time}
+	}
+	return stored
+}
+
+// settings are those in force, with the ports that the system has chosen.
+func (n *Server) settings() daemon.State {
+	s := n.opts.Reload.Current()
+	for name, port := range map[string]*int{
+		daemon.ListenerNameserver: &s.NameserverPort, daemon.ListenerBroker: &s.BrokerPort, daemon.ListenerVIP: &s.VIPPort,
+		daemon.ListenerGRPC: &s.GRPCPort, daemon.ListenerHTTP: &s.HTTPPort,
+	} {
+		if open := n.port(name); open > 0 {
+			*port = open
+		}
+	}
+	return s
+}
+
+// describe lists the settings by name (DESCRIBE_SETTINGS).
+func (n *Server) describe() (list []protocol.Setting) {
+	s := n.settings()
+	values, sources := s.Sources()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		list = append(list, protocol.Setting{Name: name, Value: values[name], Source: sources[name]})
+	}
+	return list
+}
+
+// set changes settings of the running server (UPDATE_BROKER_CONFIG).
+func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
+	actor := by.Actor()
+	values, err := daemon.CheckLive(changes, n.settings().Settings)
+	if err == nil {
+		err = n.override(ctx, values, actor)
+	}
+	if err != nil {
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+	}
+	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
+		n.log.Warn("a change of settings is not in the audit log", "error", err)
+	}
+	n.log.Info("settings changed over the network", "by", actor, "changes", fmt.Sprint(changes))
+	return nil
+}
+
+// setNames changes settings that the name server has checked (UPDATE_NAMESRV_CONFIG).
+func (n *Server) setNames(values map[string]string, actor string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
+	defer cancel()
+	return n.override(ctx, values, actor)
+}
+
+// override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.
+func (n *Server) override(ctx context.Context, values map[string]string, actor string) error {
+	if err := n.opts.Reload.Set(values, actor); err != nil {
+		return err
+	}
+	if err := n.storeOverrides(ctx); err != nil {
+		n.log.Warn("a change of settings is in force but not stored yet; that is tried again, and a restart before then would undo it", "error", err)
+	}
+	return nil
+}
+
+// storeOverrides makes the shard's overrides those in force.
+func (n *Server) storeOverrides(ctx context.Context) error {
+	select {
+	case n.storing <- struct{}{}:
+		defer func() { <-n.storing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	var list []entry.Override
+	for name, o := range n.opts.Reload.Current().Overrides {
+		list = append(list, entry.Override{Name: name, Value: o.Value, Replaces: o.Replaces, Actor: o.Actor, Time: o.Time})
+	}
+	return n.broker.StoreOverrides(ctx, list)
+}
+
+// runOverrides stores what no request waits for, until ctx ends: overrides that the configuration has ended, and those that the disk has refused.
+func (n *Server) runOverrides(ctx context.Context) error {
+	var again <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-n.changed:
+		case <-again:
+		}
+		if n.storeOverrides(ctx) != nil {
+			again = time.After(storeAgain)
+		}
+	}
+}
