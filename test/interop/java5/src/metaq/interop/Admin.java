@@ -22,6 +22,7 @@ final class Admin {
         AdminGroups.register(suite);
         AdminOffsets.register(suite);
         AdminMessages.register(suite);
+        AdminHabits.register(suite);
         AdminServer.register(suite);
         Attributes.register(suite);
         Lights.register(suite);
