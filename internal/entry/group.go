@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Group is the configuration of a consumer group (semantics: RocketMQ's SubscriptionGroupConfig).
+// Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
 	Name             string
 	ConsumeEnable    bool

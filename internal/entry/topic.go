@@ -6,7 +6,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// Topic is the configuration of a topic (semantics: RocketMQ's TopicConfig).
+// Topic is the configuration of a topic (RocketMQ's TopicConfig).
 type Topic struct {
 	Name        string
 	ReadQueues  int32

@@ -83,7 +83,7 @@ func evaluated(expression string, messages [][]byte) string {
 	return got.String()
 }
 
-// semantics §14: every expression gives what RocketMQ's own evaluator gives, but for what is known to differ.
+// Every expression gives what RocketMQ's own evaluator gives, but for what is known to differ.
 func TestExpressionsGiveWhatTheyGiveInRocketMQ(t *testing.T) {
 	r := readRecording(t)
 	require.Len(t, r.messages, 37)

@@ -25,7 +25,7 @@ func compile(t testing.TB, text string) *Expression {
 	return e
 }
 
-// semantics §14.3: a whole number has 64 bits, whatever the literal is.
+// A whole number has 64 bits, whatever the literal is.
 func TestWholeNumbersHave64Bits(t *testing.T) {
 	for _, c := range []struct{ expression, a, want string }{
 		{"a > 10", "3000000000", "T"},
@@ -75,7 +75,7 @@ func TestC112TextIsComparedWithNumbersAsANumber(t *testing.T) {
 	require.False(t, e.Match(props("color", "red3", "price", "10")))
 }
 
-// quirk 16: a whole number makes a whole number of the text.
+// A whole number makes a whole number of the text.
 func TestAWholeNumberDoesNotMatchAFraction(t *testing.T) {
 	require.False(t, compile(t, "d > 2").Match(props("d", "2.5")))
 	require.True(t, compile(t, "d > 2.0").Match(props("d", "2.5")))
@@ -83,7 +83,7 @@ func TestAWholeNumberDoesNotMatchAFraction(t *testing.T) {
 	require.True(t, compile(t, "TRUE OR d > 2").Match(props("d", "2.5")), "but what is not looked at")
 }
 
-// semantics §14.3: properties that everything of the message has, and of two with the same name the last.
+// Properties that everything of the message has, and of two with the same name the last.
 func TestPropertiesAreThoseThatAreStored(t *testing.T) {
 	stored := []byte("UNIQ_KEY\x01C0\x02WAIT\x01true\x02TAGS\x01TagA\x02KEYS\x01k1 k2\x02a\x011\x02a\x012")
 	require.True(t, compile(t, "TAGS = 'TagA' AND KEYS CONTAINS 'k2' AND WAIT = TRUE AND UNIQ_KEY IS NOT NULL AND a = 2").Match(stored))

@@ -101,7 +101,7 @@ func TestOnlyHalfMessagesAreOpen(t *testing.T) {
 	require.Equal(t, int64(3000), o.Immunity)
 }
 
-// semantics §22: what is no number is the broker's immunity; nothing overflows.
+// What is no number is the broker's immunity; nothing overflows.
 func TestImmunityIsReadLikeRocketMQDoes(t *testing.T) {
 	v := New()
 	for i, test := range []struct {
