@@ -180,16 +180,9 @@ func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error
 // fetchPiece reads one message of [TopicBodies].
 func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, error) {
 	topic := c.o.ns.Wrap(TopicBodies)
-	if _, err := c.routes.Get(ctx, topic); err != nil {
-		return nil, goneOr(err)
-	}
-	b := c.routes.Broker(at.Broker)
-	if b == nil {
-		return nil, fmt.Errorf("get a large body: %w: broker %s is not there", ErrNoQueue, at.Broker)
-	}
-	k, err := b.Link(ctx)
+	k, err := c.routes.Link(ctx, topic, at.Broker)
 	if err != nil {
-		return nil, err
+		return nil, goneOr(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.o.timeout)
 	defer cancel()

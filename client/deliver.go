@@ -169,7 +169,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
-		pc.doubt = pc.doubt || answer.Code == protocol.RespSystemError || stopping(err) // these may come after the write
+		pc.doubt = pc.doubt || mayBeStored(err)
 		if answered(err, elsewhere...) {
 			p.trouble(pc)
 		}

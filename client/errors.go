@@ -39,7 +39,7 @@ var (
 	// ErrNoTopic says that the topic does not exist, and that the servers do not make it by themselves.
 	ErrNoTopic = cluster.ErrNoTopic
 	// ErrNoQueue says that the topic has no queue that may be used so: no permission, or no broker with it is registered.
-	ErrNoQueue = errors.New("topic has no usable queue")
+	ErrNoQueue = cluster.ErrNoQueue
 	// ErrFull says that too much is under way (option [MaxInFlight]), and that the producer was told not to wait.
 	ErrFull = errors.New("too many messages under way")
 	// ErrLost says that a queue is no longer ours, so that nothing can be committed for it.
@@ -102,6 +102,11 @@ func (e *ServerError) cause() error {
 		}
 	}
 	return ErrRefused
+}
+
+// mayBeStored tells whether a request that has left may have been carried out in spite of its error: some refusals come after the write.
+func mayBeStored(err error) bool {
+	return !errors.Is(err, ErrRefused) || answered(err, protocol.RespSystemError) || stopping(err)
 }
 
 // stopping tells whether err is the answer of a broker that goes down. A full disk has the same code.

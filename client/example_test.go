@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client"
@@ -532,4 +533,28 @@ func ExampleClient_BatchConsumer() {
 	check(err)
 	fmt.Println(<-written, <-written)
 	// Output: 3 3
+}
+
+// When the cause is mended, dead letters go back to their group.
+func ExampleProducer_Resend() {
+	c, end := demo()
+	defer end()
+	put(c, "orders", "7")
+	var mended atomic.Bool
+	billed := make(chan string)
+	_, err := c.Consumer("billing", func(_ context.Context, d *client.Delivery) error {
+		if !mended.Swap(true) {
+			return client.DeadLetter(errors.New("no such customer"))
+		}
+		billed <- string(d.Body)
+		return nil
+	}, client.Subscribe("orders", ""), client.FromFirst())
+	check(err)
+
+	p, err := c.Producer()
+	check(err)
+	_, err = c.Consumer("second-chance", p.Resend, client.Subscribe("%DLQ%billing", ""), client.FromFirst())
+	check(err)
+	fmt.Println(<-billed)
+	// Output: 7
 }

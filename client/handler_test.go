@@ -14,6 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -161,7 +162,7 @@ func TestProgressOnServerNeedsTheAttribute(t *testing.T) {
 	require.Equal(t, []string{"a"}, polled(t, puller(t, c, "G", opts...), 1))
 }
 
-func TestADeadLetterIsSentAgain(t *testing.T) {
+func TestACopyOfADeadLetterIsWhatWasSent(t *testing.T) {
 	for _, way := range []string{"handled", "ordered", "received"} {
 		t.Run(way, func(t *testing.T) {
 			srv, ctx := metaqtest.Start(t), within(t)
@@ -197,4 +198,30 @@ func TestADeadLetterIsSentAgain(t *testing.T) {
 			require.Empty(t, d.Property("DLQ_REASON"))
 		})
 	}
+}
+
+func TestADeadLetterGoesBackToItsGroupOnly(t *testing.T) {
+	srv, ctx := metaqtest.Start(t), within(t)
+	c := patient(t, srv.Addr(), client.WithNamespace("shop"))
+	p := producer(t, c)
+	send(t, p, "T", "x")
+	attempts := failing(t, c, "G", "T", client.MaxAttempts(1))
+	await(t, attempts)
+	r := receiver(t, c, "R", "%DLQ%G")
+	letter := receive(t, r, 1)[0]
+	srv.Advance(time.Minute)
+	retried := receive(t, r, 1)[0]
+	require.Equal(t, 2, retried.Attempt)
+	for _, d := range []*client.Delivery{letter, retried} {
+		require.NoError(t, p.Resend(ctx, d))
+		require.Equal(t, "T 1", await(t, attempts))
+	}
+	require.Len(t, srv.Messages("shop%T"), 1)
+
+	require.ErrorIs(t, p.Resend(ctx, &client.Delivery{}), client.ErrInvalid)
+	srv.Inject(metaqtest.Fault{Request: protocol.ReqResendDeadLetter, Reset: true})
+	other := producer(t, patient(t, srv.Addr(), client.WithNamespace("shop")))
+	require.ErrorIs(t, other.Resend(ctx, letter), client.ErrUncertain)
+	p.Close()
+	require.ErrorIs(t, p.Resend(ctx, letter), client.ErrClosed)
 }

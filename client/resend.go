@@ -2,8 +2,13 @@ package client
 
 import (
 	"cmp"
+	"context"
+	"fmt"
+	"math"
 	"slices"
+	"strings"
 
+	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -19,7 +24,7 @@ var history = []string{
 }
 
 // Message gives a new message with what the producer of d has sent, to be changed or passed on. It has no id and no delay, and shares the body.
-// Of a dead letter the topic is that of the first attempt, as the servers know it, or "" if it does not tell.
+// Of a dead letter the topic is that of the first attempt, as the servers know it, or "" if it does not tell. See also [Producer.Resend].
 func (d *Delivery) Message() *Message {
 	m := &Message{Topic: d.Topic, Body: d.Body, Tag: d.Tag(), Keys: d.Keys(), OrderKey: d.OrderKey(), Flag: d.Flag, Properties: map[string]string{}}
 	if message.IsDLQTopic(d.Topic) {
@@ -31,4 +36,48 @@ func (d *Delivery) Message() *Message {
 		}
 	}
 	return m
+}
+
+// Resend gives a dead letter, read from the topic %DLQ%GROUP, to its group again and to no other: with its id, and all its attempts anew. The dead
+// letter stays, so a second call sends a second copy. It is not tried again.
+//
+// Errors: [ErrInvalid] for other messages, [ErrUncertain], and errors.ErrUnsupported from Apache RocketMQ: send [Delivery.Message] there.
+func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
+	if d == nil || !message.IsDLQTopic(d.Topic) {
+		return invalid("Resend: the message is no dead letter")
+	}
+	if !p.gate.visit() {
+		return fmt.Errorf("producer: %w", ErrClosed)
+	}
+	defer p.gate.depart()
+	ctx, cancel := p.limited(ctx)
+	defer cancel()
+	if err := p.c.resend(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {
+		return fmt.Errorf("resend message %s: %w", d.ID(), err)
+	}
+	return nil
+}
+
+func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
+	k, err := c.routes.Link(ctx, topic, d.Broker)
+	if err != nil {
+		return err
+	}
+	if d.Attempt > 1 { // a retry of ours, which lies elsewhere
+		answer, err := c.links.Ask(ctx, k, protocol.ReqQueryMessage, &protocol.QueryMessageRequest{
+			Topic: topic, Key: d.ID(), MaxNum: 1, EndTimestamp: math.MaxInt64, UniqueKeyQuery: true,
+		}, nil)
+		if err == nil {
+			d, err = parseDelivery(answer.Body)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	h := &protocol.ResendDeadLetterRequest{Group: strings.TrimPrefix(topic, message.DLQPrefix), Offset: d.position}
+	_, err = c.links.Ask(ctx, k, protocol.ReqResendDeadLetter, h, nil)
+	if err != nil && mayBeStored(err) {
+		return fmt.Errorf("%w: %w", ErrUncertain, err)
+	}
+	return err
 }

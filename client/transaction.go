@@ -194,14 +194,11 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	if err != nil {
 		return invalid("Recall: handle %q: %w", handle, err)
 	}
-	if _, err := p.c.routes.Get(ctx, h.Topic); err != nil {
+	k, err := p.c.routes.Link(ctx, h.Topic, h.Broker)
+	if err != nil {
 		return err
 	}
-	b := p.c.routes.Broker(h.Broker)
-	if b == nil {
-		return fmt.Errorf("recall from %s: %w: broker %s is not there", p.c.o.ns.Unwrap(h.Topic), ErrNoQueue, h.Broker)
-	}
-	_, err = p.c.links.Call(ctx, b.Address(), protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
+	_, err = p.c.links.Call(ctx, k.Addr, protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
 		ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker,
 	}, nil)
 	return err

@@ -11,6 +11,7 @@ var (
 	ErrClosed      = errors.New("closed")
 	ErrNoServer    = errors.New("no name server answers")
 	ErrUnavailable = errors.New("server is unavailable")
+	ErrNoQueue     = errors.New("topic has no usable queue")
 	ErrNoTopic     = errors.New("topic does not exist")
 )
 

@@ -300,3 +300,15 @@ func (r *Routes) All() []*Broker {
 	defer r.mu.RUnlock()
 	return slices.Collect(maps.Values(r.brokers))
 }
+
+// Link gives the connection to a certain broker of a topic.
+func (r *Routes) Link(ctx context.Context, topic, broker string) (*Link, error) {
+	if _, err := r.Get(ctx, topic); err != nil {
+		return nil, err
+	}
+	b := r.Broker(broker)
+	if b == nil {
+		return nil, fmt.Errorf("%s: %w: broker %s is not there", topic, ErrNoQueue, broker)
+	}
+	return b.Link(ctx)
+}
