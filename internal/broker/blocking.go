@@ -45,7 +45,7 @@ func (b *Broker) End(ctx context.Context, c *Caller, r *transactions.EndRequest)
 // Pull is [Loop.Pull].
 func (b *Broker) Pull(ctx context.Context, c *Caller, r *pulling.Request) (pulling.Result, []message.Record, error) {
 	own := *r
-	a, err := b.call(ctx, func(l *Loop, to Reply) { l.Pull(c, &own, to) })
+	a, err := b.poll(ctx, c, r.Suspend, func(l *Loop, to Reply) { l.Pull(c, &own, to) })
 	return a.pulled, a.records, err
 }
 
@@ -87,7 +87,7 @@ type Delivery struct {
 // Receive is [Loop.Receive].
 func (b *Broker) Receive(ctx context.Context, c *Caller, r *popping.Request) (Received, error) {
 	own := *r
-	a, err := b.call(ctx, func(l *Loop, to Reply) { l.Receive(c, &own, to) })
+	a, err := b.poll(ctx, c, r.Wait, func(l *Loop, to Reply) { l.Receive(c, &own, to) })
 	return a.received, err
 }
 
@@ -113,7 +113,7 @@ func (b *Broker) Heartbeat(ctx context.Context, c *Caller, h *clients.Heartbeat)
 	return err
 }
 
-// Unregister is [Loop.Unregister]. Calls that wait for messages go on until their contexts end.
+// Unregister is [Loop.Unregister].
 func (b *Broker) Unregister(ctx context.Context, c *Caller, clientID, producer, consumer string) error {
 	_, err := b.call(ctx, func(l *Loop, to Reply) {
 		l.Unregister(c, clientID, producer, consumer, to.Conn)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
@@ -38,6 +39,43 @@ func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, er
 	if err := b.awaitRoom(ctx, false); err != nil {
 		return result{}, err
 	}
+	return b.drive(ctx, nil, serve)
+}
+
+// waitingCall is how a caller's other requests reach a call that may wait for messages.
+type waitingCall struct {
+	visits chan func(waiter) // run in the call's own pass
+	over   chan struct{}
+}
+
+// poll is call for a request that may wait so long for messages.
+func (b *Broker) poll(ctx context.Context, c *Caller, wait time.Duration, serve func(*Loop, Reply)) (result, error) {
+	if wait <= 0 {
+		return b.call(ctx, serve)
+	}
+	if err := b.awaitRoom(ctx, false); err != nil {
+		return result{}, err
+	}
+	w := waitingCall{make(chan func(waiter)), make(chan struct{})}
+	c.Calls.Store(w, nil)
+	defer c.Calls.Delete(w)
+	defer close(w.over)
+	return b.drive(ctx, w.visits, serve)
+}
+
+// visitCalls has each waiting call of a caller run visit before it looks for messages again. The views must not be held.
+func visitCalls(c *Caller, visit func(waiter)) {
+	for key := range c.Calls.Range {
+		w := key.(waitingCall)
+		select {
+		case w.visits <- visit:
+		case <-w.over:
+		}
+	}
+}
+
+// drive runs the passes of a call until it is answered.
+func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve func(*Loop, Reply)) (result, error) {
 	c, ok := b.calls.Get().(*call)
 	if !ok {
 		c = &call{woken: make(chan struct{}, 1), resume: make(chan func(), 1), done: make(chan error, 1)}
@@ -46,8 +84,12 @@ func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, er
 	c.loop.ctx = ctx
 	c.pass(func() { serve(c.loop, Reply{Conn: c}) })
 	for {
+		done := c.done
+		if c.loop.flying > 0 { // the caller's next request has to see what a pull has committed
+			done = nil
+		}
 		select {
-		case err := <-c.done:
+		case err := <-done:
 			a := c.result
 			c.result, c.loop.ctx = result{}, nil
 			b.calls.Put(c)
@@ -59,6 +101,12 @@ func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, er
 			c.pass(func() {})
 		case f := <-c.resume:
 			c.pass(f)
+		case visit := <-visits:
+			c.pass(func() {
+				for _, w := range c.loop.waiters(c) {
+					visit(w)
+				}
+			})
 		case <-ctx.Done(): // the answer may still come, so c is not used again
 			c.loop.Forget(c)
 			return result{}, context.Cause(ctx)

@@ -26,6 +26,7 @@ type Loop struct {
 
 	cur    *flight        // of this pass
 	ready  []*shard.Batch // to be submitted
+	flying int            // batches that have not landed, but for those that may come late
 	spare  spares
 	after  []func() // to be done when the views are given back
 	polls  *longpoll.List
@@ -81,6 +82,9 @@ func (l *Loop) end() {
 	if batch := l.pass.finish(); !batch.Empty() {
 		l.ready = append(l.ready, batch)
 		l.cur = l.newFlight()
+		if !batch.Late {
+			l.flying++
+		}
 	}
 }
 
@@ -130,6 +134,9 @@ func (l *Loop) Flush() (again bool) {
 		}
 		l.mu.Unlock()
 		for i, f := range l.took {
+			if !f.batch.Late {
+				l.flying--
+			}
 			f.answer()
 			l.spare.put(f)
 			l.took[i] = nil

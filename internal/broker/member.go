@@ -21,11 +21,11 @@ func (l *Loop) Heartbeat(c *Caller, h *clients.Heartbeat, conn Conn) Rest {
 		l.after = append(l.after, func() { b.Clients.Gone(old) })
 	}
 	changed, missing, refused := b.Clients.Beat(client, h)
-	for _, w := range l.waiters(conn) {
+	l.visit(c, conn, func(w waiter) {
 		if w, ok := w.(*waitingPull); ok {
 			w.pull.Heard(changed)
 		}
-	}
+	})
 	if len(missing) == 0 && refused == nil {
 		return nil
 	}
@@ -52,11 +52,11 @@ func (l *Loop) Unregister(c *Caller, clientID, producer, consumer string, conn C
 	if client.Name() != clientID {
 		client = nil
 	}
-	for _, w := range l.waiters(conn) {
+	l.visit(c, conn, func(w waiter) {
 		if w, ok := w.(*waitingPop); ok && client != nil && string(w.pop.Request.Group) == consumer { // nobody would acknowledge what it gets
-			w.answer(l.pass.pop.Nothing(&w.pop.Request, false))
+			w.answer(w.loop.pass.pop.Nothing(&w.pop.Request, false))
 		}
-	}
+	})
 	l.after = append(l.after, func() { l.b.Clients.Unregister(client, clientID, producer, consumer) })
 }
 

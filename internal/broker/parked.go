@@ -57,6 +57,16 @@ func (l *Loop) waiters(conn Conn) iter.Seq2[int, waiter] {
 	return slices.Backward(list)
 }
 
+// visit calls f for each request of a caller that waits, in a pass of that request's Loop: each blocking call has its own.
+func (l *Loop) visit(c *Caller, conn Conn, f func(waiter)) {
+	if _, blocking := conn.(*call); blocking {
+		l.after = append(l.after, func() { visitCalls(c, f) })
+	}
+	for _, w := range l.waiters(conn) {
+		f(w)
+	}
+}
+
 // Forget ends the requests of a connection that wait, without answers. It is to be called when the connection has ended.
 func (l *Loop) Forget(conn Conn) {
 	for _, w := range l.waiters(conn) {

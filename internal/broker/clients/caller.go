@@ -3,6 +3,7 @@ package clients
 import (
 	"cmp"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/message"
@@ -15,6 +16,8 @@ type Caller struct {
 	Addr     netip.AddrPort // where it is
 	Host     netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
 	Peer     Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
+
+	Calls sync.Map // the broker's: blocking calls of this caller that may wait for messages
 
 	client atomic.Pointer[Client]
 	name   atomic.Pointer[callerName]
