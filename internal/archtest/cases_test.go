@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	caseTest   = regexp.MustCompile(`(?m)^func (Test(?:C\d{3})+\w*)\(`)
+	caseTest   = regexp.MustCompile(`(?m)^func (?:\(s suite\) )?(Test(?:C\d{3})+\w*)\(`) // or a scenario of doortest
 	caseNamed  = regexp.MustCompile("`(Test\\w+)`")
 	caseRow    = regexp.MustCompile(`(?m)^\| (C\d{3}) \|.*$`)
 	caseNumber = regexp.MustCompile(`C\d{3}`)

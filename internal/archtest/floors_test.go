@@ -87,6 +87,7 @@ var floors = []room{
 	{path: "internal/remotingdoor", floor: 6},
 	{path: "internal/httpdoor", floor: 6},
 	{path: "internal/grpcdoor", floor: 6},
+	{path: "internal/doortest", floor: 6, onlyBy: "nobody"}, // tests only
 
 	{path: "internal/server", floor: 7},
 	{path: "internal/doctor", floor: 7, onlyBy: "cmd"},
@@ -117,7 +118,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/commitlog", "internal/kv", "internal/raftlog", "internal/shard", "internal/nameserver", "internal/server", "internal/daemon", "internal/broker/store/storetest", "metaqtest"},
+		by:  []string{"internal/commitlog", "internal/kv", "internal/raftlog", "internal/shard", "internal/nameserver", "internal/server", "internal/daemon", "internal/broker/store/storetest", "internal/doortest", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/kv"}, why: "the key-value store stays behind the door of kv"},

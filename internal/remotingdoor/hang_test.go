@@ -3,11 +3,14 @@ package remotingdoor_test
 import (
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -84,4 +87,42 @@ func TestWhatWaitsForTheTailIsBounded(t *testing.T) {
 		}
 		require.False(t, r.b.Shard().Crowded(true))
 	})
+}
+
+// gate holds up, or fails, operations of the disk that it is told to.
+type gate struct {
+	closed  atomic.Bool
+	fails   error // instead of holding up
+	matches func(op errorfs.Op) bool
+	open    chan struct{}
+	once    sync.Once
+	held    atomic.Int64
+}
+
+func newGate(matches func(op errorfs.Op) bool) *gate {
+	return &gate{matches: matches, open: make(chan struct{})}
+}
+
+// wrap puts the gate before a broker's disk.
+func (g *gate) wrap(o *broker.Options) {
+	o.Shard.FS = errorfs.Wrap(o.Shard.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if !g.closed.Load() || !g.matches(op) {
+			return nil
+		}
+		g.held.Add(1)
+		if g.fails == nil {
+			<-g.open
+		}
+		return g.fails
+	}))
+}
+
+// release lets everything through for good.
+func (g *gate) release() {
+	g.closed.Store(false)
+	g.once.Do(func() { close(g.open) })
+}
+
+func inLog(op errorfs.Op) bool {
+	return strings.HasSuffix(op.Path, ".log") && strings.Contains(op.Path, "log/")
 }

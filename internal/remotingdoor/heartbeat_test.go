@@ -3,12 +3,9 @@ package remotingdoor_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -35,79 +32,6 @@ func TestAHeartbeatMakesAMember(t *testing.T) {
 		require.Equal(t, "no consumer for this group, Nobody", none.Remark)
 		require.Empty(t, none.Body)
 	})
-}
-
-// remoting.md §6.6: the retry topic has as many queues as the group says.
-func TestC067TheRetryTopicFollowsTheGroup(t *testing.T) {
-	r := start(t, rigOptions{})
-	c := r.client(t)
-	c.makeGroup("Three", func(g *protocol.SubscriptionGroupConfig) { g.RetryQueueNums = 3 })
-	c.makeGroup("None", func(g *protocol.SubscriptionGroupConfig) { g.RetryQueueNums = 0 })
-	c.join("c1", "Three", "T")
-	c.join("c1", "None", "T")
-	retry, _ := r.b.Topic("%RETRY%Three")
-	require.Equal(t, int32(3), retry.WriteQueues)
-	_, ok := r.b.Topic("%RETRY%None")
-	require.False(t, ok)
-
-	// C067: more queues for the group are more queues for its retry topic.
-	c.makeGroup("Three", func(g *protocol.SubscriptionGroupConfig) { g.RetryQueueNums = 5 })
-	retry, _ = r.b.Topic("%RETRY%Three")
-	require.Equal(t, int32(5), retry.WriteQueues)
-	require.Equal(t, int32(5), retry.ReadQueues)
-}
-
-// remoting.md §6.6: who comes, who goes, and who changes its subscription is told to all members.
-func TestMembersAreToldOfChanges(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, one *client) {
-		two := r.client(t)
-		two.encoding = one.encoding
-		one.join("c1", "G", "T")
-		require.Equal(t, "G", wait(t, one.notices))
-		two.join("c2", "G", "T")
-		require.Equal(t, "G", wait(t, one.notices))
-		require.Equal(t, "G", wait(t, two.notices))
-		require.Equal(t, []string{"c1", "c2"}, r.b.Clients.MemberIDs("G"))
-
-		two.join("c2", "G", "T") // the same again
-		two.beat(heartbeat("c2", consumer("G", subscription("T", "*", 2))))
-		two.beat(heartbeat("c2", consumer("G", subscription("T", "TagA", 3))))
-		require.Equal(t, "G", wait(t, one.notices), "another expression")
-		require.Equal(t, "G", wait(t, two.notices))
-		two.beat(heartbeat("c2", consumer("G", subscription("T", "TagA", 3), subscription("U", "*", 3))))
-		require.Equal(t, "G", wait(t, one.notices), "another topic")
-		require.Equal(t, "G", wait(t, two.notices))
-
-		two.ok(protocol.ReqUnregisterClient, ext{"clientID": "c2", "consumerGroup": "G"}, nil)
-		require.Equal(t, "G", wait(t, one.notices), "one has left")
-		require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
-		two.join("c2", "G", "T")
-		require.Equal(t, "G", wait(t, one.notices))
-		two.close()
-		require.Equal(t, "G", wait(t, one.notices), "one is gone")
-		eventually(t, func() bool { return len(r.b.Clients.MemberIDs("G")) == 1 }, "one is left")
-		require.Empty(t, one.notices)
-	})
-}
-
-// remoting.md §6.6: broadcast consumers and groups that do not want it are not told.
-func TestSomeAreNotToldOfChanges(t *testing.T) {
-	r := start(t, rigOptions{})
-	one, two := r.client(t), r.client(t)
-	d := consumer("Broad", subscription("T", "*", 1))
-	d.MessageModel = protocol.Broadcasting
-	one.makeGroup("Silent", func(g *protocol.SubscriptionGroupConfig) { g.NotifyConsumerIdsChangedEnable = false })
-	for i, c := range []*client{one, two} {
-		c.beat(heartbeat(fmt.Sprint("c", i), d, consumer("Silent", subscription("T", "*", 1)), consumer("Loud", subscription("T", "*", 1))))
-	}
-	require.Equal(t, "Loud", wait(t, one.notices))
-	require.Equal(t, "Loud", wait(t, one.notices))
-	require.Equal(t, "Loud", wait(t, two.notices))
-	one.committed("G", "T", 0) // what was sent before has come
-	two.committed("G", "T", 0)
-	require.Empty(t, one.notices)
-	require.Empty(t, two.notices)
-	require.Len(t, r.b.Clients.Members("Broad"), 2)
 }
 
 // remoting.md §6.6: version 2 leaves out subscriptions that the broker has.
@@ -138,21 +62,6 @@ func TestAHeartbeatOfVersionTwoKeepsSubscriptions(t *testing.T) {
 		again := r.client(t) // a new connection knows nothing
 		require.Equal(t, "true", value(again.beat(bare), "IS_SUB_CHANGE"))
 	})
-}
-
-// remoting.md §6.6: the newest version of a subscription wins; topics that are not named any more are gone.
-func TestTheNewestSubscriptionWins(t *testing.T) {
-	r := start(t, rigOptions{})
-	c := r.client(t)
-	of := func(topic string) *clients.Subscription {
-		return r.b.Clients.Members("G")[0].Consumer.Of([]byte(topic))
-	}
-	c.beat(heartbeat("c1", consumer("G", subscription("T", "TagA", 5), subscription("U", "*", 5))))
-	c.beat(heartbeat("c1", consumer("G", subscription("T", "TagB", 4))))
-	require.Equal(t, "TagA", of("T").Expression)
-	require.Nil(t, of("U"))
-	c.beat(heartbeat("c1", consumer("G", subscription("T", "TagB", 6))))
-	require.Equal(t, "TagB", of("T").Expression)
 }
 
 // remoting.md §6.6, §14.2, §14.3: what C++ and old Go clients write is understood.
@@ -190,37 +99,6 @@ func TestBadHeartbeatsAreRefused(t *testing.T) {
 	require.NoError(t, c.Err())
 }
 
-// remoting.md §3: a group that may not be made is no reason to refuse the others of the same client.
-func TestAHeartbeatGoesOnWithoutAGroupThatMayNotBe(t *testing.T) {
-	r := start(t, rigOptions{config: func(c *broker.Config) { c.AutoCreateGroups = false }})
-	c := r.client(t)
-	c.makeTopic("T", 1)
-	c.makeGroup("Known", nil)
-	c.beat(heartbeat("c1", consumer("Unknown", subscription("T", "*", 1)), consumer("a.b", subscription("T", "*", 1)), consumer("Known", subscription("T", "*", 1))))
-	_, ok := r.b.Topic("%RETRY%Known")
-	require.True(t, ok)
-	_, ok = r.b.Group("Unknown")
-	require.False(t, ok)
-	require.Equal(t, int32(19), c.pull("Known", "T", 0, 0, ext{"sysFlag": 0}).Code)
-	require.Equal(t, int32(26), c.pull("Unknown", "T", 0, 0, ext{"sysFlag": 0}).Code)
-}
-
-// remoting.md §6.6: silence for the time of expiry ends a membership; the next heartbeat begins it again.
-func TestASilentClientExpires(t *testing.T) {
-	r := start(t, rigOptions{config: func(c *broker.Config) { c.ClientExpiry = time.Hour }})
-	c, other := r.client(t), r.client(t)
-	c.join("c1", "G", "T")
-	other.join("c2", "G", "T")
-	require.Equal(t, "G", wait(t, other.notices))
-	r.b.Clients.ExpireClients(time.Now().Add(-time.Minute))
-	require.Len(t, r.b.Clients.Members("G"), 2)
-	r.b.Clients.ExpireClients(time.Now())
-	require.Empty(t, r.b.Clients.Members("G"))
-	require.Empty(t, r.b.Clients.Producers("CLIENT_INNER_PRODUCER"))
-	c.join("c1", "G", "T")
-	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
-}
-
 // One connection may speak for one client after another.
 func TestAConnectionThatChangesItsClient(t *testing.T) {
 	r := start(t, rigOptions{})
@@ -231,34 +109,6 @@ func TestAConnectionThatChangesItsClient(t *testing.T) {
 	require.Equal(t, []string{"c2"}, r.b.Clients.MemberIDs("G"))
 	c.close()
 	eventually(t, func() bool { return len(r.b.Clients.MemberIDs("G")) == 0 }, "so is the second one")
-}
-
-// remoting.md §1.7: old clients have two connections; the id counts once.
-func TestAClientWithTwoConnectionsIsOneMember(t *testing.T) {
-	r := start(t, rigOptions{})
-	one, two := r.client(t), r.client(t)
-	one.join("c1", "G", "T")
-	two.join("c1", "G", "T")
-	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
-	two.close()
-	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 1 }, "one connection is left")
-	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
-}
-
-// remoting.md §2.3: 35 takes out of the groups it names, and nobody but the client itself may ask.
-func TestAClientLeavesTheGroupsItNames(t *testing.T) {
-	r := start(t, rigOptions{})
-	c, stranger := r.client(t), r.client(t)
-	c.beat(heartbeat("c1", consumer("G1", subscription("T", "*", 1)), consumer("G2", subscription("T", "*", 1))))
-	stranger.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "consumerGroup": "G1"}, nil)
-	require.Len(t, r.b.Clients.Members("G1"), 1)
-	c.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "producerGroup": "CLIENT_INNER_PRODUCER"}, nil)
-	require.Empty(t, r.b.Clients.Producers("CLIENT_INNER_PRODUCER"))
-	require.Len(t, r.b.Clients.Members("G1"), 1)
-	c.ok(protocol.ReqUnregisterClient, ext{"clientID": "c1", "consumerGroup": "G1"}, nil)
-	require.Empty(t, r.b.Clients.Members("G1"))
-	require.Len(t, r.b.Clients.Members("G2"), 1)
-	require.Equal(t, int32(1), c.call(protocol.ReqUnregisterClient, nil, nil).Code, "without a client id")
 }
 
 // C004: a client's version may be any number.

@@ -1,166 +1,17 @@
 package remotingdoor_test
 
 import (
-	"bytes"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/shard"
 )
-
-// remoting.md §6.7, code 15 and 14.
-func TestAnOffsetIsKept(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 3)
-		for range 9 {
-			c.mustSend("T", 2, "x", "")
-		}
-		require.Equal(t, int32(0), c.commit("G", "T", 2, 4).Code, "the group is made")
-		_, ok := r.b.Group("G")
-		require.True(t, ok)
-		c.requireCommitted("G", "T", 2, 4)
-		require.Equal(t, int32(22), c.committed("G", "T", 0).Code, "not in other queues")
-		require.Equal(t, int32(22), c.committed("H", "T", 2).Code, "not for other groups")
-		c.oneway(protocol.ReqUpdateConsumerOffset, ext{"consumerGroup": "G", "topic": "T", "queueId": 2, "commitOffset": 7}, nil)
-		eventually(t, func() bool { return value(c.committed("G", "T", 2), "offset") == "7" }, "also one-way")
-		require.Equal(t, int32(0), c.commit("G", "T", 2, 7).Code, "the same again is answered")
-		r.restart()
-		r.client(t).requireCommitted("G", "T", 2, 7)
-	})
-}
-
-// remoting.md §6.7, code 15: what is refused.
-func TestACommitIsChecked(t *testing.T) {
-	r := start(t, rigOptions{})
-	c := r.client(t)
-	c.makeTopic("T", 2)
-	for _, group := range []string{"New", "Known"} {
-		if group == "Known" {
-			c.makeGroup(group, nil)
-		}
-		a := c.commit(group, "Nothing", 0, 1)
-		require.Equal(t, int32(17), a.Code, a.Remark)
-		require.Equal(t, int32(29), c.commit(group, "T", 2, 1).Code)
-		require.Equal(t, int32(29), c.commit(group, "T", -1, 1).Code)
-		require.Equal(t, int32(0), c.commit(group, "T", 0, -1).Code, "so Go clients say that there is nothing")
-	}
-	for _, missing := range []string{"queueId", "commitOffset"} {
-		f := ext{"consumerGroup": "Known", "topic": "T", "queueId": 0, "commitOffset": 1}
-		delete(f, missing)
-		require.Equal(t, int32(29), c.call(protocol.ReqUpdateConsumerOffset, f, nil).Code, missing)
-	}
-	r.configure(func(c *broker.Config) { c.AutoCreateGroups = false })
-	a := c.commit("Newer", "T", 0, 1)
-	require.Equal(t, int32(26), a.Code, a.Remark)
-	require.Empty(t, r.b.Admin(tester).Offsets())
-}
-
-// architecture §1, C146, C213: an offset never goes back because of what comes late.
-func TestC146C213AnOffsetNeverGoesBackByItself(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 1)
-		for range 9 {
-			c.mustSend("T", 0, "x", "")
-		}
-		c.join("c1", "G", "T")
-		late := r.client(t)
-		late.join("c2", "G", "T")
-		require.Equal(t, int32(0), late.commit("G", "T", 0, 4).Code)
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 5).Code)
-		require.Equal(t, int32(0), late.commit("G", "T", 0, 3).Code, "it comes late, which is no error")
-		c.requireCommitted("G", "T", 0, 5)
-		c.pull("G", "T", 0, 2, ext{"sysFlag": flagCommit, "commitOffset": 2, "subVersion": 1})
-		c.requireCommitted("G", "T", 0, 5)
-		second := r.client(t) // of the same client, as old ones have for the other port
-		require.Equal(t, int32(0), second.commit("G", "T", 0, 2).Code)
-		c.requireCommitted("G", "T", 0, 2)
-		require.Equal(t, int32(0), second.commit("G", "T", 0, 6).Code)
-		c.requireCommitted("G", "T", 0, 6)
-	})
-}
-
-// A pull consumer that seeks back commits what it then consumes.
-func TestTheClientThatCommittedLastMayTakeItsOffsetBack(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
-		c.makeTopic("T", 1)
-		for range 9 {
-			c.mustSend("T", 0, "x", "")
-		}
-		c.join("c1", "G", "T")
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 5).Code)
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 3).Code)
-		c.requireCommitted("G", "T", 0, 3)
-		for at := range int64(4) { // what a pull commits is known at once
-			c.pull("G", "T", 0, 5+at, ext{"sysFlag": flagCommit, "commitOffset": 5 + at, "subVersion": 1})
-			c.requireCommitted("G", "T", 0, 5+at)
-			c.pull("G", "T", 0, 6+at, ext{"sysFlag": flagCommit, "commitOffset": 6 + at, "subVersion": 1})
-			require.Equal(t, int32(0), c.commit("G", "T", 0, 4).Code)
-			c.requireCommitted("G", "T", 0, 4)
-		}
-	})
-}
-
-// semantics §44, old tool style: tools write offsets while consumers are stopped.
-func TestAToolTakesAnOffsetBackWhileNobodyConsumes(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 1)
-		for range 9 {
-			c.mustSend("T", 0, "x", "")
-		}
-		c.join("c1", "G", "T")
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 5).Code)
-		c.close()
-		eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 0 }, "nobody is left")
-		tool := r.client(t)
-		require.Equal(t, int32(0), tool.commit("G", "T", 0, 2).Code)
-		tool.requireCommitted("G", "T", 0, 2)
-		r.restart()
-		r.client(t).requireCommitted("G", "T", 0, 2)
-	})
-}
-
-// remoting.md §6.7, quirk 2: a new group begins at 0 in a young queue.
-func TestANewGroupBeginsAtTheStartOfAYoungQueue(t *testing.T) {
-	everyWay(t, rigOptions{broker: func(o *broker.Options) { o.YoungBytes = 200_000 }}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 2)
-		query := func(c *client, queue int, zero any) *protocol.Command {
-			f := ext{"consumerGroup": "G", "topic": "T", "queueId": queue}
-			if zero != nil {
-				f["setZeroIfNotFound"] = zero
-			}
-			return c.call(protocol.ReqQueryConsumerOffset, f, nil)
-		}
-		require.Equal(t, "0", value(query(c, 0, nil), "offset"), "in an empty queue it begins with what comes")
-		none := query(c, 0, false)
-		require.Equal(t, int32(22), none.Code)
-		require.Equal(t, "Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first", none.Remark)
-		c.mustSend("T", 0, "first", "")
-		for _, zero := range []any{nil, true} {
-			a := query(c, 0, zero)
-			require.Equal(t, int32(0), a.Code)
-			require.Equal(t, "0", value(a, "offset"))
-		}
-		require.Equal(t, int32(22), query(c, 0, false).Code)
-		require.Equal(t, "0", value(query(c, 1, nil), "offset"))
-		require.Equal(t, int32(22), query(c, 9, nil).Code)
-		require.Equal(t, int32(22), query(c, -1, nil).Code)
-
-		r.restart()
-		encoding := c.encoding
-		c = r.client(t)
-		c.encoding = encoding
-		require.Equal(t, "0", value(query(c, 0, nil), "offset"), "also when its index is not in memory")
-		for range 5 {
-			c.mustSend("T", 0, strings.Repeat("x", 50_000), "")
-		}
-		require.Equal(t, int32(22), query(c, 0, nil).Code, "it is not young any more")
-	})
-}
 
 // remoting.md §6.7, codes 30, 31 and 32.
 func TestTheBoundsOfAQueueAreTold(t *testing.T) {
@@ -244,36 +95,6 @@ func resetFields(group, topic string, queue int, offset, timestamp int64) ext {
 	return ext{"group": group, "topic": topic, "queueId": queue, "offset": offset, "timestamp": timestamp, "isForce": true}
 }
 
-// remoting.md §2.9, semantics §44: code 222, and what it does to the group's next requests.
-func TestC305AResetBindsTheGroup(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 1)
-		c.join("c1", "G", "T")
-		for range 9 {
-			c.mustSend("T", 0, "x", "")
-		}
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 8).Code)
-		a := r.client(t).ok(protocol.ReqInvokeBrokerToResetOffset, resetFields("G", "T", 0, 2, 0), nil)
-		require.True(t, bytes.Equal([]byte(`{"offsetTable":{{"brokerName":"broker-a","queueId":0,"topic":"T"}:2}}`), a.Body), "%s", a.Body)
-		c.requireCommitted("G", "T", 0, 2)
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 9).Code, "a commit that does not know of it is void")
-		c.requireCommitted("G", "T", 0, 2)
-
-		r.restart() // it is in the log
-		encoding := c.encoding
-		c = r.client(t)
-		c.encoding = encoding
-		c.join("c1", "G", "T")
-		c.requireCommitted("G", "T", 0, 2)
-		pull := c.pull("G", "T", 0, 8, ext{"sysFlag": flagCommit | flagSuspend, "commitOffset": 8, "subVersion": 1})
-		requirePulled(t, pull, 21, "OFFSET_RESET", 2, 0, 9)
-		c.requireCommitted("G", "T", 0, 2)
-		require.Equal(t, int32(0), c.pull("G", "T", 0, 2, ext{"sysFlag": 0, "subVersion": 1}).Code, "once is enough")
-		require.Equal(t, int32(0), c.commit("G", "T", 0, 4).Code)
-		c.requireCommitted("G", "T", 0, 4)
-	})
-}
-
 // remoting.md §2.9: where a reset goes.
 func TestAResetGoesWhereItIsTold(t *testing.T) {
 	clock := new(settableClock)
@@ -338,31 +159,6 @@ func TestAResetOfACPPToolIsAnsweredInItsForm(t *testing.T) {
 	require.JSONEq(t, `{"offsetTable":[{"brokerName":"broker-a","offset":0,"queueId":0,"topic":"T"}]}`, string(a.Body))
 }
 
-// C156, C157: offsets of all kinds go with the topic.
-func TestC156C157C158OffsetsGoWithTheirTopic(t *testing.T) {
-	r := start(t, rigOptions{})
-	c := r.client(t)
-	c.makeTopic("T", 1)
-	for range 100 {
-		c.mustSend("T", 0, "x", "")
-	}
-	require.Equal(t, int32(0), c.commit("G", "T", 0, 100).Code)
-	c.ok(protocol.ReqInvokeBrokerToResetOffset, resetFields("G", "T", 0, 50, 0), nil)
-	c.ok(protocol.ReqDeleteTopicInBroker, ext{"topic": "T"}, nil)
-	c.makeTopic("T", 1)
-	require.Equal(t, int32(22), c.committed("G", "T", 0).Code)
-	for i := range 5 {
-		require.Equal(t, int64(i), c.mustSend("T", 0, "y", ""))
-	}
-	require.Equal(t, int32(0), c.pull("G", "T", 0, 0, nil).Code, "no reset is left")
-	a := c.ok(protocol.ReqGetConsumeStats, ext{"consumerGroup": "G", "topic": "T"}, nil)
-	var stats protocol.ConsumeStats
-	require.NoError(t, protocol.ParseJSON(a.Body, &stats))
-	require.Equal(t, protocol.OffsetWrapper{BrokerOffset: 5}, stats.OffsetTable[protocol.MessageQueue{BrokerName: "broker-a", Topic: "T"}])
-	r.restart() // C158
-	require.Len(t, r.client(t).read("T", 0, 0), 5)
-}
-
 // C160, quirk 6: offsets go with their group if that is asked for, by the word of either generation of tools.
 func TestC160OffsetsGoWithTheirGroupWhenAsked(t *testing.T) {
 	r := start(t, rigOptions{})
@@ -395,4 +191,106 @@ func TestAllOffsetsAreTold(t *testing.T) {
 	var body protocol.ConsumerOffsets
 	require.NoError(t, protocol.ParseJSON(a.Body, &body))
 	require.Equal(t, map[string]map[int32]int64{"T@G": {0: 1, 2: 1}, "T@H": {0: 0}}, body.OffsetTable)
+}
+
+// twoMembers has group G with two members, and ten messages in the one queue of topic T.
+func twoMembers(t *testing.T) (r *rig, one, two *client) {
+	r = start(t, rigOptions{})
+	one, two = r.client(t), r.client(t)
+	one.makeTopic("T", 1)
+	for i := range 10 {
+		one.mustSend("T", 0, fmt.Sprint(i), "")
+	}
+	one.join("c1", "G", "T")
+	two.join("c2", "G", "T")
+	return r, one, two
+}
+
+func TestCommitsCountInTheOrderOfTheirConnection(t *testing.T) {
+	r, one, _ := twoMembers(t)
+	for _, offset := range []int{9, 2, 8, 1, 7, 3} {
+		one.oneway(protocol.ReqUpdateConsumerOffset, ext{"consumerGroup": "G", "topic": "T", "queueId": 0, "commitOffset": offset}, nil)
+	}
+	one.mustSend("T", 0, "behind them", "")
+	r.restart()
+	r.client(t).requireCommitted("G", "T", 0, 3)
+}
+
+// A client that stops commits one-way and closes at once, which resets the connection if an answer is unread.
+func TestTheLastCommitOfAConnectionThatIsResetCounts(t *testing.T) {
+	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
+		c.makeTopic("T", 1)
+		c.makeGroup("G", nil)
+		for i := range 20 {
+			c.mustSend("T", 0, strings.Repeat("x", 10_000), "")
+			conn, err := net.Dial("tcp", r.addr)
+			require.NoError(t, err)
+			pull := c.command(protocol.ReqPullMessage, pullFields("G", "T", 0, 0, nil), nil).Append(nil)
+			_, err = conn.Write(pull)
+			require.NoError(t, err)
+			_, err = conn.Read(make([]byte, 1))
+			require.NoError(t, err)
+			last := c.command(protocol.ReqUpdateConsumerOffset, ext{"consumerGroup": "G", "topic": "T", "queueId": 0, "commitOffset": i + 1}, nil)
+			_, err = conn.Write(last.Append([]byte(strings.Repeat(string(pull), 5))))
+			require.NoError(t, err)
+			conn.Close()
+			eventually(t, func() bool { return value(c.committed("G", "T", 0), "offset") == fmt.Sprint(i+1) }, "it is read although no answer can be written")
+		}
+	})
+}
+
+// cut starts a broker whose power is cut when its queue has 4 messages on the disk and 10 in all. Afterwards
+// the queue has n new messages behind the 4.
+func cut(t *testing.T, n int) *rig {
+	t.Helper()
+	r := &rig{t: t, fs: vfs.NewCrashableMem()}
+	r.open()
+	t.Cleanup(func() { r.stop() })
+	c := r.client(t)
+	c.makeTopic("T", 1)
+	for i := range 4 {
+		c.mustSend("T", 0, fmt.Sprint("old ", i), "")
+	}
+	require.NoError(t, r.b.Shard().Log().Sync())
+	disk := r.fs.CrashClone(vfs.CrashCloneCfg{})
+	for i := range 6 {
+		c.mustSend("T", 0, fmt.Sprint("lost ", i), "")
+	}
+	r.stop()
+	r.fs = disk
+	r.open()
+	c = r.client(t)
+	for i := range n {
+		require.Equal(t, int64(4+i), c.mustSend("T", 0, fmt.Sprint("new ", i), ""), "offsets are given a second time")
+	}
+	return r
+}
+
+var plain = ext{"sysFlag": 0, "subVersion": 1}
+
+// Who was told an offset since the start may go there.
+func TestASeekAfterAPowerCutIsNotDisturbed(t *testing.T) {
+	r := cut(t, 15)
+	ask := ext{"topic": "T", "queueId": 0}
+	for i, told := range []func(c *client) int64{
+		func(c *client) int64 { return number(t, c.ok(protocol.ReqGetMaxOffset, ask, nil), "offset") },
+		func(c *client) int64 {
+			return number(t, c.ok(protocol.ReqSearchOffsetByTimestamp, ext{"topic": "T", "queueId": 0, "timestamp": int64(1) << 50, "boundaryType": "UPPER"}, nil), "offset")
+		},
+		func(c *client) int64 {
+			require.Equal(t, int32(0), c.commit("G", "T", 0, number(t, c.ok(protocol.ReqGetMaxOffset, ask, nil), "offset")).Code)
+			return number(t, c.committed("G", "T", 0), "offset")
+		},
+		func(c *client) int64 {
+			c.pull("G", "T", 0, 1, plain)
+			return 12
+		},
+	} {
+		c := r.client(t)
+		c.join(fmt.Sprint("new", i), "G", "T")
+		at := told(c)
+		require.Greater(t, at, int64(4))
+		a := c.pull("G", "T", 0, at, plain)
+		require.NotEqual(t, int32(21), a.Code, "%d: sent from %d to %s", i, at, value(a, "nextBeginOffset"))
+	}
 }

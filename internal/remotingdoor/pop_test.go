@@ -1,6 +1,7 @@
 package remotingdoor_test
 
 import (
+	"encoding/base64"
 	"fmt"
 	"maps"
 	"strings"
@@ -9,7 +10,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -95,53 +98,105 @@ func bodiesOf(ps []popped) (out []string) {
 	return out
 }
 
-// What is popped is nobody else's; what is acknowledged never comes again, what is not comes again with one attempt more.
-func TestC117APoppedMessageIsAcknowledgedOrComesAgain(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
-		c.makeTopic("T", 1)
-		for i := range 5 {
-			c.mustSend("T", 0, fmt.Sprint(i), props("TAGS", "TagA"))
+func TestAcknowledgedTogether(t *testing.T) {
+	r := start(t, rigOptions{})
+	c := r.client(t)
+	c.makeTopic("T", 1)
+	for i := range 20 {
+		c.mustSend("T", 0, fmt.Sprint(i), "")
+	}
+	p := c.pop("G", "T", nil)[0]
+	parts := strings.Split(p.receipt, " ")
+	ack := func(group string, bits ...byte) *protocol.Command {
+		return c.call(protocol.ReqBatchAckMessage, nil, fmt.Appendf(nil, `{"brokerName":"broker-a","acks":[{"c":%q,"t":"T","r":"0","so":0,"q":0,"rq":0,"pt":%s,"it":%s,"b":%q}]}`,
+			group, parts[1], parts[2], base64.StdEncoding.EncodeToString(bits)))
+	}
+	require.Equal(t, int32(protocol.RespSuccess), ack("G", 0xff, 0x01).Code)
+	require.Equal(t, 11, r.b.Gauges().Popped)
+	require.Equal(t, int32(protocol.RespSuccess), ack("G", 0xff, 0x03).Code, "some again")
+	require.Equal(t, 10, r.b.Gauges().Popped)
+	require.Equal(t, int32(protocol.RespNoMessage), ack("G", 0, 0, 0xff).Code, "there are no messages 20 to 23")
+	require.Equal(t, 6, r.b.Gauges().Popped, "the others count")
+	require.Equal(t, int32(protocol.RespNoMessage), ack("H", 0, 4).Code)
+	require.Equal(t, int32(protocol.RespNoMessage), c.call(protocol.ReqBatchAckMessage, nil, []byte(`{"acks":[]}`)).Code)
+	require.Equal(t, 6, r.b.Gauges().Popped)
+}
+
+func TestNotificationPeekAndPollingInfo(t *testing.T) {
+	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
+		c.makeTopic("T", 2)
+		who := ext{"consumerGroup": "G", "topic": "T", "queueId": -1, "maxMsgNums": 32, "pollTime": 0, "bornTime": 0}
+		require.Equal(t, "false", value(c.ok(protocol.ReqNotification, who, nil), "hasMsg"))
+		require.Equal(t, int32(protocol.RespPullNotFound), c.call(protocol.ReqPeekMessage, who, nil).Code)
+		who["pollTime"] = 15_000
+		notice, pop := c.later(protocol.ReqNotification, who, nil), c.later(protocol.ReqPopMessage, popFields("H", "T", ext{"pollTime": 15_000}), nil)
+		eventually(t, func() bool {
+			return value(c.ok(protocol.ReqPollingInfo, who, nil), "pollingNum")+value(c.ok(protocol.ReqPollingInfo, ext{"consumerGroup": "H", "topic": "T", "queueId": -1}, nil), "pollingNum") == "11"
+		}, "both wait")
+		c.mustSend("T", 1, "x", "")
+		require.Equal(t, "true", value(wait(t, notice), "hasMsg"))
+		require.Equal(t, []string{"x"}, bodiesOf(poppedOf(t, wait(t, pop))))
+		for range 2 {
+			a := c.ok(protocol.ReqPeekMessage, who, nil)
+			require.Equal(t, "x", string(records(t, a.Body)[0].Body))
 		}
-		first := c.pop("G", "T", ext{"maxMsgNums": 3, "invisibleTime": 300})
-		require.Equal(t, []string{"0", "1", "2"}, bodiesOf(first))
-		second := c.pop("G", "T", nil)
-		require.Equal(t, []string{"3", "4"}, bodiesOf(second))
-		require.Empty(t, c.pop("G", "T", nil))
-		c.ack("G", "T", first[1])
-		c.ack("G", "T", first[1]) // again
-		c.ack("G", "T", second[0])
-		c.ack("G", "T", second[1])
-		again := poppedOf(t, wait(t, c.later(protocol.ReqPopMessage, popFields("G", "T", ext{"pollTime": 15_000, "invisibleTime": 300}), nil)))
-		for len(again) < 2 {
-			again = append(again, poppedOf(t, wait(t, c.later(protocol.ReqPopMessage, popFields("G", "T", ext{"pollTime": 15_000, "invisibleTime": 300}), nil)))...)
-		}
-		require.ElementsMatch(t, []string{"0", "2"}, bodiesOf(again))
-		for _, p := range again {
-			require.Equal(t, "T", string(p.Topic))
-			require.Equal(t, int32(1), p.ReconsumeTimes)
-			c.ack("G", "T", p)
-		}
-		a := c.call(protocol.ReqAckMessage, ackFields("G", "T", first[0]), nil)
-		require.Equal(t, int32(protocol.RespNoMessage), a.Code, a.Remark)
-		require.Empty(t, c.pop("G", "T", ext{"pollTime": 700}))
+		require.Equal(t, []string{"x"}, bodiesOf(c.pop("G", "T", nil)))
 	})
 }
 
-// A client that leaves a group gets no more messages of it, also by requests that wait already.
-func TestWaitingPopsEndWhenTheClientLeaves(t *testing.T) {
-	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
-		c.makeTopic("T", 1)
-		c.join("me", "G", "T")
-		pop, other := c.later(protocol.ReqPopMessage, popFields("G", "T", ext{"pollTime": 60_000}), nil), c.later(protocol.ReqPopMessage, popFields("H", "T", ext{"pollTime": 60_000}), nil)
-		notice := c.later(protocol.ReqNotification, ext{"consumerGroup": "G", "topic": "T", "queueId": -1, "pollTime": 60_000, "bornTime": 0}, nil)
-		eventually(t, func() bool {
-			return value(c.ok(protocol.ReqPollingInfo, ext{"consumerGroup": "G", "topic": "T", "queueId": -1}, nil), "pollingNum") == "2"
-		}, "they wait")
-		c.ok(protocol.ReqUnregisterClient, ext{"clientID": "me", "consumerGroup": "G"}, nil)
-		require.Equal(t, int32(protocol.RespPollingTimeout), wait(t, pop).Code)
-		require.Equal(t, "false", value(wait(t, notice), "hasMsg"))
-		c.mustSend("T", 0, "x", "")
-		require.Equal(t, []string{"x"}, bodiesOf(poppedOf(t, wait(t, other))), "another group's goes on")
-		require.Equal(t, []string{"x"}, bodiesOf(c.pop("G", "T", nil)))
-	})
+func TestAssignment(t *testing.T) {
+	r := start(t, rigOptions{})
+	var members []*client
+	for _, id := range []string{"a", "b", "c"} {
+		c := r.client(t)
+		h := heartbeat(id)
+		h.ConsumerDataSet = []protocol.ConsumerData{{GroupName: "G", SubscriptionDataSet: []protocol.SubscriptionData{{Topic: "T", SubString: "*"}}}}
+		c.beat(h)
+		members = append(members, c)
+	}
+	c := members[0]
+	c.makeTopic("T", 7)
+	ask := func(id, topic, strategy, model string) string {
+		a := c.ok(protocol.ReqQueryAssignment, nil, fmt.Appendf(nil, `{"clientId":%q,"consumerGroup":"G","messageModel":%q,"strategyName":%q,"topic":%q}`, id, model, strategy, topic))
+		var body protocol.QueryAssignmentResponse
+		require.NoError(t, protocol.ParseJSON(a.Body, &body))
+		if body.MessageQueueAssignments == nil {
+			return "keep"
+		}
+		text := ""
+		for _, q := range body.MessageQueueAssignments {
+			text += fmt.Sprintf("%s%d ", q.Mode[:3], q.MessageQueue.QueueId)
+		}
+		return text
+	}
+	require.Equal(t, "PUL0 PUL1 PUL2 ", ask("a", "T", "AVG", "CLUSTERING"))
+	require.Equal(t, "PUL5 PUL6 ", ask("c", "T", "AVG", "CLUSTERING"))
+	require.Equal(t, "PUL1 PUL4 ", ask("b", "T", "AVG_BY_CIRCLE", "CLUSTERING"))
+	require.Equal(t, "PUL0 PUL1 PUL2 PUL3 PUL4 PUL5 PUL6 ", ask("b", "T", "AVG", "BROADCASTING"))
+	require.Equal(t, "keep", ask("z", "T", "AVG", "CLUSTERING"))
+	require.Equal(t, "keep", ask("a", "T", "MINE", "CLUSTERING"))
+	mode := func(topic, group string, share int) *protocol.Command {
+		return c.call(protocol.ReqSetMessageRequestMode, nil, fmt.Appendf(nil, `{"consumerGroup":%q,"mode":"POP","popShareQueueNum":%d,"topic":%q}`, group, share, topic))
+	}
+	require.Equal(t, int32(protocol.RespTopicNotExist), mode("X", "G", 0).Code)
+	require.Equal(t, int32(protocol.RespSubscriptionGroupNotExist), mode("T", "X", 0).Code)
+	require.Equal(t, int32(protocol.RespNoPermission), mode("%RETRY%G", "G", 0).Code)
+	require.Equal(t, int32(0), mode("T", "G", 0).Code)
+	require.Equal(t, "POP-1 ", ask("a", "T", "AVG", "CLUSTERING"))
+	require.Equal(t, int32(0), mode("T", "G", 1).Code)
+	require.Equal(t, "POP5 POP6 POP0 POP1 POP2 ", ask("c", "T", "AVG", "CLUSTERING"))
+	all := c.ok(protocol.ReqGetAllMessageRequestMode, nil, nil)
+	require.Contains(t, string(all.Body), `"T":{"G":{"consumerGroup":"G","mode":"POP","popShareQueueNum":1,"topic":"T"}}`)
+}
+
+// popRig is a server whose clock stands still until it is set.
+func popRig(t *testing.T, change func(*broker.Config)) (r *rig, pass func(time.Duration)) {
+	clock := new(settableClock)
+	clock.set(1_700_000_000_000)
+	r = start(t, rigOptions{shard: func(o *shard.Options) { o.Now = clock.now }, config: change})
+	return r, func(by time.Duration) {
+		t.Helper()
+		clock.set(clock.now() + by.Milliseconds())
+		require.NoError(t, r.b.ClockSet(t.Context()))
+	}
 }

@@ -6,9 +6,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -241,4 +243,32 @@ func appendBatchMember(dst []byte, flag int32, body, properties string, claimed 
 
 func batchFields(topic string, queue int, properties string) ext {
 	return sendFields(topic, queue, properties, ext{"batch": true})
+}
+
+// quickLevels makes every delay level short.
+func quickLevels(c *broker.Config) {
+	for i := range c.DelayLevels {
+		c.DelayLevels[i] = time.Duration(i+1) * 10 * time.Millisecond
+	}
+}
+
+func backFields(group string, at message.Position, level int, change ext) ext {
+	f := ext{"group": group, "offset": int64(at), "delayLevel": level, "originMsgId": "FROMCLIENT", "originTopic": "T", "unitMode": false}
+	maps.Copy(f, change)
+	return f
+}
+
+// await waits until there is a message at an offset, and returns it.
+func (c *client) await(topic string, queue int, offset int64) message.Record {
+	c.t.Helper()
+	var rs []message.Record
+	eventually(c.t, func() bool {
+		a := c.pull("READER", topic, queue, offset, nil)
+		if a.Code != 0 {
+			return false
+		}
+		rs = records(c.t, a.Body)
+		return true
+	}, "a message in "+topic)
+	return rs[0]
 }

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/doortest"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/remotingdoor"
@@ -28,7 +29,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const patience = 20 * time.Second
 
 // storeHost is the address that the broker of a rig tells its clients.
-var storeHost = netip.MustParseAddrPort("192.0.2.7:10911")
+var storeHost = doortest.StoreHost
 
 // rig is a broker in memory behind a server on loopback.
 type rig struct {
@@ -112,8 +113,23 @@ func (r *rig) open() {
 	b, _, err := broker.Open(bo)
 	require.NoError(r.t, err)
 	r.b = b
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { _ = b.Run(ctx) })
+	stop := r.serve()
+	r.stop = sync.OnceFunc(func() {
+		cancel()
+		running.Wait()
+		stop()
+		require.NoError(r.t, b.Close())
+	})
+}
+
+// serve puts a door before the broker.
+func (r *rig) serve() (stop func()) {
+	var err error
 	r.door = remotingdoor.New(remotingdoor.Options{
-		Broker: b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost }, Started: time.Now(),
+		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost }, Started: time.Now(),
 		Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set,
 	})
 	r.server, err = remoting.New(remoting.Options{NewWorker: r.door.NewWorker, Loops: 2, NoLoop: r.opts.noLoop})
@@ -124,14 +140,12 @@ func (r *rig) open() {
 	r.server.Listen("broker", ln)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = b.Run(ctx) })
 	running.Go(func() { _ = r.server.Serve(ctx) })
-	r.stop = sync.OnceFunc(func() {
+	return func() {
 		cancel()
 		running.Wait()
 		r.door.Close()
-		require.NoError(r.t, b.Close())
-	})
+	}
 }
 
 // client is a connection of a classic client.

@@ -303,3 +303,95 @@ func TestChangesOfOneTopicDoNotGetLost(t *testing.T) {
 	topic, _ := r.b.Topic("T")
 	require.Len(t, topic.Attributes, 3, fmt.Sprint(topic.Attributes))
 }
+
+const compacted = "+cleanup.policy=COMPACTION"
+
+// makeWith makes a topic with attributes.
+func (c *client) makeWith(name string, queues int, attributes string) {
+	c.t.Helper()
+	c.ok(protocol.ReqUpdateAndCreateTopic, topicFields(name, queues, queues, 6, ext{"attributes": attributes}), nil)
+}
+
+// low is the smallest offset of a queue.
+func (c *client) low(topic string, queue int) int64 {
+	c.t.Helper()
+	return number(c.t, c.ok(protocol.ReqGetMinOffset, ext{"topic": topic, "queueId": queue}, nil), "offset")
+}
+
+func TestAttributesOfATopicAreRefusedWithWhatIsPossible(t *testing.T) {
+	r := start(t, rigOptions{config: func(c *broker.Config) { c.RetentionBytes = 1 << 20 }})
+	c := r.client(t)
+	for attributes, want := range map[string]string{
+		"+message.type=ANY":               "it is one of NORMAL, FIFO, DELAY,",
+		"+reserve.time=x":                 "it is a number from -1 to",
+		"+nonsense=1":                     "there are cleanup.policy, dedup,",
+		"+retention.time=soon":            "it is a duration of at least 1s, like 24h",
+		"+retention.time=10ms":            "it is a duration of at least 1s, like 24h",
+		"+retention.time=73h":             "no topic keeps its messages longer than the log, which has them for 72h0m0s (retention-time, fileReservedTime)",
+		"+retention.bytes=-1":             "it is a number of bytes",
+		"+retention.bytes=10000000":       "no topic keeps more than the log, which has 1048576 bytes (retention-bytes)",
+		"+message.type=MIXED":             "mixed-message-types",
+		"+retention.time=1h," + compacted: "however old it is",
+	} {
+		a := c.call(protocol.ReqUpdateAndCreateTopic, topicFields("T", 1, 1, 6, ext{"attributes": attributes}), nil)
+		require.NotEqual(t, int32(0), a.Code, attributes)
+		require.Contains(t, a.Remark, want)
+	}
+	_, made := r.b.Topic("T")
+	require.False(t, made)
+	r.configure(func(c *broker.Config) { c.MixedTypes = true })
+	c.makeWith("T", 1, "+message.type=MIXED,+retention.time=72h,+retention.bytes=1048576")
+	r.configure(func(c *broker.Config) { c.MixedTypes = false })
+	c.makeWith("T", 2, "+retention.time=1h")
+	c.makeWith("T", 2, "-retention.time")
+	topic, _ := r.b.Topic("T")
+	require.Equal(t, map[string]string{"message.type": "MIXED", "retention.bytes": "1048576"}, topic.Attributes)
+}
+
+func TestBadDedupAttributesAreRefused(t *testing.T) {
+	r := start(t, rigOptions{config: func(c *broker.Config) { c.MaxDedup = 5000 }})
+	c := r.client(t)
+	for attributes, remark := range map[string]string{
+		"+dedup=yes":                              "attribute dedup is \"yes\": it is off, unique-key or key:PROPERTY",
+		"+dedup=key:":                             "key:PROPERTY",
+		"+dedup=unique-key,+dedup.window.time=5":  "attribute dedup.window.time is \"5\": it is a duration from 1s to 168h0m0s",
+		"+dedup.window.count=10":                  "attribute dedup.window.count is \"10\": it is a number of messages from 1000 to 16777216",
+		"+dedup=unique-key":                       "the limit is 5000 (max-dedup-messages)",
+		"+dedup=off,+dedup.window.count=99999999": "dedup.window.count",
+	} {
+		a := c.call(protocol.ReqUpdateAndCreateTopic, topicFields("T", 1, 1, 6, ext{"attributes": attributes}), nil)
+		require.Equal(t, int32(29), a.Code, attributes)
+		require.Contains(t, a.Remark, remark)
+	}
+	c.makeGroup("G", nil)
+	a := c.call(protocol.ReqUpdateAndCreateTopic, topicFields("%RETRY%G", 1, 1, 6, ext{"attributes": "+dedup=unique-key"}), nil)
+	require.Equal(t, int32(29), a.Code)
+	require.Contains(t, a.Remark, "retries")
+	c.makeWith("T", 1, "+dedup=unique-key,+dedup.window.count=5000")
+	c.makeWith("T", 2, "+dedup.window.count=4000")
+	a = c.call(protocol.ReqUpdateAndCreateTopic, topicFields("U", 1, 1, 6, ext{"attributes": "+dedup=unique-key,+dedup.window.count=1001"}), nil)
+	require.Contains(t, a.Remark, "5001 messages with the 1001 of topic U")
+	c.makeWith("T", 2, "+dedup=off")
+	c.makeWith("U", 1, "+dedup=unique-key,+dedup.window.count=5000")
+}
+
+// broadcastGroup makes a group with attributes of its broadcast mode.
+func (c *client) broadcastGroup(name string, attributes map[string]string) {
+	c.makeGroup(name, func(g *protocol.SubscriptionGroupConfig) { g.Attributes = attributes })
+}
+
+func TestBadAttributesOfAGroupAreRefused(t *testing.T) {
+	r := start(t, rigOptions{})
+	c := r.client(t)
+	config := protocol.NewSubscriptionGroupConfig("G")
+	for name, value := range map[string]string{"broadcast.progress": "on", "+broadcast.retry": "all"} {
+		config.Attributes = map[string]string{name: value}
+		a := c.call(protocol.ReqUpdateAndCreateSubscriptiongroup, nil, protocol.AppendJSON(nil, &config))
+		require.Equal(t, int32(29), a.Code)
+		require.Contains(t, a.Remark, "is not possible for attribute broadcast.")
+	}
+	c.broadcastGroup("G", map[string]string{"+broadcast.retry": "member", "+other": "x"})
+	c.broadcastGroup("G", map[string]string{"-other": "", "+broadcast.progress": "server"})
+	g, _ := r.b.Group("G")
+	require.Equal(t, map[string]string{"broadcast.retry": "member", "broadcast.progress": "server"}, g.Attributes)
+}

@@ -1,4 +1,4 @@
-package remotingdoor_test
+package doortest
 
 import (
 	"fmt"
@@ -6,16 +6,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/message"
 )
 
 // subscriber connects a member of group G that wants tags of topic T.
 func (r *rig) subscriber(id, tags string) *client {
-	c := r.client(r.t)
-	c.beat(heartbeat(id, consumer("G", subscription("T", tags, 1))))
+	c := r.client()
+	c.beat(id, consumer("G", subscription("T", tags, 1)))
 	c.partners()
 	return c
 }
@@ -27,21 +26,15 @@ func (c *client) tagged(tags ...string) {
 	}
 }
 
-func (c *client) partners() []string {
-	var list protocol.ConsumerIdList
-	require.NoError(c.t, protocol.ParseJSON(c.ok(protocol.ReqGetConsumerListByGroup, ext{"consumerGroup": "G"}, nil).Body, &list))
-	return list.ConsumerIdList
-}
-
 // gets is what a member of G gets of a topic's first queue.
 func (c *client) gets(topic string, offset int64) []string {
-	return bodies(records(c.t, c.pull("G", topic, 0, offset, plain).Body))
+	return bodies(c.pull("G", topic, 0, offset, asMember(1)).records)
 }
 
-func TestC040EachSubscriptionOfAGroupGetsItsMessages(t *testing.T) {
-	r := start(t, rigOptions{})
+func (s suite) TestC040EachSubscriptionOfAGroupGetsItsMessages(t *testing.T) {
+	r, _ := s.start(t, options{})
 	old := r.subscriber("c1", "a")
-	old.makeTopic("T", 1)
+	r.makeTopic("T", 1)
 	old.commit("G", "T", 0, 0)
 	r.subscriber("c2", " a ||a")
 	next := r.subscriber("c3", "b")
@@ -50,27 +43,27 @@ func TestC040EachSubscriptionOfAGroupGetsItsMessages(t *testing.T) {
 	old.tagged("a", "b", "x", "a", "b")
 	require.Equal(t, []string{"a", "a"}, old.gets("T", 0))
 	old.commit("G", "T", 0, 5)
-	r.client(t).requireCommitted("G", "T", 0, 0) // as far as the slowest
+	r.client().requireCommitted("G", "T", 0, 0) // as far as the slowest
 
 	r.restart()
 	old = r.subscriber("c1", "a")
 	old.requireCommitted("G", "T", 0, 5)
 	old.commit("G", "T", 0, 5)
-	unknown := r.client(t).pull("G", "T", 0, 0, ext{"sysFlag": 0, "subVersion": 0})
-	require.Len(t, records(t, unknown.Body), 5, "who has not sent its heartbeat yet is not filtered by another one's tags")
+	unknown := r.client().pull("G", "T", 0, 0, asMember(0))
+	require.Len(t, unknown.records, 5, "who has not sent its heartbeat yet is not filtered by another one's tags")
 	next = r.subscriber("c3", "b")
 	next.requireCommitted("G", "T", 0, 0)
 	require.Equal(t, []string{"b", "b"}, next.gets("T", 0))
 }
 
-func TestAMessageThatTwoSubscriptionsWantGoesToOne(t *testing.T) {
+func (s suite) TestAMessageThatTwoSubscriptionsWantGoesToOne(t *testing.T) {
 	for _, dies := range []bool{false, true} {
-		r := start(t, rigOptions{})
+		r, _ := s.start(t, options{})
 		old := r.subscriber("c1", "a")
-		old.makeTopic("T", 1)
+		r.makeTopic("T", 1)
 		old.tagged("a", "b")
 		require.Equal(t, []string{"a"}, old.gets("T", 0))
-		waiting := r.subscriber("c2", "a||b").pullLater("G", "T", 0, 0, ext{"sysFlag": flagSuspend, "subVersion": 1})
+		waiting := r.subscriber("c2", "a||b").pullLater("G", "T", 0, 0, asMember(1))
 		eventually(t, func() bool { return r.b.Gauges().Waiting == 1 }, "it waits for what becomes of the first")
 		want := []string{"b"}
 		if dies {
@@ -79,14 +72,14 @@ func TestAMessageThatTwoSubscriptionsWantGoesToOne(t *testing.T) {
 		} else {
 			old.commit("G", "T", 0, 2)
 		}
-		require.Equal(t, want, bodies(records(t, wait(t, waiting).Body)))
+		require.Equal(t, want, bodies(wait(t, waiting).records))
 	}
 }
 
-func TestAnOrderedQueueKeepsWhatTheNextHolderWants(t *testing.T) {
-	r := start(t, rigOptions{})
+func (s suite) TestAnOrderedQueueKeepsWhatTheNextHolderWants(t *testing.T) {
+	r, _ := s.start(t, options{})
 	old, next := r.subscriber("c1", "a"), r.subscriber("c2", "a||b")
-	old.makeTopic("T", 1)
+	r.makeTopic("T", 1)
 	old.commit("G", "T", 0, 0)
 	old.lock("G", "c1", "T", 0)
 	old.tagged("a", "b", "a", "b")
@@ -98,8 +91,8 @@ func TestAnOrderedQueueKeepsWhatTheNextHolderWants(t *testing.T) {
 	require.Equal(t, []string{"b", "a", "b"}, next.gets("T", 0))
 }
 
-func TestC040MembersWithOtherTopicsLeaveTheQueuesAndRetriesToThoseWhoSubscribe(t *testing.T) {
-	r, one, two := twoMembers(t)
+func (s suite) TestC040MembersWithOtherTopicsLeaveTheQueuesAndRetriesToThoseWhoSubscribe(t *testing.T) {
+	r, one, two := s.twoMembers(t)
 	require.Equal(t, []string{"c1", "c2"}, one.partners())
 	two.join("c2", "G", "U")
 	require.Equal(t, []string{"c1"}, one.partners())
@@ -110,36 +103,33 @@ func TestC040MembersWithOtherTopicsLeaveTheQueuesAndRetriesToThoseWhoSubscribe(t
 	}
 	require.Equal(t, []string{"U"}, two.gets(retry, 0))
 	require.Equal(t, []string{"T", "T"}, one.gets(retry, 0))
-
 	one.commit("G", "T", 0, 3)
-	one.ok(protocol.ReqDeleteSubscriptiongroup, ext{"groupName": "G", "cleanOffset": true}, nil)
-	require.Empty(t, r.b.Admin(tester).Offsets())
+	r.deleteGroup("G", true)
+	require.Empty(t, r.admin().Offsets())
 }
 
-func TestAPopLeavesWhatAnotherMemberWants(t *testing.T) {
+func (s suite) TestAPopLeavesWhatAnotherMemberWants(t *testing.T) {
 	for _, cold := range []bool{false, true} {
-		r := start(t, rigOptions{})
-		c := r.client(t)
-		c.makeTopic("T", 1)
+		r, c := s.start(t, options{queues: 1})
 		c.tagged("a", "x", "b", "a")
 		if cold {
 			r.restart()
 		}
 		old, next := r.subscriber("c1", "a"), r.subscriber("c2", "b")
-		require.Len(t, old.pop("G", "T", ext{"exp": "a"}), 1)
-		waiting := old.later(protocol.ReqPopMessage, popFields("G", "T", ext{"exp": "a", "pollTime": 15_000}), nil)
-		eventually(t, func() bool { return r.b.Gauges().Waiting == 1 }, "it waits")
-		require.Len(t, next.pop("G", "T", ext{"exp": "b"}), 1)
+		require.Len(t, old.pop("G", "T", popTags("a")), 1)
+		waiting := old.popLater("G", "T", popTags("a"))
+		r.untilWaiting(1)
+		require.Len(t, next.pop("G", "T", popTags("b")), 1)
 		got := poppedOf(t, wait(t, waiting))
-		if cold && got == nil { // it is told to ask again
-			got = old.pop("G", "T", ext{"exp": "a"})
+		if cold && len(got) == 0 { // it is told to ask again
+			got = old.pop("G", "T", popTags("a"))
 		}
 		require.Len(t, got, 1)
-		require.EqualValues(t, 3, got[0].QueueOffset)
+		require.EqualValues(t, 3, got[0].Record.QueueOffset)
 	}
 }
 
-func TestConflictsAreTold(t *testing.T) {
+func (s suite) TestConflictsAreTold(t *testing.T) {
 	for kind, test := range map[string]struct {
 		join func(c *client)
 		text string
@@ -147,25 +137,22 @@ func TestConflictsAreTold(t *testing.T) {
 		clients.ConflictTopics:   {func(c *client) { c.join("c2", "G", "U") }, "c1: T (a); c2: U (*)"},
 		clients.ConflictFilters:  {func(c *client) { c.join("c2", "G", "T") }, "c1: T (a); c2: T (*)"},
 		clients.ConflictModel:    {func(c *client) { c.joinBroadcast("c2", "G", "T") }, "some members broadcast (c2)"},
-		clients.ConflictClientID: {func(c *client) { c.beat(heartbeat("c1", consumer("G", subscription("T", "a", 1)))) }, "delivered to both"},
+		clients.ConflictClientID: {func(c *client) { c.beat("c1", consumer("G", subscription("T", "a", 1))) }, "delivered to both"},
 	} {
-		var log logged
-		r := start(t, rigOptions{broker: func(o *broker.Options) { o.Log = log.logger() }})
-		one, two := r.subscriber("c1", "a"), r.client(t)
+		r, two := s.start(t, options{})
+		r.subscriber("c1", "a")
 		test.join(two)
-		var body protocol.ConsumerConnection
-		require.NoError(t, protocol.ParseJSON(one.ok(protocol.ReqGetConsumerConnectionList, ext{"consumerGroup": "G"}, nil).Body, &body))
-		require.Len(t, body.Conflicts, 1)
-		require.Contains(t, body.Conflicts[0], test.text)
-		require.Contains(t, log.all(), test.text)
+		require.Len(t, r.b.Clients.Conflicts("G"), 1)
+		require.Contains(t, r.b.Clients.Conflicts("G")[0].Text, test.text)
+		require.Contains(t, r.log.all(), test.text)
 		require.Equal(t, kind, r.b.Clients.AllConflicts()[0].Kind)
 		two.close()
-		eventually(t, func() bool { return log.has("agree again") && r.b.Clients.AllConflicts() == nil }, "it is over")
+		eventually(t, func() bool { return r.log.has("agree again") && r.b.Clients.AllConflicts() == nil }, "it is over")
 	}
 }
 
-func TestSubgroupsHaveALimit(t *testing.T) {
-	r := start(t, rigOptions{})
+func (s suite) TestSubgroupsHaveALimit(t *testing.T) {
+	r, _ := s.start(t, options{})
 	var last *client
 	for i := range 65 {
 		last = r.subscriber(fmt.Sprint("c", i), fmt.Sprint("tag", i))
@@ -174,29 +161,28 @@ func TestSubgroupsHaveALimit(t *testing.T) {
 	require.Contains(t, r.b.Clients.Conflicts("G")[0].Text, "only 64 different subscriptions")
 }
 
-func TestWhatTheHolderOfALockConsumesIsDoneForAllWhoWantIt(t *testing.T) {
-	r, one, two := twoMembers(t)
+func (s suite) TestWhatTheHolderOfALockConsumesIsDoneForAllWhoWantIt(t *testing.T) {
+	r, one, two := s.twoMembers(t)
 	one.commit("G", "T", 0, 0)
 	two.join("c2", "G", "T", "U")
 	one.lock("G", "c1", "T", 0)
 	one.gets("T", 0)
 	one.commit("G", "T", 0, 7)
-	r.restart()
-	two = r.client(t)
+	two = r.restart()
 	two.requireCommitted("G", "T", 0, 7)
 	two.join("c2", "G", "T", "U")
 	two.requireCommitted("G", "T", 0, 7)
 }
 
-func TestAMemberThatConnectsAgainCommitsNothingForAnotherSubscription(t *testing.T) {
-	r := start(t, rigOptions{})
+func (s suite) TestAMemberThatConnectsAgainCommitsNothingForAnotherSubscription(t *testing.T) {
+	r, _ := s.start(t, options{})
 	quick, slow := r.subscriber("c1", "a"), r.subscriber("c2", "b")
-	quick.makeTopic("T", 1)
+	r.makeTopic("T", 1)
 	quick.tagged("b", "a")
 	slow.commit("G", "T", 0, 0)
 	quick.gets("T", 0)
 	quick.close()
 	eventually(t, func() bool { return len(r.b.Clients.Members("G")) == 1 }, "it is gone")
-	require.Contains(t, r.client(t).commit("G", "T", 0, 2).Remark, "no heartbeat")
+	require.Equal(t, pulling.CommitUnknown, r.client().commit("G", "T", 0, 2))
 	slow.requireCommitted("G", "T", 0, 0)
 }
