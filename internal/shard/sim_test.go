@@ -98,7 +98,6 @@ type world struct {
 	cluster  *simCluster
 
 	durability shard.Durability
-	unanswered int // batches
 }
 
 type node struct {
@@ -106,6 +105,8 @@ type node struct {
 	fs   *vfs.MemFS
 	r    *replica // nil while crashed
 	down int      // steps until it is started again
+
+	unanswered int // batches
 
 	disk  *badDisk // before fs, on a bad machine
 	skew  int64    // of its clock, ms
@@ -291,9 +292,9 @@ func (w *world) propose(n *node) {
 			}
 		}
 	}
-	w.unanswered++
+	n.unanswered++
 	b.Done = func(b *shard.Batch) {
-		w.unanswered--
+		n.unanswered--
 		if b.Err == nil {
 			ack(b)
 		}
@@ -362,7 +363,7 @@ func (w *world) drain() {
 // settled returns the members when there is one leader, and all have applied its whole log.
 func (w *world) settled() (members []uint64) {
 	leaders := slices.DeleteFunc(w.ids(), func(id uint64) bool { return !w.nodes[id].r.Leading() })
-	if len(leaders) != 1 {
+	if len(leaders) != 1 || w.nodes[leaders[0]].unanswered > 0 { // batches wait while the lead moves
 		return nil
 	}
 	leader := w.nodes[leaders[0]].r
@@ -381,9 +382,9 @@ func (w *world) check(members []uint64) error {
 		if !slices.Contains(members, id) {
 			n.r.Close()
 		}
-	}
-	if w.unanswered != 0 {
-		return fmt.Errorf("%d batches have no answer", w.unanswered)
+		if n.unanswered != 0 {
+			return fmt.Errorf("node %d has not answered %d batches", id, n.unanswered)
+		}
 	}
 	var logs, views [][]byte
 	for _, id := range members {
