@@ -85,14 +85,8 @@ type answer struct {
 	Held     []clients.QueueID
 }
 
-// write sends one object, which those of other goroutines do not cut into.
-func write(conn net.Conn, v any) error {
-	text, err := json.Marshal(v)
-	if err == nil {
-		_, err = conn.Write(text)
-	}
-	return err
-}
+// write sends an object with one Write, so that those of other goroutines do not cut into it.
+func write(conn net.Conn, v any) error { return json.NewEncoder(conn).Encode(v) }
 
 // session is the server's end of a connection.
 type session struct {
