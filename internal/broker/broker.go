@@ -138,8 +138,8 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so, offsets := o.Shard, offset.New()
 	so.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New(), overrides: override.New()}
-	so.Views = []shard.View{b.timers, b.txns, b.pops, b.owners, b.overrides}
-	so.Keys, so.Windows, so.Folded = b.keys, b.windows, b.folded
+	so.Views = []shard.View{b.timers, b.txns, b.pops, b.owners, b.overrides, b.windows}
+	so.Keys, so.Folded = b.keys, b.folded
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Now: o.Now, Raise: o.Raise, Applied: b.applied,
 		IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),

@@ -11,7 +11,7 @@ import (
 // aheadFile is in a shard's folder as long as clients may know more than the disk: while the shard is open with Async, and after a crash. It is empty.
 const aheadFile = "async"
 
-// Ahead says whether clients may know of messages that the shard has lost: it was open with Async and did not end in order. It is called once, before
+// Ahead says whether clients may know of messages that the shard has lost: it was open with Async and did not end in order. It is called before
 // anybody is told anything; Settle says that it has ended in order. With an error, a crash of this process is not noticed until Run has made up for it.
 func Ahead(o Options) (lost bool, err error) {
 	o.ensureDefaults()

@@ -2,7 +2,6 @@ package shard
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
@@ -24,14 +23,8 @@ var (
 	ErrLost = errors.New("entry was replaced by another leader's")
 )
 
-// Target is where messages go: it numbers them and indexes them. All methods are
-// called by the tail's holder; Append under the state lock.
+// Target is a queue of [Options.Queues]. The tail's holder calls it, under the state lock.
 type Target interface {
-	// Assign gives the next message its offset. The term tells one leadership from
-	// another: with a new one, numbering begins again at what is folded.
-	Assign(term uint64) message.QueueOffset
-	// Rewind takes back the newest assignment, which was off.
-	Rewind(off message.QueueOffset)
 	// Append indexes a message. It returns false when the target is not what the log
 	// would find under the message's topic and queue any more; the record is then folded by name.
 	Append(off message.QueueOffset, pos message.Position, size, tag int32) bool
@@ -47,11 +40,12 @@ type Msg struct {
 	TimeAt int32
 	// Watched says that further views than the queue index want the record.
 	Watched bool
-	// Duplicate is set by the tail when the message was left out, because there is one like it (Batch.Duplicate).
-	Duplicate bool
+	// Omitted is set when the message was left out: see [Batch.Omit].
+	Omitted bool
 	// Gone is set when the message was stored but counts for nothing, because its topic was deleted meanwhile.
-	Gone bool
-	// Offset is set by the tail.
+	Gone   bool
+	byName bool // Target was out of date
+	// Offset is set at admission.
 	Offset message.QueueOffset
 }
 
@@ -61,24 +55,14 @@ type Key struct {
 	Msg  int32 // number of the message
 }
 
-// Also is a further target of a message: it numbers the message too, and the number is written into the record. Who folds the record finds the target by it.
-type Also struct {
-	Target Target // nothing is appended to it
-	Msg    int32  // number of the message
-	At     int32  // in Records, where there are message.LightOffset digits
-
-	offset message.QueueOffset
-}
-
-// Batch is what one door submits at once: message records with holes (queue offset,
+// Batch is what one door submits together: message records with holes (queue offset,
 // position, store time), and commands. It is true as a whole or not at all.
 type Batch struct {
 	Records []byte
 	Msgs    []Msg
-	Keys    []Key  // of the messages, for the key index
-	Onces   []Once // of the messages that are to be stored once, in the order of Msgs
-	Alsos   []Also // of the messages, in the order of Msgs
-	// Epoch is that of the windows (WindowView) when Onces was made.
+	Keys    []Key   // of the messages, for the key index
+	Claims  []Claim // in the order of Msgs
+	// Epoch tells a [BatchView] whether the claims were made for the state that it is in; 0: they were not.
 	Epoch    uint64
 	Commands []byte // run of commands, see package entry
 	// Lazy says that nobody is told that the batch is stored: it need not be synced before it counts.
@@ -88,7 +72,7 @@ type Batch struct {
 	// Term, when it is not 0, is the leadership (see [Shard.LeadingTerm]) in which the batch makes sense: it was decided
 	// by what views said then. In another one it fails with ErrNotLeader.
 	Term uint64
-	// Done is called once, when the batch has been folded or has failed (Err); on the
+	// Done is called exactly one time, when the batch has been folded or has failed (Err); on the
 	// submitting goroutine when it held the tail, else on the holder's. It must not block.
 	Done func(*Batch)
 	// Stuck, when it is set, is called if Submit does not return because the disk hangs: somebody else has to do what the submitter would have done
@@ -100,21 +84,18 @@ type Batch struct {
 	Time int64            // store time, ms
 	Err  error
 
-	duplicates []duplicate // in the order of Msgs
-	term       uint64      // in which Onces entered their windows
-	earlier    []earlier   // records that messages may have to be compared with
-	fetched    bool        // those that were not in memory are in earlier
+	omitted []omission // in the order of Msgs
+	earlier []earlier  // records that were fetched for its admission
+	fetched bool       // it has stepped aside for them
 }
 
 // Reset makes the batch empty for the next use and keeps its memory.
 func (b *Batch) Reset() {
 	clear(b.Msgs) // no target is held by a batch that waits in a pool
 	b.Records, b.Msgs, b.Keys, b.Commands = b.Records[:0], b.Msgs[:0], b.Keys[:0], b.Commands[:0]
-	clear(b.Onces)
-	clear(b.Alsos)
-	clear(b.duplicates)
-	b.Alsos = b.Alsos[:0]
-	b.Onces, b.Epoch, b.duplicates, b.term, b.earlier, b.fetched = b.Onces[:0], 0, b.duplicates[:0], 0, nil, false
+	clear(b.Claims)
+	clear(b.omitted)
+	b.Claims, b.Epoch, b.omitted, b.earlier, b.fetched = b.Claims[:0], 0, b.omitted[:0], nil, false
 	b.Lazy, b.Late, b.Term, b.Base, b.Time, b.Err = false, false, 0, 0, 0, nil
 }
 
@@ -124,31 +105,10 @@ func (b *Batch) Empty() bool { return len(b.Msgs) == 0 && len(b.Commands) == 0 }
 // Command adds a command.
 func (b *Batch) Command(c entry.Command) { b.Commands = entry.Append(b.Commands, c) }
 
-// number gives messages their offsets in further targets.
-func (b *Batch) number(term uint64) {
-	for i := range b.Alsos {
-		a := &b.Alsos[i]
-		if b.Msgs[a.Msg].Duplicate {
-			continue
-		}
-		a.offset = a.Target.Assign(term)
-		digits, n := b.Records[a.At:a.At+message.LightOffset], a.offset
-		for k := range slices.Backward(digits) {
-			digits[k], n = byte('0'+n%10), n/10
-		}
-	}
-}
-
-// unnumber takes the offsets back that number has given.
-func (b *Batch) unnumber() {
-	for _, a := range slices.Backward(b.Alsos) {
-		if !b.Msgs[a.Msg].Duplicate {
-			a.Target.Rewind(a.offset)
-		}
-	}
-}
+// Record is that of message i, as it was submitted.
+func (b *Batch) Record(i int) []byte { return b.Records[b.Msgs[i].Start:][:b.Msgs[i].Size] }
 
 func (b *Batch) size() int { return len(b.Records) - b.cut() + len(b.Commands) }
 
 // stored is how many of its messages are stored.
-func (b *Batch) stored() int { return len(b.Msgs) - len(b.duplicates) }
+func (b *Batch) stored() int { return len(b.Msgs) - len(b.omitted) }

@@ -14,7 +14,7 @@ import (
 const leastCheck = 512 << 20
 
 // Check reads the log in the background, again and again, at Options.CheckRate, until ctx ends. What the disk has damaged is put back, where it is known; else
-// it is told once, and no reader gets it any more: see [commitlog.ErrDamaged].
+// it is reported, and no reader gets it any more: see [commitlog.ErrDamaged].
 func (s *Shard) Check(ctx context.Context) error {
 	if s.opts.CheckRate <= 0 {
 		return nil
@@ -55,13 +55,13 @@ type checker struct {
 	lost  []Lost
 }
 
-// round checks the log once.
+// round checks the whole log.
 func (c *checker) round() error {
 	c.read, c.lost = 0, nil
 	return c.shard.log.Check(commitlog.Checker{Pace: c.pace, Sound: soundFrame, Found: c.found})
 }
 
-// pace waits once for what is read in a second.
+// pace waits after what may be read in a second.
 func (c *checker) pace(n int) error {
 	if c.owed += int64(n); c.rate == 0 || c.owed < c.rate {
 		return c.ctx.Err()

@@ -22,7 +22,7 @@ type checkpoint struct {
 	again       atomic.Bool      // another one was asked for meanwhile
 	at          atomic.Int64     // position of the last one that is on the disk
 	writing     sync.WaitGroup
-	drop        atomic.Int64   // retention gave up everything before; segments follow once a checkpoint is past them
+	drop        atomic.Int64   // retention gave up everything before; segments follow when a checkpoint is past them
 	needed      []atomic.Int64 // for each of the views (Options.Views): it needs nothing before, see holders
 	unread      entry.Place    // a record that is needed and could not be read; for who writes checkpoints
 	err         error          // why the last one was not written; for who has waited for writing
@@ -35,7 +35,7 @@ func (s *Shard) beginCheckpoint() {
 		return
 	}
 	at := kv.Applied{Position: s.Applied(), Index: s.checkpoint.index, Term: s.checkpoint.term}
-	if at.Index == 0 || at.Position == s.checkpoint.started || !s.log.Settled() { // what views hand over has to be written: they say it once
+	if at.Index == 0 || at.Position == s.checkpoint.started || !s.log.Settled() { // what views hand over has to be written: they do not repeat it
 		if s.Full() && s.checkpoint.drop.Load() > int64(s.log.Start()) { // no entry will come before they are gone
 			s.inBackground(func() { s.dropSegments(true) })
 		}

@@ -42,7 +42,7 @@ func (s *Shard) Crowded(messages bool) bool {
 	return level > 1 || level > 0 && messages
 }
 
-// Relieved calls f once when there is room again, at once if there is. f must not block, nor submit anything.
+// Relieved calls f when there is room again, immediately if there is. f must not block, nor submit anything.
 func (s *Shard) Relieved(f func()) {
 	s.mu.Lock()
 	wait := s.crowd.level.Load() > 0

@@ -13,7 +13,7 @@ import (
 // apply folds a committed entry. It is called by the tail's holder, in log order.
 func (s *Shard) apply(e raftlog.Entry) error {
 	start := time.Now()
-	f, own := s.takeFlight(e)
+	f, own := s.takeProposal(e)
 	var err error
 	switch {
 	case e.Kind != commitlog.KindMessages: // an entry of raft itself
@@ -43,32 +43,32 @@ func (s *Shard) apply(e raftlog.Entry) error {
 	return nil
 }
 
-// takeFlight returns what was proposed as entry e. Proposals that another leader's
+// takeProposal returns what was proposed as entry e. Proposals that another leader's
 // entries replaced are answered as lost.
-func (s *Shard) takeFlight(e raftlog.Entry) (flight, bool) {
-	for len(s.tail.inflight) > 0 {
-		f := s.tail.inflight[0]
+func (s *Shard) takeProposal(e raftlog.Entry) (proposal, bool) {
+	for len(s.tail.proposals) > 0 {
+		f := s.tail.proposals[0]
 		if f.index > e.Index {
 			break
 		}
-		s.tail.inflight = append(s.tail.inflight[:0], s.tail.inflight[1:]...)
+		s.tail.proposals = append(s.tail.proposals[:0], s.tail.proposals[1:]...)
 		if f.index == e.Index && f.term == e.Term {
 			return f, true
 		}
 		s.refuse(f.batches, ErrLost)
 	}
-	return flight{}, false
+	return proposal{}, false
 }
 
 // foldOwn folds an entry whose batches are at hand: nothing is parsed, and targets are known.
-func (s *Shard) foldOwn(e raftlog.Entry, f flight) error {
+func (s *Shard) foldOwn(e raftlog.Entry, f proposal) error {
 	s.state.Lock()
 	defer s.state.Unlock()
 	at := At{Index: e.Index, Time: f.time}
 	for _, b := range f.batches {
 		for i := range b.Msgs {
 			m := &b.Msgs[i]
-			if m.Duplicate {
+			if m.Omitted {
 				continue
 			}
 			at.Position = b.Position(i)
@@ -80,18 +80,45 @@ func (s *Shard) foldOwn(e raftlog.Entry, f flight) error {
 				return err
 			}
 		}
-		if err := s.foldWindows(at, b); err != nil {
-			return err
+		for _, v := range s.batched {
+			if v.FoldBatch(at, e.Term, b) {
+				continue
+			}
+			if err := foldRecords(v, at, b); err != nil {
+				return err
+			}
+		}
+		if len(b.omitted) > 0 {
+			s.Stats.Duplicates.Add(int64(len(b.omitted)))
 		}
 		s.foldKeys(at, b)
 		s.Stats.Messages.Add(int64(b.stored()))
 		s.Stats.Bytes.Add(int64(len(b.Records) - b.cut()))
+	}
+	if invariants {
+		if err := s.compareFolds(e, f.batches); err != nil {
+			return err
+		}
 	}
 	at.Position = e.Position
 	if err := s.foldOwnCommands(at, f.batches); err != nil {
 		return err
 	}
 	s.folded(e)
+	return nil
+}
+
+// foldRecords shows a view each record of a batch that counts.
+func foldRecords(v RecordView, at At, b *Batch) error {
+	for i := range b.Msgs {
+		if b.Msgs[i].Gone || b.Msgs[i].Omitted {
+			continue
+		}
+		at.Position = b.Position(i)
+		if _, err := FoldBytes(v, at, b.Record(i)); err != nil && !isUnreadable(err) {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -104,7 +131,7 @@ func (s *Shard) foldKeys(at At, b *Batch) {
 		return
 	}
 	for _, k := range b.Keys {
-		if m := &b.Msgs[k.Msg]; !m.Gone && !m.Duplicate {
+		if m := &b.Msgs[k.Msg]; !m.Gone && !m.Omitted {
 			at.Position = b.Position(int(k.Msg))
 			s.opts.Keys.Append(k.Hash, at)
 		}
@@ -114,15 +141,16 @@ func (s *Shard) foldKeys(at At, b *Batch) {
 // foldOdd folds a message that the quick way does not do: its target is out of date, or further views want it.
 func (s *Shard) foldOdd(at At, b *Batch, i int, counts bool) error {
 	m := &b.Msgs[i]
-	record := b.Records[m.Start : m.Start+m.Size]
+	record := b.Record(i)
 	stampOne(record, b, i) // the batch's own copy still has its holes
-	counts, err := s.foldRecord(at, record, counts)
+	m.byName = !counts
+	counts, err := s.foldRecord(at, record, counts, s.unbatched)
 	m.Gone = !counts
 	return err
 }
 
-// foldRecord folds a record by name, if it is not known to count, and gives it to the views that watch.
-func (s *Shard) foldRecord(at At, record []byte, counts bool) (bool, error) {
+// foldRecord folds a record by name, if it is not known to count, and gives it to watchers.
+func (s *Shard) foldRecord(at At, record []byte, counts bool, watchers []Watcher) (bool, error) {
 	r := &s.tail.record
 	err := at.parse(r, record)
 	if err != nil {
@@ -138,7 +166,12 @@ func (s *Shard) foldRecord(at At, record []byte, counts bool) (bool, error) {
 		s.Stats.Dropped.Add(1)
 		return false, nil
 	}
-	return true, s.foldWatched(at, r)
+	for _, v := range watchers {
+		if _, err := v.FoldRecord(at, r); err != nil {
+			return true, err
+		}
+	}
+	return true, nil
 }
 
 func stampOne(r []byte, b *Batch, i int) {
@@ -146,14 +179,4 @@ func stampOne(r []byte, b *Batch, i int) {
 	be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
 	be.PutUint64(r[message.RecordPositionAt:], uint64(b.Position(i)))
 	be.PutUint64(r[m.TimeAt:], uint64(b.Time))
-}
-
-// foldWatched gives a record that counts to all other views that want records.
-func (s *Shard) foldWatched(at At, r *Record) error {
-	for _, v := range s.records {
-		if _, err := v.FoldRecord(at, r); err != nil {
-			return err
-		}
-	}
-	return nil
 }

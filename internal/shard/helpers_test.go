@@ -61,7 +61,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.queues.Records()}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.queues.Records(), r.windows}
 }
 
 type setup struct {
@@ -91,7 +91,7 @@ func (s setup) open() (*replica, error) {
 	}
 	o := shard.Options{
 		FS: s.fs, Dir: "shard", ID: s.id, Voters: s.voters, Durability: s.durability, SegmentBytes: s.segment, RingBytes: 1 << 20,
-		CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(), Windows: r.windows,
+		CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(),
 		Manual: true, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
 		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(cmp.Or(s.log, logTo), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Failed: func(err error) { r.failed = err },
@@ -156,7 +156,13 @@ func (r *replica) add(b *shard.Batch, topicName string, queueID int32, body stri
 		Target: t.Queues[queueID], Start: int32(start), Size: int32(len(b.Records) - start), Tag: message.TagHash([]byte(body[:1])),
 		TimeAt: int32(message.StoreTimeAt(b.Records[start:])),
 	})
+	indexKey(b, topicName, uniqueKey(body))
 	return true
+}
+
+// indexKey has the newest message of a batch be found by its unique key.
+func indexKey(b *shard.Batch, topicName, unique string) {
+	b.Keys = append(b.Keys, shard.Key{Hash: uint64(key.Topic([]byte(topicName)).Of([]byte(unique))), Msg: int32(len(b.Msgs) - 1)})
 }
 
 // bodies reads a whole queue.

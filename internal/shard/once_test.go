@@ -50,13 +50,13 @@ func TestDuplicatesThatComeTogether(t *testing.T) {
 	}
 	require.Equal(t, int64(3), r.Stats.Messages.Load())
 	require.Equal(t, int64(5), r.Stats.Duplicates.Load())
-	at := func(i, k int) shard.First {
-		if d, ok := b[i].Duplicate(k); ok {
+	at := func(i, k int) shard.Place {
+		if d, ok := b[i].Omitted(k); ok {
 			require.Equal(t, d.Offset, b[i].Msgs[k].Offset)
 			require.Equal(t, d.Position, b[i].Position(k))
 			return d
 		}
-		return shard.First{Position: b[i].Position(k), Offset: b[i].Msgs[k].Offset, Queue: queueOf(b[i], k)}
+		return shard.Place{Position: b[i].Position(k), Offset: b[i].Msgs[k].Offset, Queue: queueOf(b[i], k)}
 	}
 	require.Equal(t, at(0, 0), at(0, 2))
 	require.Equal(t, at(0, 0), at(1, 1))
@@ -86,8 +86,8 @@ func TestWhatWasRefusedIsNoFirst(t *testing.T) {
 	}
 	disk.left.Store(1 << 40)
 	b = together(r, o, []string{"c", "b"}, []string{"b", "a"})
-	require.Equal(t, []bool{false, false}, []bool{b[0].Msgs[0].Duplicate, b[0].Msgs[1].Duplicate})
-	require.Equal(t, []bool{true, true}, []bool{b[1].Msgs[0].Duplicate, b[1].Msgs[1].Duplicate})
+	require.Equal(t, []bool{false, false}, []bool{b[0].Msgs[0].Omitted, b[0].Msgs[1].Omitted})
+	require.Equal(t, []bool{true, true}, []bool{b[1].Msgs[0].Omitted, b[1].Msgs[1].Omitted})
 	o.ack(b[0], []string{"c", "b"})
 	o.ack(b[1], []string{"b", "a"})
 	require.NoError(t, o.check(&node{r: r}))
@@ -149,7 +149,7 @@ func TestDuplicatesOfWhatIsOnTheDisk(t *testing.T) {
 	require.NoError(t, again.Err)
 	o.ack(again, keys)
 	for i, want := range []bool{false, true, true, false, true, true, true, true, true, true} {
-		require.Equal(t, want, again.Msgs[i].Duplicate, "%d", i)
+		require.Equal(t, want, again.Msgs[i].Omitted, "%d", i)
 	}
 	require.NoError(t, o.check(&node{r: r}))
 	require.NoError(t, r.Close())

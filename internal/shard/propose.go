@@ -13,8 +13,8 @@ import (
 // reserve is how much of the last segment is kept on a full disk for batches without messages, see mayUseReserve.
 func (s *Shard) reserve() int64 { return min(s.opts.SegmentBytes/8, 1<<20) }
 
-// admit refuses batches with messages when the disk is full but for the reserve, and returns what is left.
-func (s *Shard) admit(batches []*Batch) []*Batch {
+// fitting refuses batches with messages when the disk is full but for the reserve, and returns what is left.
+func (s *Shard) fitting(batches []*Batch) []*Batch {
 	size := int64(0)
 	for _, b := range batches {
 		size += int64(b.size())
@@ -51,14 +51,14 @@ func (s *Shard) mayPropose() error {
 	return nil
 }
 
-// propose stores batches and has those be told that had nothing but duplicates; or it refuses them all.
-func (s *Shard) propose(batches, echoes []*Batch) {
+// propose stores batches and answers those that admission has emptied; or it refuses them all.
+func (s *Shard) propose(batches, emptied []*Batch) {
 	from, err := s.proposeAll(batches)
-	if err != nil { // the firsts of echoes may be in what is refused
+	if err != nil { // substitutes may be in what is refused
 		s.refuse(batches[from:], err)
-		s.refuse(echoes, err)
-	} else if len(echoes) > 0 {
-		s.echo(echoes)
+		s.refuse(emptied, err)
+	} else if len(emptied) > 0 {
+		s.answerEmptied(emptied)
 	}
 }
 
@@ -73,8 +73,7 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 	for i := range s.tail.groups {
 		g := &s.tail.groups[i]
 		if err := s.layout(batches[g.from:g.to], g, first+uint64(i), begin); err != nil {
-			withdraw(batches[g.from:])
-			return 0, s.takeBack(batches[:g.from], begin, err)
+			return 0, s.takeBack(batches, begin, err)
 		}
 		for _, b := range batches[g.from:g.to] {
 			lazy = lazy && b.Lazy
@@ -93,7 +92,7 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 			return g.from, s.takeBack(batches[g.from:], g.pos, err)
 		}
 		part := batches[g.from:g.to]
-		s.tail.inflight = append(s.tail.inflight, flight{index: index, term: s.node.Term(), time: part[0].Time, batches: append([]*Batch(nil), part...)})
+		s.tail.proposals = append(s.tail.proposals, proposal{index: index, term: s.node.Term(), time: part[0].Time, batches: append([]*Batch(nil), part...)})
 	}
 	return 0, nil
 }
@@ -127,11 +126,8 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, begin message.P
 	for _, b := range batches {
 		b.Base, b.Time = pos+message.Position(at), now
 		count += b.stored()
-		if len(b.Alsos) > 0 {
-			b.number(term)
-		}
 		n := b.copyRecords(frame[at:])
-		stamp(frame[at:at+n], b, term)
+		stamp(frame[at:at+n], b)
 		at += n
 	}
 	for _, b := range batches {
@@ -150,17 +146,16 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, begin message.P
 }
 
 // stamp fills the holes of a batch's records, which lie in the frame.
-func stamp(records []byte, b *Batch, term uint64) {
+func stamp(records []byte, b *Batch) {
 	be := binary.BigEndian
 	cut, left := int32(0), 0 // what was left out so far
 	for i := range b.Msgs {
 		m := &b.Msgs[i]
-		if m.Duplicate {
-			b.settle(left)
+		if m.Omitted {
+			b.locate(left)
 			cut, left = cut+m.Size, left+1
 			continue
 		}
-		m.Offset = m.Target.Assign(term)
 		start := m.Start - cut
 		r := records[start : start+m.Size]
 		be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
@@ -169,16 +164,10 @@ func stamp(records []byte, b *Batch, term uint64) {
 	}
 }
 
-// takeBack undoes what propose did: the newest assignments first.
+// takeBack undoes what admit and propose did, the newest first.
 func (s *Shard) takeBack(batches []*Batch, begin message.Position, err error) error {
-	withdraw(batches)
 	for _, b := range slices.Backward(batches) {
-		b.unnumber()
-		for _, m := range slices.Backward(b.Msgs) {
-			if !m.Duplicate {
-				m.Target.Rewind(m.Offset)
-			}
-		}
+		b.withdraw(s.admittersOf(b))
 	}
 	if e := s.log.Rollback(begin); e != nil && !errors.Is(err, commitlog.ErrFailed) {
 		err = e

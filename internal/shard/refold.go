@@ -28,7 +28,6 @@ type refold struct {
 
 	folders map[entry.Kind][]CommandView // of the shard, while only some views fold
 	records []Watcher
-	windows WindowView
 	settled bool // they fold everything
 	over    bool // so does the store: it counts
 
@@ -38,7 +37,7 @@ type refold struct {
 	found   map[string]int32 // topics that were made for their messages, and their queues
 }
 
-// foldAgain makes the store anew and recovers the log. The messages are not concerned, whatever the reason is.
+// foldAgain makes the store anew and recovers the log. The messages are not affected, whatever the reason is.
 func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	from := s.log.Start()
 	if len(s.opts.Voters) > 1 && from > 0 {
@@ -186,7 +185,7 @@ func (r *refold) copyMemory() (err error) {
 // restrict lets only those views fold that have something to learn. If not all of it is remembered, that is all of them.
 func (r *refold) restrict() {
 	s := r.s
-	r.folders, r.records, r.windows = s.folders, s.records, s.opts.Windows
+	r.folders, r.records = s.folders, s.records
 	s.folders = map[entry.Kind][]CommandView{}
 	all := r.until == 0 || r.blind()
 	for kind, views := range r.folders {
@@ -202,7 +201,7 @@ func (r *refold) restrict() {
 	if all {
 		return
 	}
-	s.opts.Windows, s.records = nil, nil
+	s.records = nil
 	for _, v := range r.records {
 		if r.learns(v) {
 			s.records = append(s.records, v)
@@ -314,7 +313,7 @@ func (r *refold) settle() {
 	s.state.Lock()
 	defer s.state.Unlock()
 	s.opts.Queues.Settle(max(r.until, r.from))
-	s.folders, s.records, s.opts.Windows = r.folders, r.records, r.windows
+	s.folders, s.records = r.folders, r.records
 	r.settled = true
 }
 

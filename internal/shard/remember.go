@@ -19,7 +19,7 @@ const memoryDir = "memory"
 // memoryRoom is how many bytes have to be free for it to be written: it must not hold up what makes room.
 const memoryRoom = 32 << 20
 
-// remember keeps what the log will not say any more once its segments before a position are gone, so that the views can be folded again without them. It
+// remember keeps what the log will not say any more when its segments before a position are gone, so that the views can be folded again without them. It
 // is called before they are removed. If it fails, the older copy stays, and with it all but the newest settings and offsets.
 func (s *Shard) remember(before message.Position) error {
 	s.remembering.Lock()

@@ -43,17 +43,21 @@ func (s *Shard) look(f *commitlog.Frame) any {
 	if n == nil {
 		n = &seen{}
 	}
+	n.look(f, s.opts.Keys)
+	return n
+}
+
+func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
 	n.msgs, n.topics, n.hashes, n.rest, n.err, n.keyAt = n.msgs[:0], n.topics[:0], n.hashes[:0], f.Payload, nil, 0
 	if f.Kind != commitlog.KindMessages {
-		return n
+		return
 	}
 	for i := 0; i < int(f.Count) && n.err == nil; i++ {
-		n.err = n.add(s.opts.Keys)
+		n.err = n.add(keys)
 	}
 	if n.err != nil {
 		n.err = fmt.Errorf("record at %d: %w", f.Position+message.Position(len(f.Payload)-len(n.rest))+commitlog.HeaderSize, n.err)
 	}
-	return n
 }
 
 // add looks at the next record.
@@ -218,26 +222,20 @@ func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
 	at := At{Index: f.Index, Time: f.Time}
 	topics, hashes, rest := n.topics, n.hashes, f.Payload
 	var topic []byte
-	watched, windows := false, false
+	watched := false
 	for i := range n.msgs {
 		m := &n.msgs[i]
 		if m.another {
 			topic, topics = topics[0], topics[1:]
-			windows = s.opts.Windows != nil && s.opts.Windows.Watches(topic)
-			watched = windows || s.watches(topic)
+			watched = s.watches(topic)
 		}
 		at.Position, at.Size = f.Position+message.Position(len(f.Payload)-len(rest))+commitlog.HeaderSize, m.size
 		t := s.opts.Queues.Target(topic, m.queueID)
 		counts := t != nil && t.Append(m.offset, at.Position, m.size, m.tag)
 		if !counts || watched {
 			var err error
-			if counts, err = s.foldRecord(at, rest[:m.size], counts); err != nil {
+			if counts, err = s.foldRecord(at, rest[:m.size], counts, s.records); err != nil {
 				return err
-			}
-			if counts && windows {
-				if _, err = s.opts.Windows.FoldRecord(at, &s.tail.record); err != nil {
-					return err
-				}
 			}
 		}
 		if counts {

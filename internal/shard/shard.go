@@ -55,12 +55,10 @@ type Options struct {
 	Views  []View
 	// Keys is the view that messages are found by their keys in, or nil; it is folded after the others.
 	Keys KeyIndex
-	// Windows is the view by which messages are stored once, or nil; it is folded after Views and before Keys.
-	Windows WindowView
 
 	// Folded is called after entries were folded, outside the state lock, by the tail's holder; it must not block.
 	Folded func()
-	// Failed is called once, when the shard can't go on. It must not block.
+	// Failed is called with the first error that stops the shard. It must not block.
 	Failed func(error)
 	// Send gives messages for other replicas to the network; nil with one voter.
 	Send func(raftlog.Message)
@@ -117,7 +115,7 @@ func (o *Options) ensureDefaults() {
 type Stats struct {
 	Messages, Bytes, Entries stats.Counter // committed
 	Dropped                  stats.Counter // messages that counted for nothing
-	Duplicates               stats.Counter // messages answered with the first of their kind
+	Duplicates               stats.Counter // messages answered with a substitute
 	Unreadable               stats.Counter // commands and messages in the log that were passed over
 	Append                   stats.Histogram
 	Sync                     stats.Histogram
@@ -134,9 +132,12 @@ type Shard struct {
 	node  *raftlog.Node
 	Stats Stats
 
-	folders map[entry.Kind][]CommandView
-	records []Watcher // among the views
-	looks   sync.Pool // of *seen
+	folders   map[entry.Kind][]CommandView
+	records   []Watcher   // among the views
+	batched   []BatchView // among records
+	unbatched []Watcher   // the rest of them
+	admitters []Admitter  // the last one is Options.Queues
+	looks     sync.Pool   // of *seen
 
 	state sync.RWMutex // guards the views
 
@@ -174,18 +175,8 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	o.ensureDefaults()
 	s := &Shard{opts: o, folders: map[entry.Kind][]CommandView{}, tailWake: make(chan struct{}, 1), wrote: make(chan struct{}, 1), closed: make(chan struct{})}
 	s.checkpoint.needed = make([]atomic.Int64, len(o.Views))
-	for _, v := range s.views() {
-		if c, ok := v.(CommandView); ok {
-			for _, k := range c.Commands() {
-				s.folders[k] = append(s.folders[k], c)
-			}
-		}
-	}
-	for _, v := range o.Views {
-		if r, ok := v.(RecordView); ok {
-			s.records = append(s.records, r.(Watcher)) // one that does not say what it watches must not be passed over
-		}
-	}
+	s.tail.admission = Admission{Now: o.Now, Log: o.Log, shard: s}
+	s.sortViews()
 	rec, err := s.open()
 	if errors.Is(err, syscall.EROFS) {
 		err = fmt.Errorf("it has to be made or mended, but its file system is read-only; nothing was changed: make it writable (mount -o remount,rw), then start again: %w", err)
@@ -201,6 +192,30 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	return s, rec, nil
 }
 
+// sortViews notes which views want what.
+func (s *Shard) sortViews() {
+	for _, v := range s.views() {
+		if c, ok := v.(CommandView); ok {
+			for _, k := range c.Commands() {
+				s.folders[k] = append(s.folders[k], c)
+			}
+		}
+	}
+	for _, v := range s.opts.Views {
+		if a, ok := v.(Admitter); ok {
+			s.admitters = append(s.admitters, a)
+		}
+		switch v := v.(type) {
+		case BatchView:
+			s.records, s.batched = append(s.records, v), append(s.batched, v)
+		case RecordView:
+			w := v.(Watcher) // one that does not say what it watches must not be passed over
+			s.records, s.unbatched = append(s.records, w), append(s.unbatched, w)
+		}
+	}
+	s.admitters = append(s.admitters, s.opts.Queues)
+}
+
 // watchStore ends the shard when the store of the views takes nothing more, be it idle.
 func (s *Shard) watchStore() {
 	select {
@@ -213,9 +228,6 @@ func (s *Shard) watchStore() {
 // views are all views, in the order of folding.
 func (s *Shard) views() []View {
 	all := append([]View{s.opts.Queues}, s.opts.Views...)
-	if s.opts.Windows != nil {
-		all = append(all, s.opts.Windows)
-	}
 	if s.opts.Keys != nil {
 		all = append(all, s.opts.Keys)
 	}

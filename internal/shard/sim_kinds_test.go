@@ -203,7 +203,7 @@ func (c *simCommands) requireAll(t *testing.T) {
 	r := w.nodes[1].r
 	defer r.Close()
 	have := map[string]bool{}
-	for _, v := range append(r.views(), r.queues, r.windows, r.keys) {
+	for _, v := range append(r.views(), r.queues, r.keys) {
 		have[path.Base(reflect.TypeOf(v).Elem().PkgPath())] = true
 		require.Implements(t, (*shard.Restorer)(nil), v, "what it has would be gone with a damaged store")
 	}

@@ -39,14 +39,14 @@ func (c *simCommands) sendLight(n *node) {
 	}
 	at := strings.Index(string(b.Records), offsets)
 	for i, q := range queues {
-		b.Alsos = append(b.Alsos, shard.Also{Target: q, At: int32(at + i*(message.LightOffset+1))})
+		b.Claims = append(b.Claims, q.Claim(0, at+i*(message.LightOffset+1)))
 	}
 	b.Done = func(b *shard.Batch) {
 		if b.Err != nil || b.Msgs[0].Gone {
 			return
 		}
 		for i, name := range names {
-			c.lights = append(c.lights, inLight{name, b.Records[b.Alsos[i].At:][:message.LightOffset], b.Position(0)})
+			c.lights = append(c.lights, inLight{name, b.Records[b.Claims[i].At:][:message.LightOffset], b.Position(0)})
 		}
 	}
 	n.r.Submit(b)

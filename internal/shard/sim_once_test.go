@@ -114,23 +114,26 @@ func (o *simOnce) add(r *replica, b *shard.Batch, key string) {
 		BornHost: netip.MustParseAddrPort("10.0.0.1:1"), StoreHost: netip.MustParseAddrPort("10.0.0.2:2"),
 	})
 	window := r.windows.Of([]byte("D"))
-	once := shard.Once{Window: window, Hash: dedup.Hash([]byte(key)), Msg: int32(len(b.Msgs)), Queue: q, KeyAt: int32(len(b.Records) - len(key) - 1), KeyLen: int32(len(key))}
-	once.Unchecked = o.byWindow && !slices.ContainsFunc(window.Find(nil, once.Hash, r.LeadingTerm()), func(a shard.Alike) bool { return a.Batch == nil })
+	claim := window.Claim(len(b.Msgs), dedup.Hash([]byte(key)), len(b.Records)-len(key)-1, len(key))
+	if o.byWindow && !slices.ContainsFunc(window.Find(nil, claim.Value, r.LeadingTerm()), func(a dedup.Alike) bool { return a.Batch == nil }) {
+		claim.Len = 0
+	}
 	b.Epoch = r.windows.Epoch()
 	if o.w.rng.IntN(10) == 0 {
 		b.Epoch = 0 // folded by name, as after a change of topics
 	}
-	b.Onces = append(b.Onces, once)
+	b.Claims = append(b.Claims, claim)
 	b.Msgs = append(b.Msgs, shard.Msg{
 		Target: r.queues.Topic([]byte("D")).Queues[q], Start: int32(start), Size: int32(len(b.Records) - start),
 		TimeAt: int32(message.StoreTimeAt(b.Records[start:])),
 	})
+	indexKey(b, "D", key)
 }
 
 func (o *simOnce) ack(b *shard.Batch, keys []string) {
 	for i, key := range keys {
 		at := place{queue: queueOf(b, i), offset: b.Msgs[i].Offset, pos: b.Position(i)}
-		if d, ok := b.Duplicate(i); ok {
+		if d, ok := b.Omitted(i); ok {
 			at.queue = d.Queue
 			if d.Offset != at.offset || d.Position != at.pos {
 				o.wrong = fmt.Errorf("%w: %s: %+v and %+v", errTwice, key, d, at)

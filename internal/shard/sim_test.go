@@ -251,7 +251,6 @@ func (w *world) propose(n *node) {
 		w.sent++
 		body := fmt.Sprintf("%c%d %s", 'a'+w.sent%5, w.sent, string(make([]byte, w.rng.IntN(300))))
 		if n.r.add(b, "T", q, body) {
-			b.Keys = append(b.Keys, shard.Key{Hash: keyOf(body), Msg: int32(len(b.Msgs) - 1)})
 			bodies = append(bodies, body)
 		}
 	}

@@ -13,19 +13,18 @@ import (
 
 // tail is what the holder works with.
 type tail struct {
-	batches  []*Batch // taken, being processed
-	spare    []*Batch
-	groups   []group
-	inflight []flight // proposed, still to be committed, in the order of their index
-	slowness time.Duration
-	lazy     bool // nothing of what is being proposed needs a sync
-	watched  bool // somebody wants to be told when the holder is stuck
-	failed   bool
-	read     []byte  // of entries that are folded from the log
-	record   Record  // that is being folded: the views would make each one escape
-	alike    []Alike // messages with a hash
-	compared []byte  // the record of one of them
-	touched  uint32  // see Window.Touch
+	batches   []*Batch // taken, being processed
+	spare     []*Batch
+	groups    []group
+	proposals []proposal // proposed, still to be committed, in the order of their index
+	slowness  time.Duration
+	lazy      bool // nothing of what is being proposed needs a sync
+	watched   bool // somebody wants to be told when the holder is stuck
+	failed    bool
+	read      []byte // of entries that are folded from the log
+	record    Record // that is being folded: the views would make each one escape
+	admission Admission
+	compared  seen // see compareFolds
 }
 
 // group is a run of batches that share a frame.
@@ -35,8 +34,8 @@ type group struct {
 	size     int // of the frame
 }
 
-// flight is a proposed frame and the batches in it.
-type flight struct {
+// proposal is a proposed frame and the batches in it.
+type proposal struct {
 	index, term uint64
 	time        int64
 	batches     []*Batch
@@ -49,7 +48,7 @@ func (s *Shard) maxFrame() int {
 }
 
 // maxRound bounds the batches that are written together. Half a ring takes them with their headers, and with what frames leave empty at the ends of
-// segments: once less than a frame, or, where segments are small, as much as there is in them.
+// segments: less than one frame, or, where segments are small, as much as there is in them.
 func (s *Shard) maxRound() int {
 	half := s.opts.RingBytes / 2
 	if s.opts.SegmentBytes < int64(half) {
@@ -73,7 +72,7 @@ const patience = 5
 // Submit gives a batch to the tail. Its Done is called in any case.
 func (s *Shard) Submit(b *Batch) { s.submit(b, true) }
 
-// Put gives a batch to the tail that is processed with the caller's next one, which has to follow at once.
+// Put gives a batch to the tail that is processed with the caller's next one, which has to follow immediately.
 func (s *Shard) Put(b *Batch) {
 	s.mu.Lock()
 	if s.accept(b) {
@@ -275,17 +274,17 @@ func (s *Shard) process(batches []*Batch) {
 		s.refuse(batches, s.Failure())
 		return
 	}
-	if batches = s.admit(s.possible(batches)); len(batches) > 0 {
+	if batches = s.fitting(s.possible(batches)); len(batches) > 0 {
 		if err := s.mayPropose(); err != nil {
 			s.refuse(batches, err)
 		} else {
-			s.propose(s.sift(batches))
+			s.propose(s.admit(batches))
 		}
 		defer func() { s.Stats.Append.Observe(clock() - start) }()
 	}
 	if err := s.node.Pump(); err != nil {
 		s.failTail(err)
-		s.failFlights(s.Failure())
+		s.failProposals(s.Failure())
 		return
 	}
 	s.tail.lazy = false
@@ -306,11 +305,11 @@ func (s *Shard) refuse(batches []*Batch, err error) {
 	}
 }
 
-func (s *Shard) failFlights(err error) {
-	for _, f := range s.tail.inflight {
+func (s *Shard) failProposals(err error) {
+	for _, f := range s.tail.proposals {
 		s.refuse(f.batches, err)
 	}
-	s.tail.inflight = s.tail.inflight[:0]
+	s.tail.proposals = s.tail.proposals[:0]
 }
 
 // noteLeading tells everybody whether this replica leads now, and since which term.

@@ -18,11 +18,11 @@ type At struct {
 // address, so that the same log gives the same view everywhere. Fold and
 // Checkpoint are called under the state lock by one goroutine at a time.
 type View interface {
-	// Load restores the view from the last checkpoint. It is called once, before anything else.
+	// Load restores the view from the last checkpoint. It is called before anything else.
 	Load(s *kv.Store) error
 	// Checkpoint takes down what changed since the last call, without copying more
 	// than it must, and returns the function that writes it. That function runs in
-	// the background, beside later folds; done is called once its batch is durable.
+	// the background, beside later folds; done is called when its batch is durable.
 	Checkpoint() (write func(*kv.Batch), done func())
 }
 
@@ -51,14 +51,23 @@ type Watcher interface {
 	Watches(topic []byte) bool
 }
 
-// QueueView is the view that all messages are indexed by.
+// BatchView is a watcher that can fold the leader's batches from their claims, without parsing records.
+type BatchView interface {
+	Watcher
+	Comparer
+	// FoldBatch folds a batch that was admitted in a term. If it returns false, FoldRecord is called with its records.
+	FoldBatch(at At, term uint64, b *Batch) (done bool)
+}
+
+// QueueView is the view that all messages are indexed by. Its Admit sets [Msg.Offset].
 type QueueView interface {
 	RecordView
+	Admitter
 	// Target is a queue as FoldRecord would find it, or nil.
 	Target(topic []byte, queueID int32) Target
 	// Start is the position before which retention gave up the log.
 	Start() message.Position
-	// Lost says that messages are missing at this place of the log: queues go on where the next ones say, once for each loss.
+	// Lost says that messages are missing at this place of the log: queues go on where the next ones say, after each loss.
 	Lost()
 	// Refold has the index made anew from messages in the log, although the view knows topics and queues already, as they were when the log had come to a
 	// place. Settle is called there, and says where queues end that have no messages in the log any more.

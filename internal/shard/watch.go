@@ -44,7 +44,7 @@ func (s *Shard) beginRound() time.Duration {
 
 func (s *Shard) endRound() { s.watch.since.Store(0) }
 
-// takeStuck returns whom to tell that the holder is stuck, once; nil: nobody.
+// takeStuck returns and forgets whom to tell that the holder is stuck; nil: nobody.
 func (s *Shard) takeStuck() (stuck func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

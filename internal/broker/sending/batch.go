@@ -30,13 +30,13 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 		Topic: d.name, QueueID: queueID, SysFlag: p.sysFlag(r, d), ReconsumeTimes: r.Reconsumed,
 		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost,
 	}
-	keys, onces, alsos := len(b.Keys), len(b.Onces), len(b.Alsos)
+	keys, claims := len(b.Keys), len(b.Claims)
 	err := p.addMembers(r, &rec, d, d.queues.Queues[queueID])
 	if size := len(b.Records) - records; err == nil && size > p.store.Shard.MaxBatch() {
 		err = refusal.New(refusal.MessageIllegal, "the batch has %d bytes as it would be stored, the limit is %d (ring-bytes / 8)", size, p.store.Shard.MaxBatch())
 	}
 	if err != nil || len(b.Msgs) == msgs {
-		b.Msgs, b.Records, b.Keys, b.Onces, b.Alsos = b.Msgs[:msgs], b.Records[:records], b.Keys[:keys], b.Onces[:onces], b.Alsos[:alsos]
+		b.Msgs, b.Records, b.Keys, b.Claims = b.Msgs[:msgs], b.Records[:records], b.Keys[:keys], b.Claims[:claims]
 		if err == nil {
 			err = refusal.New(refusal.MessageIllegal, "the batch has no message in it")
 		}
@@ -104,7 +104,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {
 			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-			p.once(d, dst, unique, d.keys.Bare(b.Keys[keys].Hash), at, rec.QueueID, traits, false)
+			p.once(d, dst, unique, d.keys.Bare(b.Keys[keys].Hash), at, traits, false)
 		}
 	}
 	return badMember(members.Len()+1, members.Err())

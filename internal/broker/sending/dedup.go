@@ -1,7 +1,6 @@
 package sending
 
 import (
-	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/message"
 )
@@ -15,7 +14,7 @@ import (
 
 // once has the tail store the newest message of the batch once, if its topic has a window and it counts there. The record is
 // complete: record[props:] are its properties. unique is the unique key in it, with its hash.
-func (p *Pass) once(d *destination, record, unique []byte, hash uint64, props int, queueID int32, traits dedup.Traits, unchecked bool) {
+func (p *Pass) once(d *destination, record, unique []byte, hash uint64, props int, traits dedup.Traits, unchecked bool) {
 	if !traits.Counts() {
 		return
 	}
@@ -26,8 +25,9 @@ func (p *Pass) once(d *destination, record, unique []byte, hash uint64, props in
 		}
 		hash = dedup.Hash(key)
 	}
-	p.tx.Batch.Onces = append(p.tx.Batch.Onces, shard.Once{
-		Window: d.window, Hash: hash, Msg: int32(len(p.tx.Batch.Msgs) - 1), Queue: queueID, Unchecked: unchecked,
-		KeyAt: int32(cap(record) - cap(key)), KeyLen: int32(len(key)), // both end where their memory ends
-	})
+	if unchecked {
+		key = key[:0]
+	}
+	b, keyAt := p.tx.Batch, cap(record)-cap(key) // both end where their memory ends
+	b.Claims = append(b.Claims, d.window.Claim(len(b.Msgs)-1, hash, keyAt, len(key)))
 }

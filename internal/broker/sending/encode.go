@@ -69,7 +69,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	b.Keys = index(b.Keys, len(b.Msgs)-1, target.keys, unique, dst[props+info.keysAt:props+info.keysAt+info.keysLen])
 	if d.window != nil && !park.half {
 		traits := dedup.Traits{Parked: park.on(), Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-		p.once(d, dst, unique, target.keys.Bare(b.Keys[keys].Hash), props, queueID, traits, r.Arrived)
+		p.once(d, dst, unique, target.keys.Bare(b.Keys[keys].Hash), props, traits, r.Arrived)
 	}
 	sent := Ticket{first: len(b.Msgs) - 1, count: 1, queue: queueID, keyAt: int32(keyAt), keyLen: int32(keyLen), to: d}
 	if info.delay == 0 { // levels are not recalled, and half messages are due at no time

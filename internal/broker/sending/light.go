@@ -7,7 +7,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -77,7 +76,7 @@ func appendOffsets(dst []byte, props int, lights []*queue.Queue) (out []byte, at
 func (p *Pass) also(lights []*queue.Queue, at int) {
 	for i, q := range lights {
 		if q != nil {
-			p.tx.Batch.Alsos = append(p.tx.Batch.Alsos, shard.Also{Target: q, Msg: int32(len(p.tx.Batch.Msgs)), At: int32(at + i*(message.LightOffset+1))})
+			p.tx.Batch.Claims = append(p.tx.Batch.Claims, q.Claim(len(p.tx.Batch.Msgs), at+i*(message.LightOffset+1)))
 		}
 	}
 }

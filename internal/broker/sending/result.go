@@ -50,7 +50,7 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 		sent.Positions = append(sent.Positions, batch.Position(t.first+i))
 	}
 	parked := sent.Positions[0]
-	if d, ok := batch.Duplicate(t.first); ok {
+	if d, ok := batch.Omitted(t.first); ok {
 		sent.Queue, parked = d.Queue, -1 // the original may be due at another time
 	}
 	if t.due != 0 {

@@ -14,7 +14,7 @@ type arrivals struct {
 type arrival struct {
 	hash  uint64
 	batch *shard.Batch
-	once  int32 // in batch.Onces
+	msg   int32 // in batch
 }
 
 // next is the number of the next one, if there are any.
@@ -50,28 +50,20 @@ func (a *arrivals) take(term uint64) int64 {
 	return a.from + int64(a.head-1)
 }
 
-// Enter implements shard.Window.
-func (w *Window) Enter(hash, term uint64, b *shard.Batch, once int32) {
+// enter notes that a message of a batch is on its way.
+func (w *Window) enter(hash, term uint64, b *shard.Batch, msg int32) {
 	w.arrivals.begin(term, w.end)
-	number := w.arrivals.add(arrival{hash, b, once})
+	number := w.arrivals.add(arrival{hash, b, msg})
 	if number%blockItems == 0 {
 		w.span()
 	}
 	w.index.add(hash, number/blockItems)
 }
 
-// Withdraw implements shard.Window. What the index has of the message is of no use, and does no harm.
-func (w *Window) Withdraw() {
+// withdraw takes the newest of those on their way back. What the index has of the message is of no use, and does no harm.
+func (w *Window) withdraw() {
 	if n := len(w.arrivals.list) - 1; n >= w.arrivals.head {
 		w.arrivals.list[n] = arrival{}
 		w.arrivals.list = w.arrivals.list[:n]
 	}
-}
-
-// Dismiss implements shard.Window.
-func (w *Window) Dismiss(term uint64) { w.arrivals.take(term) }
-
-// Append implements shard.Window.
-func (w *Window) Append(hash, term uint64, at shard.At) {
-	w.append(hash, at, w.arrivals.take(term))
 }

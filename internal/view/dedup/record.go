@@ -59,16 +59,19 @@ func (o *origin) counts(r *message.Record) bool {
 	return t.Counts()
 }
 
-// First implements shard.Window.
-func (w *Window) First(record, key []byte, now int64) (shard.First, bool) {
+// match says whether a record was sent to the window's topic with a key, what its sender is told, and its store time (ms).
+func (w *Window) match(record, key []byte) (place shard.Place, stamp int64, ok bool) {
 	var r message.Record
 	if _, err := r.Parse(record); err != nil {
-		return shard.First{}, false
+		return place, 0, false
 	}
 	o := originOf(&r)
 	has, _ := message.Property(r.Properties, w.settings.Property)
-	if string(o.topic) != w.topic || !bytes.Equal(has, key) || w.over(&r, now) {
-		return shard.First{}, false
-	}
-	return shard.First{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, true
+	return shard.Place{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, r.StoreTime, string(o.topic) == w.topic && bytes.Equal(has, key)
+}
+
+// holds is match for a stored record, which has to be in the window at a time (ms).
+func (w *Window) holds(record, key []byte, now int64) (shard.Place, bool) {
+	place, stamp, ok := w.match(record, key)
+	return place, ok && !w.over(place.Position, stamp, now)
 }

@@ -17,11 +17,11 @@ type Age func(at message.Position, stamp int64) int64
 // SetAge has ages told by f instead of the stamps. It is called before the view is used.
 func (v *View) SetAge(f Age) { v.age = f }
 
-// over says whether the time of a message in the window is over; now is in ms.
-func (w *Window) over(r *message.Record, now int64) bool {
-	age := now - r.StoreTime
+// over says whether the time of a message in the window is over; stamp and now are in ms.
+func (w *Window) over(at message.Position, stamp, now int64) bool {
+	age := now - stamp
 	if f := w.view.age; f != nil {
-		age = f(r.Position, r.StoreTime)
+		age = f(at, stamp)
 	}
 	return age >= w.settings.Time.Milliseconds()
 }

@@ -18,6 +18,10 @@ type View struct {
 
 	changed map[string]struct{} // topics whose row is to be written
 	dropped []uint64            // windows whose blocks are to be removed
+
+	// Of the tail's holder.
+	alike   []Alike
+	touched uint32 // keeps the loads of index.touch from being optimized away
 }
 
 // New makes a view without windows.
@@ -28,7 +32,7 @@ func New() *View {
 // Of is the window of a topic; nil when it has none. The name may alias anything.
 func (v *View) Of(topic []byte) *Window { return v.windows[string(topic)] }
 
-// Epoch implements shard.WindowView.
+// Epoch changes when a topic gets a window or loses one. It is for shard.Batch.Epoch.
 func (v *View) Epoch() uint64 { return v.epoch }
 
 // Usage is what all windows have: messages, bytes of memory, and how many messages there may be.
@@ -115,16 +119,25 @@ func (v *View) Watches(topic []byte) bool {
 
 // FoldRecord implements shard.RecordView.
 func (v *View) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
-	if !v.Watches(r.Topic) {
-		return true, nil
-	}
-	o := originOf(&r.Record)
-	w := v.windows[string(o.topic)]
-	if w == nil || !o.counts(&r.Record) {
-		return true, nil
-	}
-	if key, _ := message.Property(r.Properties, w.settings.Property); len(key) > 0 {
-		w.append(Hash(key), at, -1)
+	if w, hash := v.windowOf(&r.Record); w != nil {
+		w.append(hash, at, -1)
 	}
 	return true, nil
+}
+
+// windowOf is the window that a record counts in, or nil, and the hash of its key.
+func (v *View) windowOf(r *message.Record) (*Window, uint64) {
+	if !v.Watches(r.Topic) {
+		return nil, 0
+	}
+	o := originOf(r)
+	w := v.windows[string(o.topic)]
+	if w == nil || !o.counts(r) {
+		return nil, 0
+	}
+	key, _ := message.Property(r.Properties, w.settings.Property)
+	if len(key) == 0 {
+		return nil, 0
+	}
+	return w, Hash(key)
 }

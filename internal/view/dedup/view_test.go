@@ -170,16 +170,16 @@ func TestWhatIsOnItsWayIsFoundToo(t *testing.T) {
 			switch n := rng.IntN(100); {
 			case n < 48:
 				hash := mixed(rng.IntN(3000))
-				w.Enter(hash, term, nil, int32(len(coming)))
+				w.enter(hash, term, nil, int32(len(coming)))
 				coming = append(coming, hash)
 			case n < 90 && len(coming) > 0:
-				w.Append(coming[0], term, at)
+				w.append(coming[0], at, w.arrivals.take(term))
 				folded, coming = append(folded, coming[0]), coming[1:]
 			case n < 92 && len(coming) > 0:
-				w.Dismiss(term)
+				w.arrivals.take(term)
 				coming = coming[1:]
 			case n < 94 && len(coming) > 0:
-				w.Withdraw()
+				w.withdraw()
 				coming = coming[:len(coming)-1]
 			case n < 95: // folded by name
 				hash := mixed(rng.IntN(3000))
@@ -262,18 +262,18 @@ func TestWhatCounts(t *testing.T) {
 				return
 			}
 			require.Equal(t, []message.Position{99}, find(w, Hash([]byte("k"))))
-			first, ok := w.First(c.record, []byte("k"), 1000+59_999)
+			first, ok := w.holds(c.record, []byte("k"), 1000+59_999)
 			require.True(t, ok)
 			queue := int32(3)
 			if name == "delayed" || name == "timed" {
 				queue = 5
 			}
-			require.Equal(t, shard.First{Position: 99, Offset: 7, Queue: queue}, first)
-			_, ok = w.First(c.record, []byte("k"), 1000+60_000)
+			require.Equal(t, shard.Place{Position: 99, Offset: 7, Queue: queue}, first)
+			_, ok = w.holds(c.record, []byte("k"), 1000+60_000)
 			require.False(t, ok, "it was too long ago")
-			_, ok = w.First(c.record, []byte("l"), 1000)
+			_, ok = w.holds(c.record, []byte("l"), 1000)
 			require.False(t, ok, "it is another key")
-			_, ok = w.First(c.record[:20], []byte("k"), 1000)
+			_, ok = w.holds(c.record[:20], []byte("k"), 1000)
 			require.False(t, ok)
 		})
 	}
@@ -409,7 +409,7 @@ func BenchmarkWindow(b *testing.B) {
 			v := New()
 			fold(b, v, putTopic("T", AttributeMode, "unique-key", AttributeTime, "1h", AttributeCount, fmt.Sprint(count)))
 			w := v.Of([]byte("T"))
-			var alike []shard.Alike
+			var alike []Alike
 			var key [8]byte
 			at := shard.At{Time: 1}
 			once := func() {
@@ -419,8 +419,8 @@ func BenchmarkWindow(b *testing.B) {
 				if alike = w.Find(alike[:0], hash, 1); len(alike) > 0 {
 					b.Fatal("found")
 				}
-				w.Enter(hash, 1, nil, 0)
-				w.Append(hash, 1, at)
+				w.enter(hash, 1, nil, 0)
+				w.append(hash, at, w.arrivals.take(1))
 			}
 			for range 2 * count {
 				once()

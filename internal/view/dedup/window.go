@@ -23,7 +23,7 @@ type block struct {
 	last  int64 // the window's time at the newest, ms
 }
 
-// Window is the newest messages of a topic, numbered in the order of the log. It implements shard.Window.
+// Window is the newest messages of a topic, numbered in the order of the log.
 type Window struct {
 	view     *View
 	topic    string
@@ -57,11 +57,16 @@ func (w *Window) at(number int64) *item {
 	return &w.blocks[number/blockItems-w.first/blockItems].items[number%blockItems]
 }
 
-// Touch implements shard.Window.
-func (w *Window) Touch(hash uint64) uint32 { return w.index.touch(hash) }
+// Alike is a message that another may be a duplicate of, for their keys have one hash.
+type Alike struct {
+	Number   int64            // in its window
+	Position message.Position // of its record, if that is folded
+	Batch    *shard.Batch     // that it is on its way in, else nil
+	Msg      int32            // its number there
+}
 
-// Find implements shard.Window.
-func (w *Window) Find(dst []shard.Alike, hash, term uint64) []shard.Alike {
+// Find appends the messages whose keys have a hash: a few at the most, and as a rule none. Tail's holder only.
+func (w *Window) Find(dst []Alike, hash, term uint64) []Alike {
 	w.arrivals.begin(term, w.end)
 	limit, last := len(dst)+maxAlike, int64(-1)
 	w.index.each(hash, func(no int64) bool {
@@ -74,8 +79,8 @@ func (w *Window) Find(dst []shard.Alike, hash, term uint64) []shard.Alike {
 }
 
 // alike appends the messages of a block that have a hash.
-func (w *Window) alike(dst []shard.Alike, hash uint64, no int64, limit int) []shard.Alike {
-	add := func(a shard.Alike) {
+func (w *Window) alike(dst []Alike, hash uint64, no int64, limit int) []Alike {
+	add := func(a Alike) {
 		switch found := dst[limit-maxAlike:]; {
 		case slices.Contains(found, a):
 		case len(found) < maxAlike:
@@ -88,19 +93,19 @@ func (w *Window) alike(dst []shard.Alike, hash uint64, no int64, limit int) []sh
 	}
 	for number := max(no*blockItems, w.first, w.end-int64(w.settings.Count)); number < min((no+1)*blockItems, w.end); number++ {
 		if i := w.at(number); i.hash == hash && i.pos >= w.start {
-			add(shard.Alike{Number: number, Position: i.pos})
+			add(Alike{Number: number, Position: i.pos})
 		}
 	}
 	a := &w.arrivals
 	for number := max(no*blockItems, a.from+int64(a.head)); number < min((no+1)*blockItems, a.next()); number++ {
 		if n := &a.list[number-a.from]; n.hash == hash {
-			add(shard.Alike{Number: w.end + number - a.from - int64(a.head), Batch: n.batch, Once: n.once})
+			add(Alike{Number: w.end + number - a.from - int64(a.head), Batch: n.batch, Msg: n.msg})
 		}
 	}
 	return dst
 }
 
-func byNumber(x, y shard.Alike) int { return cmp.Compare(x.Number, y.Number) }
+func byNumber(x, y Alike) int { return cmp.Compare(x.Number, y.Number) }
 
 // span tells the index which blocks count.
 func (w *Window) span() {

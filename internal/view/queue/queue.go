@@ -65,18 +65,6 @@ func (q *Queue) End() message.QueueOffset { return q.end }
 // Bytes is the size of the messages that came since the process began: for rates.
 func (q *Queue) Bytes() int64 { return q.bytes }
 
-// Assign implements shard.Target.
-func (q *Queue) Assign(term uint64) message.QueueOffset {
-	if q.term != term {
-		q.term, q.next = term, q.end
-	}
-	q.next++
-	return q.next - 1
-}
-
-// Rewind implements shard.Target.
-func (q *Queue) Rewind(off message.QueueOffset) { q.next = off }
-
 // Append implements shard.Target.
 func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag int32) bool {
 	if q.topic.gone || off != q.end && !q.leap(off, pos) {

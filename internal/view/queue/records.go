@@ -47,3 +47,13 @@ func (f *Records) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 	}
 	return true, nil
 }
+
+// Agrees implements shard.Comparer.
+func (f *Records) Agrees(b *shard.Batch, i int, r *shard.Record) bool {
+	if b.Msgs[i].Watched || !f.Watches(r.Topic) {
+		return true
+	}
+	names, _ := message.Property(r.Properties, message.PropertyMultiDispatch)
+	offsets, _ := message.Property(r.Properties, message.PropertyMultiQueueOffset)
+	return len(names) == 0 || len(offsets) == 0
+}

@@ -1,0 +1,3 @@
+package shard
+
+func init() { invariants = true }

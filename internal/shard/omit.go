@@ -1,0 +1,95 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Place is where a sender is told that its message is.
+type Place struct {
+	Position message.Position
+	Offset   message.QueueOffset
+	Queue    int32
+}
+
+// Substitute is an earlier message that stands for one that is left out.
+type Substitute struct {
+	Place
+	// Batch and Msg name it while it is not committed. The shard finds its position and offset then.
+	Batch *Batch
+	Msg   int32
+}
+
+// omission is a message that is left out.
+type omission struct {
+	msg int32
+	cut int32 // bytes that are left out up to here, with this one
+	by  Substitute
+}
+
+// Omit leaves message i out of the log. The batch is not done before the substitute is committed. For an [Admitter], in the order of the messages.
+func (b *Batch) Omit(i int32, by Substitute) {
+	m := &b.Msgs[i]
+	m.Omitted = true
+	b.omitted = append(b.omitted, omission{msg: i, cut: int32(b.cut()) + m.Size, by: by})
+}
+
+// Omitted says whether message i was left out, and where its substitute is. REQUIRES: the batch is done.
+func (b *Batch) Omitted(i int) (Place, bool) {
+	if !b.Msgs[i].Omitted {
+		return Place{}, false
+	}
+	k, _ := b.omissionAt(i)
+	return b.omitted[k].by.Place, true
+}
+
+// omissionAt finds the first omission that is not before message i.
+func (b *Batch) omissionAt(i int) (at int, found bool) {
+	return slices.BinarySearchFunc(b.omitted, int32(i), func(o omission, i int32) int { return int(o.msg - i) })
+}
+
+// Position is where the record of message i, or its substitute, is in the log. REQUIRES: the batch is done, or being folded.
+func (b *Batch) Position(i int) message.Position {
+	start := message.Position(b.Msgs[i].Start)
+	if len(b.omitted) == 0 {
+		return b.Base + start
+	}
+	k, found := b.omissionAt(i)
+	if found {
+		return b.omitted[k].by.Position
+	}
+	if k > 0 {
+		start -= message.Position(b.omitted[k-1].cut)
+	}
+	return b.Base + start
+}
+
+// cut is how many bytes of the records are left out.
+func (b *Batch) cut() int {
+	if n := len(b.omitted); n > 0 {
+		return int(b.omitted[n-1].cut)
+	}
+	return 0
+}
+
+// copyRecords copies the records that are to be stored, and returns their size.
+func (b *Batch) copyRecords(dst []byte) int {
+	n, from := 0, int32(0)
+	for i := range b.omitted {
+		m := &b.Msgs[b.omitted[i].msg]
+		n += copy(dst[n:], b.Records[from:m.Start])
+		from = m.Start + m.Size
+	}
+	return n + copy(dst[n:], b.Records[from:])
+}
+
+// locate finds the substitute of omission i. REQUIRES: everything before it is laid out.
+func (b *Batch) locate(i int) {
+	by := &b.omitted[i].by
+	if by.Batch != nil {
+		by.Position, by.Offset = by.Batch.Position(int(by.Msg)), by.Batch.Msgs[by.Msg].Offset
+		by.Batch = nil
+	}
+	b.Msgs[b.omitted[i].msg].Offset = by.Offset
+}
