@@ -14,6 +14,16 @@ type Message struct {
 	raft *raftpb.Message
 	// Frames are the whole frames of the entries, in order.
 	Frames [][]byte
+
+	doubt   uint64  // of the sender, see doubt.id
+	ends    doubt   // from a leader: where that of the receiver ends
+	members entryID // in an election: the committed entry that made the sender's members
+}
+
+// isVote says whether the message belongs to an election.
+func (m *Message) isVote() bool {
+	kind := m.raft.GetType()
+	return kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp || kind == raftpb.MsgVote || kind == raftpb.MsgVoteResp
 }
 
 // To is the node that the message is for.

@@ -65,14 +65,22 @@ func openState(fs vfs.FS, path string) (*state, error) {
 			return nil, errors.Join(err, f.Close())
 		}
 	}
-	dir, err := fs.OpenDir(fs.PathDir(path))
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open folder of %s: %w", path, err), f.Close())
-	}
-	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
-		return nil, errors.Join(fmt.Errorf("sync folder of %s: %w", path, err), f.Close())
+	if err := syncName(fs, path); err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return s, nil
+}
+
+// syncName makes the name of a file durable.
+func syncName(fs vfs.FS, path string) error {
+	dir, err := fs.OpenDir(fs.PathDir(path))
+	if err != nil {
+		return fmt.Errorf("open folder of %s: %w", path, err)
+	}
+	if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+		return fmt.Errorf("sync folder of %s: %w", path, err)
+	}
+	return nil
 }
 
 func loadState(fs vfs.FS, path string) (*state, error) {
@@ -129,7 +137,7 @@ func (s *state) follow(newest uint64, alone bool, log *slog.Logger) error {
 	}
 	if !alone {
 		return fmt.Errorf("read raft state %s: %w: %s. The log is whole; restore the file from a backup of the last stop, "+
-			"or give this replica an empty folder, so that it gets everything from the others", s.path, ErrState, why)
+			"or replace this replica by a new one with an empty folder, which gets everything from the others", s.path, ErrState, why)
 	}
 	s.term, s.vote = max(newest, s.term), 0
 	if err := s.save(s.term, 0); err != nil && !errors.Is(err, syscall.EROFS) { // the next term is saved before anything is written

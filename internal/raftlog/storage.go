@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"errors"
 	"fmt"
 
 	"go.etcd.io/raft/v3"
@@ -11,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// keep is how many of the newest descriptors stay in memory; older ones are read from the log again.
+// keep is how many of the newest descriptors stay in memory, besides all that are not applied; older ones are read from the log again.
 const keep = 1 << 16
 
 // desc describes an entry: where its frame is.
@@ -22,13 +21,14 @@ type desc struct {
 	kind byte
 }
 
-// storage is raft's view of the commit log (raft.Storage). It belongs to the tail's holder.
+// storage is raft's view of the commit log (raft.Storage). Node.mu guards it.
 type storage struct {
-	log *commitlog.Log
-	st  *state
+	history history
+	st      *state
 	// committed is the last entry that was known to be committed at the start: the base of what raft knows.
 	committed uint64
-	voters    []uint64
+	members   Members // at the start
+	applied   uint64
 	first     uint64 // index of descs[0]
 	descs     []desc
 	// baseTerm is the term of the entry before first, baseEnd where it ends in the log.
@@ -43,8 +43,8 @@ func (s *storage) last() uint64 { return s.first + uint64(len(s.descs)) - 1 }
 
 // add appends the descriptor of the next entry.
 func (s *storage) add(d desc) {
-	if len(s.descs) >= 2*keep {
-		drop := len(s.descs) - keep
+	if len(s.descs) >= 2*keep && s.applied >= s.first+keep {
+		drop := min(len(s.descs)-keep, int(s.applied-s.first))
 		s.baseTerm, s.baseEnd = s.descs[drop-1].term, s.descs[drop-1].end()
 		s.first += uint64(drop)
 		s.descs = append(s.descs[:0], s.descs[drop:]...)
@@ -74,9 +74,20 @@ func (s *storage) find(index uint64) (desc, bool) {
 	return s.descs[index-s.first], true
 }
 
+// lookup returns the descriptor of any entry. The errors are raft's.
+func (s *storage) lookup(index uint64) (desc, error) {
+	switch {
+	case index < s.first:
+		return s.history.find(index, s.first)
+	case index > s.last():
+		return desc{}, raft.ErrUnavailable
+	}
+	return s.descs[index-s.first], nil
+}
+
 // InitialState implements raft.Storage.
 func (s *storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
-	return &raftpb.HardState{Term: &s.st.term, Vote: &s.st.vote, Commit: &s.committed}, &raftpb.ConfState{Voters: s.voters}, nil
+	return &raftpb.HardState{Term: &s.st.term, Vote: &s.st.vote, Commit: &s.committed}, s.members.confState(), nil
 }
 
 // Entries implements raft.Storage.
@@ -86,17 +97,12 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	n := max(1, min(hi-lo, maxSize/(2*descriptorSize)))
 	out := make([]*raftpb.Entry, 0, n)
-	if lo < s.first {
-		older, err := s.older(lo, min(lo+n, s.first))
-		if err != nil { // raft panics at any other error than this one, after which it asks again later: a read that fails for a moment is no end
-			return nil, raft.ErrCompacted
+	for i := lo; i < lo+n; i++ {
+		d, err := s.lookup(i)
+		if err != nil {
+			return nil, err
 		}
-		for i, d := range older {
-			out = append(out, newEntry(lo+uint64(i), d))
-		}
-	}
-	for i := lo + uint64(len(out)); i < lo+n; i++ {
-		out = append(out, newEntry(i, s.descs[i-s.first]))
+		out = append(out, newEntry(i, d))
 	}
 	return out, nil
 }
@@ -108,40 +114,13 @@ func newEntry(index uint64, d desc) *raftpb.Entry {
 		data        [descriptorSize]byte
 	}{term: d.term, index: index}
 	e.entry.Term, e.entry.Index = &e.term, &e.index
-	if d.kind == commitlog.KindMessages {
+	switch d.kind {
+	case commitlog.KindConfig:
+		e.entry.Type = raftpb.EntryConfChangeV2.Enum()
+	case commitlog.KindMessages:
 		e.entry.Data = appendDescriptor(e.data[:0], d.pos, int(d.size))
 	}
 	return &e.entry
-}
-
-// older reads descriptors of the entries [lo, hi) from the segments.
-func (s *storage) older(lo, hi uint64) ([]desc, error) {
-	var from message.Position = -1
-	for _, seg := range s.log.Segments() {
-		if seg.FirstIndex != 0 && seg.FirstIndex <= lo {
-			from = seg.Start
-		}
-	}
-	if from < 0 {
-		return nil, raft.ErrCompacted
-	}
-	var out []desc
-	err := s.log.Iterate(from, func(f commitlog.Frame) error {
-		if f.Kind != commitlog.KindPad && f.Index >= lo && f.Index < hi {
-			out = append(out, describe(f.Header))
-		}
-		if f.Index+1 >= hi && f.Kind != commitlog.KindPad {
-			return errEnough
-		}
-		return nil
-	})
-	if err != nil && !errors.Is(err, errEnough) {
-		return nil, err
-	}
-	if uint64(len(out)) != hi-lo {
-		return nil, raft.ErrUnavailable
-	}
-	return out, nil
 }
 
 func describe(h commitlog.Header) desc {
@@ -156,17 +135,8 @@ func (s *storage) Term(i uint64) (uint64, error) {
 	if i == s.first-1 {
 		return s.baseTerm, nil
 	}
-	if i < s.first {
-		older, err := s.older(i, i+1)
-		if err != nil {
-			return 0, raft.ErrCompacted
-		}
-		return older[0].term, nil
-	}
-	if i > s.last() {
-		return 0, raft.ErrUnavailable
-	}
-	return s.descs[i-s.first].term, nil
+	d, err := s.lookup(i)
+	return d.term, err
 }
 
 // LastIndex implements raft.Storage.
@@ -176,7 +146,7 @@ func (s *storage) LastIndex() (uint64, error) { return s.last(), nil }
 // know the term of the entry before it; so when the log does not begin at its
 // beginning any more, the oldest entry that a segment holds is that one.
 func (s *storage) FirstIndex() (uint64, error) {
-	switch first := s.log.FirstIndex(); {
+	switch first := s.history.log.FirstIndex(); {
 	case first == 0, first >= s.first:
 		return s.first, nil
 	case first > 1:

@@ -19,6 +19,7 @@ func TestTheClockTicksDuringASync(t *testing.T) {
 	n, _, err := Open(Options{
 		ID: 1, Voters: []uint64{1}, Log: log, FS: fs, StatePath: "raft", Now: func() int64 { return 1 }, Apply: func(Entry) error { return nil },
 		Logger: slog.New(slog.DiscardHandler),
+		Send:   func(Message) {},
 		Sync: func() error {
 			syncing <- struct{}{}
 			<-open

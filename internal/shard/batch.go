@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/raftlog"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -12,7 +13,7 @@ var (
 	// ErrStopped: the shard has failed or was closed; nothing is accepted any more.
 	ErrStopped = errors.New("shard is stopped")
 	// ErrNotLeader: another replica leads.
-	ErrNotLeader = errors.New("shard is not led by this node")
+	ErrNotLeader = raftlog.ErrNotLeader
 	// ErrFull: the disk has no room, or is read-only; the error around it has the cause. Nothing was stored; it may be tried again.
 	ErrFull = errors.New("disk takes no writes")
 	// ErrBusy: too much is under way that is not committed yet.

@@ -48,7 +48,7 @@ func (s *Shard) apply(e raftlog.Entry) error {
 func (s *Shard) takeProposal(e raftlog.Entry) (proposal, bool) {
 	for len(s.tail.proposals) > 0 {
 		f := s.tail.proposals[0]
-		if f.index > e.Index {
+		if f.index > e.Index && f.term >= e.Term { // nothing of an earlier term can follow
 			break
 		}
 		s.tail.proposals = append(s.tail.proposals[:0], s.tail.proposals[1:]...)

@@ -79,7 +79,7 @@ func (s *Shard) mayUseReserve(b *Batch) bool {
 // dropWithoutRoom makes retention's word true although the log has no room for it, as programs without the reserve have left it, and says whether a batch
 // was that. The only replica needs nobody's consent, and the start of its log says afterwards what the entry would have: see followStart.
 func (s *Shard) dropWithoutRoom(b *Batch, cause error) bool {
-	if len(s.opts.Voters) > 1 || len(b.Msgs) > 0 || !vfs.IsNoSpaceError(cause) && !errors.Is(cause, syscall.EDQUOT) {
+	if !s.alone() || len(b.Msgs) > 0 || !vfs.IsNoSpaceError(cause) && !errors.Is(cause, syscall.EDQUOT) {
 		return false
 	}
 	var d entry.DropLog
@@ -122,10 +122,9 @@ func (s *Shard) lead() error {
 	return err
 }
 
-// tick advances raft's clock by one step. REQUIRES: the caller holds the tail.
-func (s *Shard) tick() {
-	if len(s.opts.Voters) > 1 || s.node.Leading() {
-		s.node.Tick()
+// leadAgain is lead after a start without room. REQUIRES: the caller holds the tail.
+func (s *Shard) leadAgain() {
+	if s.node.Leading() {
 		return
 	}
 	if err := s.lead(); err != nil {

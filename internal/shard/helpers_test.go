@@ -74,6 +74,8 @@ type setup struct {
 	checkpoint int64
 	log        io.Writer
 	keys       bool // messages are found by their keys
+	running    bool // by its own goroutines
+	election   int  // shard.Options.ElectionTicks
 	send       func(raftlog.Message)
 	now        func() int64
 }
@@ -92,7 +94,7 @@ func (s setup) open() (*replica, error) {
 	o := shard.Options{
 		FS: s.fs, Dir: "shard", ID: s.id, Voters: s.voters, Durability: s.durability, SegmentBytes: s.segment, RingBytes: 1 << 20,
 		CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(),
-		Manual: true, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
+		Manual: !s.running, ElectionTicks: s.election, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
 		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(cmp.Or(s.log, logTo), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Failed: func(err error) { r.failed = err },
 	}

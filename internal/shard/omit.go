@@ -51,10 +51,15 @@ func (b *Batch) omissionAt(i int) (at int, found bool) {
 
 // Position is where the record of message i, or its substitute, is in the log. REQUIRES: the batch is done, or being folded.
 func (b *Batch) Position(i int) message.Position {
-	start := message.Position(b.Msgs[i].Start)
 	if len(b.omitted) == 0 {
-		return b.Base + start
+		return b.Base + message.Position(b.Msgs[i].Start)
 	}
+	return b.shifted(i)
+}
+
+// shifted is Position in a batch with omissions.
+func (b *Batch) shifted(i int) message.Position {
+	start := message.Position(b.Msgs[i].Start)
 	k, found := b.omissionAt(i)
 	if found {
 		return b.omitted[k].by.Position

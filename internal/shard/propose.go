@@ -68,11 +68,11 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 		return 0, nil
 	}
 	s.split(batches)
-	begin, first := s.log.Tail(), s.node.NextIndex()
+	begin, first, promise := s.log.Tail(), s.node.NextIndex(), s.node.Promise()
 	lazy := true
 	for i := range s.tail.groups {
 		g := &s.tail.groups[i]
-		if err := s.layout(batches[g.from:g.to], g, first+uint64(i), begin); err != nil {
+		if err := s.layout(batches[g.from:g.to], g, first+uint64(i), promise); err != nil {
 			return 0, s.takeBack(batches, begin, err)
 		}
 		for _, b := range batches[g.from:g.to] {
@@ -89,8 +89,9 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 	for _, g := range s.tail.groups {
 		index := s.node.NextIndex()
 		if err := s.node.Propose(g.pos, g.size); err != nil { // the groups before it are on their way
-			return g.from, s.takeBack(batches[g.from:], g.pos, err)
+			return g.from, s.takeBack(batches[g.from:], begin, err)
 		}
+		begin = g.pos + message.Position(g.size) // not where the next one lies: a pad before that has to go too
 		part := batches[g.from:g.to]
 		s.tail.proposals = append(s.tail.proposals, proposal{index: index, term: s.node.Term(), time: part[0].Time, batches: append([]*Batch(nil), part...)})
 	}
@@ -114,7 +115,7 @@ func (s *Shard) split(batches []*Batch) {
 }
 
 // layout stamps the messages of a group and lays its frame into the ring.
-func (s *Shard) layout(batches []*Batch, g *group, index uint64, begin message.Position) error {
+func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message.Position) error {
 	frame, pos, err := s.log.Reserve(g.size)
 	if err != nil {
 		return err
@@ -135,7 +136,7 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, begin message.P
 	}
 	h := commitlog.Header{
 		Kind: commitlog.KindMessages, Count: uint32(count), Term: term, Index: index, Position: pos, Time: now, Size: len(frame),
-		Group: uint32(pos - begin),
+		Group: uint32(pos - promise),
 	}
 	if s.opts.Durability == Async {
 		h.Flags = commitlog.FlagAsync
@@ -195,7 +196,7 @@ func (s *Shard) sync() error {
 
 // syncInline is the sync of the tail's holder: it decides who holds the tail.
 func (s *Shard) syncInline() error {
-	if s.tail.lazy && len(s.opts.Voters) == 1 {
+	if s.tail.lazy && s.alone() {
 		return nil // nobody is told, and nobody else counts on it
 	}
 	start := clock()

@@ -40,7 +40,7 @@ type refold struct {
 // foldAgain makes the store anew and recovers the log. The messages are not affected, whatever the reason is.
 func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	from := s.log.Start()
-	if len(s.opts.Voters) > 1 && from > 0 {
+	if !s.alone() && from > 0 {
 		return rec, fmt.Errorf("%w. The log of this replica has lost its beginning: remove its folder, so that it gets all from the others", why)
 	}
 	s.opts.Log.Warn("the views are folded again from the log: messages are safe, and the start takes longer", "reason", why, "log_begins_at", int64(from),
@@ -49,7 +49,7 @@ func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	if err := r.setAside(errors.Is(why, errUnfit) && s.store != nil && s.store.Applied().Index == 0); err != nil {
 		return rec, err
 	}
-	if len(s.opts.Voters) > 1 { // entries are folded as the others say that they count
+	if !s.alone() { // entries are folded as the others say that they count
 		if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err == nil {
 			err = s.loadAll()
 		}

@@ -3,8 +3,6 @@ package shard
 import (
 	"context"
 	"time"
-
-	"github.com/metaqio/metaq/internal/raftlog"
 )
 
 // Run drives the shard's clock until ctx ends: raft ticks, interval syncs and checkpoints by time.
@@ -13,8 +11,8 @@ func (s *Shard) Run(ctx context.Context) error {
 	defer stop()
 	syncing := make(chan error, 1)
 	go func() { syncing <- s.runSyncs(ctx) }() // which may take long: ticks do not wait for it
-	period := 100 * time.Millisecond           // of raft's clock
-	if len(s.opts.Voters) == 1 {
+	period := tickTime
+	if s.alone() {
 		period = time.Second // nobody else is to be heard
 	}
 	tick := time.NewTicker(period)
@@ -36,12 +34,7 @@ func (s *Shard) Run(ctx context.Context) error {
 			if s.Full() {
 				s.do(s.lookForRoom)
 			}
-			switch {
-			case len(s.opts.Voters) == 1 && !s.Leads():
-				s.do(s.tick) // it may have to begin
-			case s.node.Tick(): // without the tail, whose holder may wait for the disk
-				s.do(func() {}) // what is ready is handled with the next round
-			}
+			s.Tick()
 			last = min(last, s.opts.Now()) // the clock may be set back
 			if s.opts.Now()-last < s.opts.CheckpointInterval.Milliseconds() {
 				continue
@@ -97,29 +90,6 @@ func (s *Shard) wakeSync() {
 		default: // Run has not seen the last one yet, or has ended
 		}
 	}
-}
-
-// Tick advances raft's clock by one step; Campaign makes the replica stand for
-// election; Receive takes a message of another replica. They are for who drives a
-// shard by hand (Options.Manual) or brings messages from the network.
-func (s *Shard) Tick() { s.do(s.tick) }
-
-// Campaign makes the replica stand for election now.
-func (s *Shard) Campaign() {
-	s.do(func() {
-		if err := s.node.Campaign(); err != nil {
-			s.opts.Log.Warn("campaign", "error", err)
-		}
-	})
-}
-
-// Receive takes a message of another replica.
-func (s *Shard) Receive(m raftlog.Message) {
-	s.do(func() {
-		if err := s.node.Step(m); err != nil {
-			s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
-		}
-	})
 }
 
 // Leads says whether this replica led when the tail was last processed. Any goroutine; it does not wait for the tail.

@@ -35,7 +35,7 @@ type Options struct {
 	Dir string // log/, views/ and raft are made in it
 
 	ID     uint64   // of this replica; 1
-	Voters []uint64 // all replicas; just this one
+	Voters []uint64 // the founders, also on replicas that join later; just this one
 
 	Durability   Durability
 	SyncInterval time.Duration // of Async; 200 ms
@@ -60,10 +60,12 @@ type Options struct {
 	Folded func()
 	// Failed is called with the first error that stops the shard. It must not block.
 	Failed func(error)
-	// Send gives messages for other replicas to the network; nil with one voter.
+	// Send gives messages for other replicas to the network, from any goroutine; it must not block or call the shard. Nil: there are none.
 	Send func(raftlog.Message)
 	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.
 	Manual bool
+	// ElectionTicks is the shortest election timeout; 10. With Manual, 0 means that there is none, nor pre-vote and check-quorum.
+	ElectionTicks int
 	// Now is the clock, in ms.
 	Now func() int64
 	Log *slog.Logger
@@ -241,7 +243,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	}
 	s.log, err = commitlog.Open(commitlog.Options{
 		FS: fs, Dir: fs.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes,
-		Prewrite: o.Durability == Sync && !o.Manual, Alone: len(o.Voters) == 1, Log: o.Log,
+		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Log: o.Log,
 	})
 	if err != nil {
 		return rec, err
@@ -251,7 +253,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 		return rec, err
 	}
 	s.tellLost(rec.Gaps)
-	if len(o.Voters) == 1 { // nobody to wait for
+	if s.alone() { // nobody to wait for
 		if err := s.followStart(); err != nil {
 			return rec, err
 		}
@@ -269,13 +271,13 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	ro := raftlog.Options{
 		ID: o.ID, Voters: o.Voters, Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, "raft"),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
-		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, NoCheckQuorum: o.Manual,
+		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks,
 	}
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline
 	}
-	if o.Manual {
-		ro.ElectionTicks, ro.HeartbeatTicks = 1<<20, 1
+	if o.Manual && o.ElectionTicks == 0 {
+		ro.ElectionTicks, ro.NoCheckQuorum = 1<<20, true
 	}
 	s.node, rec, err = raftlog.Open(ro)
 	return rec, err
@@ -332,6 +334,9 @@ func (s *Shard) Close() error {
 	if !failed {
 		s.finish(s.beginCheckpoint)
 		s.checkpoint.writing.Wait()
+	}
+	if !s.alone() {
+		s.finish(s.leaveReplicas)
 	}
 	err := s.checkpoint.err
 	if !failed && err == nil && s.log.Synced() < s.log.Written() { // a checkpoint that is not written does not sync

@@ -88,7 +88,7 @@ func (w *world) now(n *node) int64 { return w.clock + n.skew }
 
 // exit is the end of a process whose shard could not go on. The machine stays up, and with it what the page cache has.
 func (w *world) exit(n *node) error {
-	if w.bad == nil {
+	if w.bad == nil || !errors.Is(n.r.failed, syscall.EIO) && !errors.Is(n.r.failed, syscall.ENOSPC) {
 		return fmt.Errorf("node %d failed: %w", n.id, n.r.failed)
 	}
 	w.bad.seen[badExit]++
@@ -308,7 +308,7 @@ func (w *world) meanwhile(n *node) {
 
 // idle picks a node that does not hang; two do at the most.
 func (w *world) idle() *node {
-	for id := 1 + w.rng.Uint64N(3); ; id = id%3 + 1 {
+	for id := 1 + w.rng.Uint64N(uint64(len(w.nodes))); ; id = id%uint64(len(w.nodes)) + 1 {
 		if n := w.nodes[id]; !n.hangs {
 			return n
 		}

@@ -95,6 +95,10 @@ type world struct {
 	once     *simOnce         // nil: none
 	commands *simCommands     // nil: few
 	bad      *badMachines     // nil: machines do as they should
+	cluster  *simCluster
+
+	durability shard.Durability
+	unanswered int // batches
 }
 
 type node struct {
@@ -122,11 +126,16 @@ func newWorld(seed uint64) *world {
 	return w
 }
 
+func (w *world) ids() []uint64 { return slices.Sorted(maps.Keys(w.nodes)) }
+
 func (w *world) run() error {
-	for id := range uint64(3) {
-		if err := w.start(w.nodes[id+1]); err != nil {
+	for _, id := range w.ids() {
+		if err := w.start(w.nodes[id]); err != nil {
 			return err
 		}
+	}
+	if w.cluster == nil || w.seed%5 > 0 {
+		w.found()
 	}
 	for range w.steps {
 		if err := w.step(); err != nil {
@@ -139,6 +148,16 @@ func (w *world) run() error {
 	return w.settle()
 }
 
+// found has the first node elected before anything goes wrong: a first election needs all voters, which could take most of a history.
+func (w *world) found() {
+	w.nodes[1].r.Campaign()
+	for range 3 {
+		w.drain()
+		w.nodes[1].r.Tick()
+	}
+	w.drain()
+}
+
 func (w *world) start(n *node) error {
 	fs := vfs.FS(n.fs)
 	if w.bad != nil {
@@ -149,6 +168,7 @@ func (w *world) start(n *node) error {
 	}
 	r, err := setup{
 		fs: fs, id: n.id, voters: []uint64{1, 2, 3}, segment: w.segment, checkpoint: 40 << 10, keys: true,
+		durability: w.durability, election: w.cluster.electionTicks(),
 		send: func(m raftlog.Message) { w.flying = append(w.flying, m) },
 		now:  func() int64 { return w.now(n) },
 	}.open()
@@ -166,7 +186,8 @@ func (w *world) start(n *node) error {
 
 // crash ends a node; of what it had not synced, the disk keeps a random part.
 func (w *world) crash(n *node) error {
-	clone := n.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: []int{0, 50, 100}[w.rng.IntN(3)], RNG: w.rng})
+	rng := rand.New(rand.NewPCG(w.rng.Uint64(), 0)) // its own: how often it is asked depends on work in the background
+	clone := n.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: w.cluster.kept(n, []int{0, 50, 100}[w.rng.IntN(3)]), RNG: rng})
 	if n.disk != nil {
 		if err := n.disk.cut(clone); err != nil {
 			return err
@@ -186,7 +207,7 @@ func (w *world) step() error {
 	w.bad.step(w, n)
 	w.txns.step(n)
 	w.commands.send(n)
-	if err := w.once.step(n); err != nil {
+	if err := errors.Join(w.once.step(n), w.cluster.step(n)); err != nil {
 		return err
 	}
 	switch x := w.rng.IntN(1000); {
@@ -199,10 +220,12 @@ func (w *world) step() error {
 		return w.exit(n)
 	case x < 6:
 		return w.crash(n)
-	case x < 16:
+	case x < 16 && w.cluster == nil:
 		n.r.Campaign()
+	case x < 16:
+		w.cut = 0
 	case x < 20:
-		w.cut = w.rng.Uint64N(4)
+		w.cut = w.rng.Uint64N(uint64(len(w.nodes)) + 1)
 	case x < 120:
 		n.r.Tick()
 	case x < 400:
@@ -226,7 +249,7 @@ func (w *world) deliver() error {
 	m := w.flying[i]
 	w.flying = slices.Delete(w.flying, i, i+1)
 	to := w.nodes[m.To()]
-	if w.rng.IntN(100) < 3 || to.r == nil || w.cut != 0 && (m.To() == w.cut || m.From() == w.cut) {
+	if w.rng.IntN(100) < 3 || w.cluster.drops(m) || to.r == nil || w.cut != 0 && (m.To() == w.cut || m.From() == w.cut) {
 		return nil
 	}
 	to.r.Receive(m)
@@ -268,7 +291,9 @@ func (w *world) propose(n *node) {
 			}
 		}
 	}
+	w.unanswered++
 	b.Done = func(b *shard.Batch) {
+		w.unanswered--
 		if b.Err == nil {
 			ack(b)
 		}
@@ -298,7 +323,7 @@ func (w *world) settle() error {
 			}
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(w.nodes)) {
+	for _, id := range w.ids() {
 		if n := w.nodes[id]; n.r == nil {
 			if err := w.start(n); err != nil {
 				return err
@@ -306,41 +331,63 @@ func (w *world) settle() error {
 		}
 	}
 	for round := range 2000 {
-		if round%100 == 0 {
+		if round%100 == 0 && w.cluster == nil {
 			w.nodes[1+uint64(round/100)%3].r.Campaign()
 		}
-		for len(w.flying) > 0 {
-			m := w.flying[0]
-			w.flying = w.flying[1:]
-			w.nodes[m.To()].r.Receive(m)
+		w.drain()
+		if members := w.settled(); members != nil {
+			return w.check(members)
 		}
-		if w.settled() {
-			return w.check()
-		}
-		for _, id := range slices.Sorted(maps.Keys(w.nodes)) {
+		for _, id := range w.ids() {
 			w.nodes[id].r.Tick()
 		}
 	}
-	return fmt.Errorf("replicas do not settle: %d %d %d", w.nodes[1].r.Applied(), w.nodes[2].r.Applied(), w.nodes[3].r.Applied())
+	err := errors.New("replicas do not settle")
+	for _, id := range w.ids() {
+		r := w.nodes[id].r
+		err = errors.Join(err, fmt.Errorf("node %d: %d of %d, %+v", id, r.Applied(), r.Log().Tail(), r.Status()), r.failed)
+	}
+	return err
 }
 
-func (w *world) settled() bool {
-	leaders := 0
-	for _, n := range w.nodes {
-		if n.r.Applied() != w.nodes[1].r.Applied() || n.r.Applied() != n.r.Log().Tail() {
-			return false
-		}
-		if n.r.Leading() {
-			leaders++
+// drain delivers all messages, and the answers to them.
+func (w *world) drain() {
+	for len(w.flying) > 0 {
+		m := w.flying[0]
+		w.flying = w.flying[1:]
+		w.nodes[m.To()].r.Receive(m)
+	}
+}
+
+// settled returns the members when there is one leader, and all have applied its whole log.
+func (w *world) settled() (members []uint64) {
+	leaders := slices.DeleteFunc(w.ids(), func(id uint64) bool { return !w.nodes[id].r.Leading() })
+	if len(leaders) != 1 {
+		return nil
+	}
+	leader := w.nodes[leaders[0]].r
+	members = slices.Concat(leader.Status().Voters, leader.Status().Learners)
+	for _, id := range members {
+		r := w.nodes[id].r
+		if s := r.Status(); r.Applied() != leader.Applied() || r.Applied() != r.Log().Tail() || s.InDoubt || s.Leader != leaders[0] || len(s.Outgoing) > 0 {
+			return nil
 		}
 	}
-	return leaders == 1
+	return members
 }
 
-func (w *world) check() error {
+func (w *world) check(members []uint64) error {
+	for id, n := range w.nodes {
+		if !slices.Contains(members, id) {
+			n.r.Close()
+		}
+	}
+	if w.unanswered != 0 {
+		return fmt.Errorf("%d batches have no answer", w.unanswered)
+	}
 	var logs, views [][]byte
-	for id := range uint64(3) {
-		n := w.nodes[id+1]
+	for _, id := range members {
+		n := w.nodes[id]
 		if err := w.checkAcked(n); err != nil {
 			return fmt.Errorf("node %d: %w", n.id, err)
 		}
@@ -366,10 +413,10 @@ func (w *world) check() error {
 	}
 	for i := range logs {
 		if !slices.Equal(logs[i], logs[0]) {
-			return fmt.Errorf("the log of node %d (%d bytes) differs from that of node 1 (%d bytes) at %d", i+1, len(logs[i]), len(logs[0]), difference(logs[i], logs[0]))
+			return fmt.Errorf("the log of node %d (%d bytes) differs from the first (%d bytes) at %d", members[i], len(logs[i]), len(logs[0]), difference(logs[i], logs[0]))
 		}
 		if !slices.Equal(views[i], views[0]) {
-			return fmt.Errorf("the views of node %d differ from those of node 1", i+1)
+			return fmt.Errorf("the views of node %d differ from the first", members[i])
 		}
 	}
 	return nil

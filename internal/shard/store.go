@@ -73,7 +73,7 @@ func (s *Shard) loadViews() (err error) {
 func (s *Shard) loadAll() error {
 	for _, v := range s.views() {
 		err := v.Load(s.store)
-		if l, ok := v.(Loser); ok && err == nil && len(s.opts.Voters) == 1 {
+		if l, ok := v.(Loser); ok && err == nil && s.alone() {
 			err = l.Lost()
 		}
 		if err == nil {
@@ -120,7 +120,7 @@ var errFound = errors.New("there is one")
 // go on with such a log: others would have counted on what it had.
 func (s *Shard) explainShort(at kv.Applied, err error) error {
 	bad, ok := errors.AsType[*commitlog.CorruptError](err)
-	if !ok || bad.Position >= at.Position || len(s.opts.Voters) > 1 || len(s.log.Segments()) == 0 {
+	if !ok || bad.Position >= at.Position || !s.alone() || len(s.log.Segments()) == 0 {
 		return err
 	}
 	found := commitlog.Walk(s.logDir(), s.opts.FS, bad.Position, func(string, commitlog.Frame) error { return errFound })

@@ -198,7 +198,7 @@ func (s *Shard) runTail() {
 
 // syncsSlowly says whether what waits has to wait for a disk that is slow. REQUIRES: mu held.
 func (s *Shard) syncsSlowly() bool {
-	return s.slow.Load() && (len(s.jobs) > 0 || len(s.opts.Voters) > 1 || slices.ContainsFunc(s.waiting, func(b *Batch) bool { return !b.Lazy }))
+	return s.slow.Load() && (len(s.jobs) > 0 || !s.alone() || slices.ContainsFunc(s.waiting, func(b *Batch) bool { return !b.Lazy }))
 }
 
 // hold processes what waits, a round after the other, until nothing does. Who may not wait for the disk leaves it to runTail when that takes long, and when
@@ -238,9 +238,9 @@ func (s *Shard) hold(mayWait bool) {
 	}
 }
 
-// crammed says that what waits has to wait until other replicas have taken more. Tail's holder only.
+// crammed says that what waits has to wait until other replicas have taken more, or the lead. Tail's holder only.
 func (s *Shard) crammed() bool {
-	return len(s.opts.Voters) > 1 && !s.tail.failed && s.unfolded() > int64(s.opts.RingBytes/2) && s.node.Leading()
+	return !s.alone() && !s.tail.failed && (s.node.Moving() || s.unfolded() > int64(s.opts.RingBytes/2)) && s.node.Leading()
 }
 
 // unfolded is how much of the log is not committed yet.

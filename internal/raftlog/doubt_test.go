@@ -1,0 +1,123 @@
+package raftlog
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+)
+
+// confirmedByTwo is a trio with durability async whose third node lacks committed entries, up to an index.
+func confirmedByTwo(t *testing.T) (*group, uint64) {
+	c := (&group{t: t, founders: []uint64{1, 2, 3}, async: true}).found()
+	last := c.write(c.nodes[0], 200, 10)
+	c.run(3, c.nodes[:2])
+	require.Equal(t, last, c.nodes[0].st.applied)
+	return c, last
+}
+
+func TestAReplicaThatLostAConfirmedTailDoesNotVote(t *testing.T) {
+	c, last := confirmedByTwo(t)
+	require.NoError(t, c.cutPower(1, nil))
+	require.NoError(t, c.nodes[1].Close(), "a stop in order does not end it")
+	require.NoError(t, c.cutPower(1, nil))
+	require.Less(t, c.nodes[1].st.last(), last)
+	c.run(200, c.nodes[1:])
+	require.Nil(t, leader(c.nodes))
+	c.requireAgreement()
+	require.Greater(t, c.nodes[1].st.last(), last)
+	require.NotContains(t, c.said.String(), "is missing")
+}
+
+func TestALeaderSendsAgainWhatAFollowerHasLost(t *testing.T) {
+	c, last := confirmedByTwo(t)
+	require.NoError(t, c.cutPower(1, nil))
+	c.write(c.nodes[0], 1, 10)
+	c.run(5, c.nodes[:2])
+	require.Equal(t, last+1, c.nodes[1].st.applied)
+	require.EqualValues(t, 1, c.nodes[1].Term(), "without an election")
+	c.run(50, c.nodes[1:])
+	require.True(t, c.nodes[1].Leading(), "it votes again")
+}
+
+func TestADoubtEndsOnlyWithEverythingThatWasConfirmed(t *testing.T) {
+	c, last := confirmedByTwo(t)
+	var earlier []Message
+	c.drops = func(m Message) bool {
+		if m.To() == 2 {
+			earlier = append(earlier, m)
+		}
+		return false
+	}
+	require.NoError(t, c.cutPower(1, nil))
+	c.run(5, c.nodes[:2])
+	c.drops = nil
+	c.write(c.nodes[0], 200, 10)
+	c.run(3, c.nodes[:2])
+
+	require.NoError(t, c.cutPower(1, nil))
+	c.mail[1] = earlier // they ended the first doubt
+	c.drops = func(m Message) bool { return len(m.Frames) > 0 && m.raft.GetIndex() > last }
+	c.run(5, c.nodes[:2])
+	require.Greater(t, c.nodes[1].st.applied, last)
+	require.True(t, c.nodes[1].Status().InDoubt)
+	c.drops = nil
+	c.requireAgreement()
+}
+
+func TestAllVotersTogetherChooseTheMostCompleteLog(t *testing.T) {
+	c, last := confirmedByTwo(t)
+	require.NoError(t, c.nodes[1].opts.Log.Sync())
+	c.write(c.nodes[0], 5, 10)
+	c.run(3, c.nodes)
+	for i := range c.nodes {
+		require.NoError(t, c.cutPower(i, nil))
+	}
+	c.run(100, c.nodes[:2])
+	require.Nil(t, leader(c.nodes))
+	c.requireAgreement()
+	require.True(t, c.nodes[1].Leading())
+	require.Equal(t, last+1, c.nodes[0].st.last())
+	require.Contains(t, c.said.String(), `is missing" last_entry=201`)
+}
+
+func TestAReplicaThatKeptEverythingIsNotInDoubt(t *testing.T) {
+	c, _ := confirmedByTwo(t)
+	require.NoError(t, c.nodes[1].opts.Log.Sync())
+	require.NoError(t, c.nodes[1].Close())
+	for _, c := range []*group{c, newTrio(t)} {
+		require.NoError(t, c.cutPower(1, nil))
+		require.False(t, c.nodes[1].Status().InDoubt)
+	}
+}
+
+func TestAReplicaThatIsPutBackFromACopyNoticesIt(t *testing.T) {
+	c := newTrio(t)
+	old := c.disks[1].CrashClone(vfs.CrashCloneCfg{})
+	c.write(c.nodes[0], 5, 10)
+	c.run(3, c.nodes)
+	c.disks[1] = old
+	require.NoError(t, c.open(1, nil))
+	c.requireAgreement()
+	require.Contains(t, c.said.String(), "shorter than what it has confirmed")
+}
+
+func TestDamageThatNoPromiseCoversLeavesAReplicaInDoubt(t *testing.T) {
+	c := newTrio(t)
+	at := c.nodes[0].opts.Log.Tail()
+	c.write(c.nodes[0], 5, 10)
+	c.run(3, c.nodes[:2])
+	c.overwrite(1, c.nodes[1].opts.Log.Segments()[0].Path, int64(at), []byte("damage"))
+	require.NoError(t, c.cutPower(1, nil))
+	require.True(t, c.nodes[1].Status().InDoubt)
+	c.requireAgreement()
+}
+
+func (c *group) overwrite(i int, path string, at int64, b []byte) {
+	f, err := c.disks[i].OpenReadWrite(path, vfs.WriteCategoryUnspecified)
+	require.NoError(c.t, err)
+	_, err = f.WriteAt(b, at)
+	require.NoError(c.t, err)
+	require.NoError(c.t, f.Sync())
+	require.NoError(c.t, f.Close())
+}

@@ -1,0 +1,87 @@
+package raftlog
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/message"
+)
+
+func TestAnOldLeadersLateEntryDoesNoHarm(t *testing.T) {
+	c := newTrio(t)
+	c.write(c.nodes[0], 5, 10)
+	late := c.mail
+	c.run(40, c.nodes[1:])
+	next := leader(c.nodes[1:])
+	other := 4 - next.opts.ID // its place in nodes
+	c.write(next, 1, 20)
+	for _, m := range slices.Concat(c.mail[other], late[other]) {
+		require.NoError(t, c.nodes[other].Step(m))
+	}
+	require.NoError(t, c.nodes[other].Pump())
+	c.requireAgreement()
+}
+
+func TestAMessageWithABadFrameIsRefused(t *testing.T) {
+	c := newTrio(t)
+	c.write(c.nodes[0], 2, 10)
+	m, next := c.mail[1][0], c.mail[1][1]
+	m.Frames[0][60]++
+	require.ErrorContains(t, c.nodes[1].Step(m), "CRC")
+	m.Frames = next.Frames
+	require.ErrorContains(t, c.nodes[1].Step(m), "says entry")
+	c.requireAgreement()
+}
+
+func TestAFollowerSyncsOnceForWhatComesTogether(t *testing.T) {
+	c := newTrio(t)
+	last := c.write(c.nodes[0], 50, 2<<10) // more than its ring takes
+	c.syncs.Store(0)
+	c.run(1, c.nodes[:2])
+	require.Equal(t, last, c.nodes[1].st.applied)
+	require.EqualValues(t, 1, c.syncs.Load())
+	c.requireAgreement()
+	require.EqualValues(t, 2, c.syncs.Load(), "so does one that was away")
+	require.Equal(t, c.nodes[0].opts.Log.Tail(), c.nodes[0].Promise())
+	c.write(c.nodes[0], 150, 8<<10)
+	require.Equal(t, message.Position(promiseStep), c.nodes[0].Promise())
+}
+
+func TestOldEntriesAreNotSoughtFromTheStartAgain(t *testing.T) {
+	c := (&group{t: t, founders: []uint64{1}, async: true}).found()
+	last := c.write(c.nodes[0], 12_000, 40) // into the next segment
+	want := c.nodes[0].st.descs
+	require.NoError(t, c.nodes[0].opts.Log.Sync())
+	require.NoError(t, c.cutPower(0, func(o *Options) { o.Base = Base{want[last-1].end(), last, 1} }))
+	st := c.nodes[0].st
+	_, err := st.lookup(10_000)
+	require.Error(t, err, "one look-up reads only so much")
+	c.reads.Store(0)
+	for _, from := range []uint64{10_000, last} { // backwards, as raft looks for a common entry
+		for i := from; i > 0; i-- {
+			d, err := st.lookup(i)
+			require.NoError(t, err)
+			require.Equal(t, want[i-1], d)
+		}
+	}
+	require.Less(t, c.reads.Load(), int64(6*last/runEntries))
+
+	c.add()
+	c.run(25, c.nodes)
+	require.NoError(t, c.nodes[0].ChangeMembers([]uint64{1}, []uint64{2}))
+	c.run(10, c.nodes)
+	require.Equal(t, want, c.nodes[1].st.descs[:last])
+}
+
+func TestEntriesThatAreNotAppliedStayInMemory(t *testing.T) {
+	s := &storage{first: 1}
+	for range 3 * keep {
+		s.add(desc{})
+	}
+	require.EqualValues(t, 1, s.first)
+	s.applied = s.last()
+	s.add(desc{})
+	require.Len(t, s.descs, keep+1)
+}

@@ -1,0 +1,123 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	iofs "io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// replicaMagic begins the file; its last byte is the number of the format. See docs/formats/raft.md.
+const replicaMagic = "MQRM\x01"
+
+// ErrReplica says that a node cannot start as the replica that its folder says it is.
+var ErrReplica = errors.New("cannot start as this replica")
+
+// replica is what a node with a network keeps beside term and vote. One without has no such file.
+type replica struct {
+	id      uint64
+	unsure  bool   // a start begins in doubt
+	since   uint64 // the entry that made the members; 0: they are the founders
+	members Members
+}
+
+func (r replica) encode() []byte {
+	b := append([]byte(replicaMagic), 0)
+	if r.unsure {
+		b[len(replicaMagic)] = 1
+	}
+	b = r.members.append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, r.id), r.since))
+	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func parseReplica(b []byte) (r replica, err error) {
+	const at = len(replicaMagic)
+	end := len(b) - 4
+	switch {
+	case end < at+17 || binary.BigEndian.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli):
+		return r, errors.New("it is damaged; replace this replica by a new one")
+	case string(b[:at]) != replicaMagic || b[at] > 1:
+		return r, errors.New("a newer version of metaq wrote it; start that one")
+	}
+	r = replica{unsure: b[at] == 1, id: binary.BigEndian.Uint64(b[at+1:]), since: binary.BigEndian.Uint64(b[at+9:])}
+	r.members, err = parseMembers(b[at+17 : end])
+	return r, err
+}
+
+func (n *Node) replicaPath() string { return n.opts.StatePath + ".members" }
+
+// loadReplica reads the file, if there is one, and changes nothing.
+func (n *Node) loadReplica() error {
+	path := n.replicaPath()
+	f, err := n.opts.FS.Open(path)
+	if n.fresh = errors.Is(err, iofs.ErrNotExist); n.fresh {
+		n.replica = replica{id: n.opts.ID, members: Members{Voters: sorted(n.opts.Voters)}}
+		if n.alone() && len(n.opts.Voters) > 1 {
+			return fmt.Errorf("%w: there are other voters, and no network", ErrReplica)
+		}
+		return n.replica.members.validate()
+	}
+	if err != nil {
+		return fmt.Errorf("open %s: %w", path, err)
+	}
+	b, err := io.ReadAll(f)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	switch n.replica, err = parseReplica(b); {
+	case err != nil:
+		return fmt.Errorf("%w: %s: %w", ErrReplica, path, err)
+	case n.alone():
+		return fmt.Errorf("%w: %s says that the folder belongs to a cluster with voters %v; start it with them", ErrReplica, path, n.replica.members.Voters)
+	case n.replica.id != n.opts.ID:
+		return fmt.Errorf("%w: %s says that the folder is that of replica %d, not %d; give a new replica an empty folder", ErrReplica, path, n.replica.id, n.opts.ID)
+	}
+	return nil
+}
+
+// rejoin decides whether the node begins in doubt, and notes that before it confirms anything. cutFrames are the whole ones that recovery has removed.
+func (n *Node) rejoin(cutFrames int) error {
+	switch {
+	case n.replica.since > n.st.last():
+		return fmt.Errorf("%w: its log ends at entry %d, and had entry %d on the disk; replace it by a new one", ErrReplica, n.st.last(), n.replica.since)
+	case n.fresh && n.st.last() > 0 && (len(n.opts.Voters) > 1 || n.opts.Voters[0] != n.opts.ID):
+		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; give others an empty folder", ErrReplica, n.replicaPath())
+	case n.fresh:
+		n.doubt = newDoubt()
+	case n.replica.unsure:
+		n.beginDoubt("it did not stop in order with durability async, or had not caught up")
+	case cutFrames > 0: // frames promise little while a follower is behind
+		n.beginDoubt("whole entries followed a bad one at the end of its log")
+	}
+	n.st.committed = max(n.st.committed, n.replica.since)
+	n.replica.unsure = n.unsure()
+	return n.replica.write(n.opts.FS, n.replicaPath())
+}
+
+// saveReplica replaces the file. REQUIRES: mu held.
+func (n *Node) saveReplica(r replica) error {
+	err := n.apart(func() error { return r.write(n.opts.FS, n.replicaPath()) })
+	if err == nil {
+		n.replica = r
+	}
+	return err
+}
+
+func (r replica) write(fs vfs.FS, path string) error {
+	f, err := fs.Create(path+".tmp", vfs.WriteCategoryUnspecified)
+	if err == nil {
+		_, err = f.Write(r.encode())
+		err = errors.Join(err, f.Sync(), f.Close())
+	}
+	if err == nil {
+		err = fs.Rename(path+".tmp", path)
+	}
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return syncName(fs, path)
+}

@@ -1,0 +1,94 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/metaqio/metaq/internal/raftlog"
+)
+
+// tickTime is the period of raft's clock: a silent leader is replaced after 0.5 to 1 s, one whose disk hangs after 1 s.
+const tickTime = 50 * time.Millisecond
+
+// alone says that the shard has no other replica, and can get none before it is opened again.
+func (s *Shard) alone() bool { return s.opts.Send == nil }
+
+// pump has the tail's holder handle what raft has ready, soon.
+func (s *Shard) pump() { s.do(func() {}) }
+
+// Tick advances raft's clock by one step, without waiting for the tail. Run calls it; so does who drives a shard by hand (Options.Manual).
+func (s *Shard) Tick() {
+	switch {
+	case s.alone() && !s.Leads():
+		s.do(s.leadAgain)
+	case s.Failure() == nil && s.node.Tick():
+		s.pump()
+	}
+}
+
+// Campaign makes the replica stand for election now.
+func (s *Shard) Campaign() {
+	s.do(func() {
+		if err := s.node.Campaign(); err != nil {
+			s.opts.Log.Warn("campaign", "error", err)
+		}
+	})
+}
+
+// Receive takes a message of another replica. Heartbeats do not wait for the tail.
+func (s *Shard) Receive(m raftlog.Message) {
+	if s.Failure() == nil && s.node.Hear(m) {
+		s.pump()
+		return
+	}
+	s.do(func() {
+		if err := s.node.Step(m); err != nil {
+			s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
+		}
+	})
+}
+
+// Status is what this replica knows of the leader and the members. Any goroutine.
+func (s *Shard) Status() raftlog.Status { return s.node.Status() }
+
+// ChangeMembers begins a change of the replicas: see [raftlog.Node.ChangeMembers].
+func (s *Shard) ChangeMembers(voters, learners []uint64) error {
+	if err := s.Failure(); err != nil {
+		return err
+	}
+	defer s.pump()
+	return s.node.ChangeMembers(voters, learners)
+}
+
+// MoveLead begins to give the lead away: see [raftlog.Node.MoveLead]. Batches wait meanwhile, and fail with ErrNotLeader if it succeeds.
+func (s *Shard) MoveLead(to uint64) error {
+	if err := s.Failure(); err != nil {
+		return err
+	}
+	defer s.pump()
+	return s.node.MoveLead(to)
+}
+
+// Resign returns when another replica leads, so that this one can be stopped without a pause; or with [raftlog.ErrNoSuccessor]. REQUIRES: Run runs.
+func (s *Shard) Resign(ctx context.Context) error {
+	for {
+		if leader := s.Status().Leader; leader != 0 && leader != s.opts.ID {
+			return nil
+		}
+		if err := s.MoveLead(0); err != nil && !errors.Is(err, ErrNotLeader) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(tickTime):
+		}
+	}
+}
+
+// leaveReplicas ends the work of the tail, and answers what is not committed: the others may still do that. REQUIRES: the caller holds the tail.
+func (s *Shard) leaveReplicas() {
+	s.tail.failed = true
+	s.failProposals(s.Failure())
+}
