@@ -6,9 +6,9 @@ func newCluster() *cobra.Command {
 	cmd := parent(&cobra.Command{
 		Use:     "cluster",
 		GroupID: groupAdmin,
-		Short:   "Show brokers, and their configuration",
+		Short:   "Show brokers and their configuration, and manage the nodes of a cluster",
 		Example: "  metaq cluster show\n  metaq cluster config --broker broker-a",
 	})
-	cmd.AddCommand(newClusterShow(), newClusterConfig())
+	cmd.AddCommand(newClusterShow(), newClusterConfig(), newClusterStatus(), newClusterMoveLeader(), newClusterRemove(), newClusterSecret())
 	return cmd
 }

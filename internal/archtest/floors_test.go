@@ -49,6 +49,7 @@ var floors = []room{
 	{path: "internal/bench", floor: 3, onlyBy: "cmd"},
 
 	{path: "client", floor: 4},
+	{path: "internal/cluster", floor: 4},
 	{path: "internal/view/*", floor: 4},
 
 	{path: "client/prom", floor: 5},

@@ -37,6 +37,11 @@ type Settings struct {
 	Advertise      Advertise
 	Nameservers    []string // host:port of other name servers
 
+	// The cluster.
+	Join              []string // host:port of nodes; none: the server is alone
+	ClusterSecret     string
+	ClusterSecretFile string
+
 	// The log.
 	Durability          Durability
 	SyncInterval        time.Duration

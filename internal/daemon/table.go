@@ -81,6 +81,20 @@ var Table = []Setting{
 	},
 
 	{
+		Name: "join", Group: "Cluster", Unit: "`host:port,…`",
+		Help:    "Broker addresses of the nodes of a cluster, this one included. See [Clusters](cluster.md).",
+		binding: addresses(func(s *Settings) *[]string { return &s.Join }),
+	}, {
+		Name: "cluster-secret-file", Group: "Cluster",
+		Help:    "File with the secret by which nodes know each other. `metaq cluster secret` makes one; nodes on loopback need none.",
+		binding: optionalText(func(s *Settings) *string { return &s.ClusterSecretFile }),
+	}, {
+		Name: "cluster-secret", Group: "Cluster",
+		Help:    "The secret itself, for use as an environment variable. `cluster-secret-file` takes precedence.",
+		binding: hidden(func(s *Settings) *string { return &s.ClusterSecret }),
+	},
+
+	{
 		Name: "durability", Group: "Log", Default: "sync", Unit: "`sync` or `async`", RocketMQ: []string{"flushDiskType"},
 		Help:    "When a send is acknowledged. `sync`: once the message is on disk. `async`: once it is in the page cache.",
 		binding: choice(func(s *Settings) *Durability { return &s.Durability }, DurabilitySync, DurabilityAsync),

@@ -13,6 +13,7 @@ func (s Settings) Validate() (problems []string) {
 		fail("bind: %s can be reached from outside, and clients are not authenticated: "+
 			"bind to 127.0.0.1, or accept that anyone who reaches the ports may do everything, with --allow-anonymous", s.Bind)
 	}
+	s.validateJoin(fail)
 	used := map[int]string{}
 	for _, listener := range Listeners {
 		p := s.Port(listener)

@@ -13,6 +13,9 @@ import (
 // keep is how many of the newest descriptors stay in memory, besides all that are not applied; older ones are read from the log again.
 const keep = 1 << 16
 
+// maxEntriesBytes ends the entries of a message by the size of their frames, which raft does not see.
+const maxEntriesBytes = 256 << 10
+
 // desc describes an entry: where its frame is.
 type desc struct {
 	pos  message.Position
@@ -97,12 +100,12 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	n := max(1, min(hi-lo, maxSize/(2*descriptorSize)))
 	out := make([]*raftpb.Entry, 0, n)
-	for i := lo; i < lo+n; i++ {
+	for i, size := lo, 0; i < lo+n && size < maxEntriesBytes; i++ {
 		d, err := s.lookup(i)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, newEntry(i, d))
+		out, size = append(out, newEntry(i, d)), size+int(d.size)
 	}
 	return out, nil
 }

@@ -24,6 +24,8 @@ type Options struct {
 	HTTP func(net.Conn)
 	// HTTP2, when set, gets connections that begin with the HTTP/2 preface. It owns them, and has a goroutine of its own.
 	HTTP2 func(net.Conn)
+	// Peer, when set, gets connections that begin with PeerPreface. It owns them, and must not block.
+	Peer func(net.Conn)
 
 	// MaxFrame is the longest frame in bytes, as protocol.FrameSize measures it. The default is what the protocol's own
 	// servers have: 16 MiB and the word that says so.

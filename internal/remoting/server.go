@@ -262,6 +262,8 @@ func (srv *Server) serves(kind protocolKind, secure bool) bool {
 		return srv.opts.HTTP != nil
 	case kindHTTP2:
 		return srv.opts.HTTP2 != nil
+	case kindPeer:
+		return srv.opts.Peer != nil
 	}
 	return false
 }
@@ -281,6 +283,8 @@ func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, l
 		go srv.opts.HTTP(other)
 	case kindHTTP2:
 		go srv.opts.HTTP2(other)
+	case kindPeer:
+		srv.opts.Peer(other)
 	}
 }
 

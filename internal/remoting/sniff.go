@@ -14,15 +14,19 @@ const (
 	kindTLS
 	kindHTTP
 	kindHTTP2
+	kindPeer
 	kindOther
 )
 
 func (k protocolKind) String() string {
-	return [...]string{"unknown", "classic", "TLS", "HTTP/1", "HTTP/2", "unknown protocol"}[k]
+	return [...]string{"unknown", "classic", "TLS", "HTTP/1", "HTTP/2", "cluster (this server runs without --join)", "unknown protocol"}[k]
 }
 
 // tlsHandshake is the type of the first record of a TLS connection.
 const tlsHandshake = 0x16
+
+// PeerPreface begins the connections between the nodes of a cluster.
+const PeerPreface = "METAQ-PEER\n"
 
 var (
 	http2Preface = []byte("PRI * HTTP/2.0\r\n")
@@ -48,6 +52,12 @@ func sniff(b []byte) protocolKind {
 	if n := min(len(b), len(http2Preface)); bytes.Equal(b[:n], http2Preface[:n]) {
 		if n == len(http2Preface) {
 			return kindHTTP2
+		}
+		return kindUnknown
+	}
+	if n := min(len(b), len(PeerPreface)); string(b[:n]) == PeerPreface[:n] {
+		if n == len(PeerPreface) {
+			return kindPeer
 		}
 		return kindUnknown
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/httpdoor"
 	"github.com/metaqio/metaq/internal/nameserver"
@@ -51,6 +52,10 @@ type Server struct {
 	raise     func(format int) error // of the data folder; nil where that is only a name
 	changed   chan struct{}          // settings have changed
 	storing   chan struct{}          // taken by who stores the overrides
+	data      *daemon.DataDir        // nil where the folder is only a name
+
+	cluster *cluster.Node  // nil without the setting join
+	place   cluster.Record // in it, at the start
 
 	broker    *broker.Broker
 	door      *remotingdoor.Door
@@ -64,7 +69,10 @@ type Server struct {
 
 // Run opens a node, serves until ctx ends, and closes everything again in reverse.
 func Run(ctx context.Context, o Options) error {
-	n, err := Open(o)
+	n, err := OpenContext(ctx, o)
+	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+		return nil // stopped while it waited for its cluster
+	}
 	if err != nil {
 		return err
 	}
@@ -72,7 +80,18 @@ func Run(ctx context.Context, o Options) error {
 }
 
 // Open opens the ports, locks the data folder and recovers the data. Clients may connect from then on; they are served by Run.
-func Open(o Options) (_ *Server, err error) {
+func Open(o Options) (*Server, error) {
+	if len(o.Settings.Join) > 0 {
+		if o.Listener != nil {
+			o.Listener.Close()
+		}
+		return nil, errEmbedded
+	}
+	return OpenContext(context.Background(), o)
+}
+
+// OpenContext is Open for a server that may be a node of a cluster, and then waits until that has formed or ctx ends.
+func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
@@ -95,7 +114,7 @@ func Open(o Options) (_ *Server, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := n.open(folder); err != nil {
+	if err := n.openAll(ctx, folder); err != nil {
 		return nil, daemon.Explain(folder, err)
 	}
 	n.followSettings()
@@ -113,7 +132,7 @@ func (n *Server) openData() (string, error) {
 			return "", err
 		}
 		n.closers = append(n.closers, data.Close)
-		folder, n.raise = data.Path, data.Raise
+		folder, n.data, n.raise = data.Path, data, data.Raise
 		attrs = append(attrs, "data", data.Path, "node", data.Node.ID)
 	}
 	for _, ln := range n.listeners {
@@ -124,14 +143,22 @@ func (n *Server) openData() (string, error) {
 }
 
 // Run serves until ctx ends or the shard can't go on. It is called once.
-func (n *Server) Run(ctx context.Context) (err error) {
+func (n *Server) Run(ctx context.Context) error {
+	if n.cluster != nil {
+		return n.run(ctx) // it is ready only after an election: see attend
+	}
+	return n.whileReady(ctx, n.run)
+}
+
+// whileReady says that the server is ready for as long as f runs.
+func (n *Server) whileReady(ctx context.Context, f func(context.Context) error) (err error) {
 	removeReady, err := n.writeReady(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, removeReady()) }()
 	n.log.Info("ready")
-	return n.run(ctx)
+	return f(ctx)
 }
 
 // Close closes what Open has opened, in reverse; Run must have ended. It may be called twice.
@@ -173,11 +200,11 @@ func (n *Server) open(data string) (err error) {
 		young = -1
 	}
 	b, rec, err := broker.Open(broker.Options{
-		Shard: shard.Options{
+		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, s.Shard), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
 			Failed: func(err error) { n.failed <- err },
-		},
+		}),
 		Config: n.config(s), YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	})
 	if err != nil {
@@ -201,7 +228,7 @@ func (n *Server) open(data string) (err error) {
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	n.openHTTP()
 	n.remote, err = remoting.New(remoting.Options{
-		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.http.RefuseHTTP2,
+		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.http.RefuseHTTP2, Peer: n.peers(),
 		MaxConns: s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
 	})
 	if err != nil {
@@ -234,6 +261,10 @@ func (n *Server) run(ctx context.Context) error {
 	}
 	g.Add("http", n.http.Run)
 	g.Add("connections", n.serveConnections)
+	if n.cluster != nil {
+		g.Add("cluster", n.cluster.Run)
+		g.Add("readiness", n.attend)
+	}
 	err := g.Run(ctx)
 	if cause := context.Cause(ctx); err == nil && n.broker.Shard().Failure() != nil {
 		err = cause

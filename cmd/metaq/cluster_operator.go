@@ -1,0 +1,50 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/daemon"
+)
+
+// operatorFlags are those of every command that talks to a node of a cluster.
+type operatorFlags struct {
+	server, secretFile string
+	timeout            time.Duration
+}
+
+func addOperatorFlags(cmd *cobra.Command) *operatorFlags {
+	f := &operatorFlags{}
+	cmd.Flags().StringVarP(&f.server, "server", "s", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:9876"), "`ADDRESS` of any node; several are separated by ;")
+	cmd.Flags().StringVar(&f.secretFile, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "for the whole command")
+	return f
+}
+
+// run calls fn with the first node that tells the status.
+func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, cluster.Operator, cluster.Status) error) error {
+	secret, err := daemon.ReadSecret(f.secretFile, os.Getenv("METAQ_CLUSTER_SECRET"))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), f.timeout)
+	defer cancel()
+	var errs []error
+	for address := range strings.SplitSeq(strings.ReplaceAll(f.server, ",", ";"), ";") {
+		o := cluster.Operator{Address: strings.TrimSpace(address), Secret: secret}
+		status, err := o.Status(ctx)
+		if err == nil {
+			return fn(ctx, o, status)
+		}
+		errs = append(errs, fmt.Errorf("server %s: %w", o.Address, err))
+	}
+	return errors.Join(errs...)
+}

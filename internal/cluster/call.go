@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+)
+
+// callTime bounds the work on a request.
+const callTime = 30 * time.Second
+
+// What a request asks for. The last three are the leader's.
+const (
+	opState      = "state"
+	opStatus     = "status"
+	opAdmit      = "admit"
+	opMoveLeader = "move-leader"
+	opRemove     = "remove"
+)
+
+var errNoLeader = errors.New("the cluster has no leader, or that is changing: try again, or see `metaq cluster status`")
+
+type request struct {
+	Op        string `json:"op"`
+	Node      string `json:"node,omitempty"` // the address of the one that it is about
+	DryRun    bool   `json:"dryRun,omitempty"`
+	Forwarded bool   `json:"forwarded,omitempty"`
+}
+
+type answer struct {
+	Result any    `json:"result,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// Operator administers a cluster through any of its nodes.
+type Operator struct{ Address, Secret string }
+
+// Status is the cluster as that node sees it.
+func (o Operator) Status(ctx context.Context) (s Status, err error) {
+	err = call(ctx, o.Address, o.Secret, request{Op: opStatus}, &s)
+	return s, err
+}
+
+// MoveLeader returns when the node at an address leads; "" means any other one. It says what was done or, in a dry run, would be.
+func (o Operator) MoveLeader(ctx context.Context, to string, dryRun bool) (outcome string, err error) {
+	err = call(ctx, o.Address, o.Secret, request{Op: opMoveLeader, Node: to, DryRun: dryRun}, &outcome)
+	return outcome, err
+}
+
+// Remove returns when the node at an address is no member any more. It says what was done or, in a dry run, would be.
+func (o Operator) Remove(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
+	err = call(ctx, o.Address, o.Secret, request{Op: opRemove, Node: node, DryRun: dryRun}, &outcome)
+	return outcome, err
+}
+
+// call sends a request on a connection of its own.
+func call(ctx context.Context, address, secret string, r request, result any) error {
+	c, err := open(ctx, address, secret, hello{Purpose: purposeCall})
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	a := answer{Result: result}
+	if err := within(ctx, c, func() error { return exchange(c, r, &a) }); err != nil || a.Error == "" {
+		return err
+	}
+	return errors.New(a.Error)
+}
+
+func (n *Node) serveCall(_ uint64, c net.Conn) {
+	defer c.Close()
+	c.SetDeadline(time.Now().Add(callTime + openTime))
+	var r request
+	if readJSON(c, &r) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(n.life, callTime)
+	defer cancel()
+	result, err := n.answer(ctx, r)
+	a := answer{Result: result}
+	if err != nil {
+		a = answer{Error: err.Error()}
+	}
+	_ = writeJSON(c, a) // the caller notices
+}
+
+func (n *Node) answer(ctx context.Context, r request) (any, error) {
+	switch own := n.state(); {
+	case r.Op == opState:
+		return own, nil
+	case len(own.Voters) == 0:
+		return nil, errStarting
+	case r.Op == opStatus:
+		return n.status(ctx), nil
+	case own.Leader != own.Self.ID:
+		return n.forward(ctx, r)
+	case !own.Leading:
+		return nil, errNoLeader
+	case r.Op == opAdmit:
+		return "", n.admit(ctx, r.Node)
+	case r.Op == opMoveLeader:
+		return n.moveLeader(ctx, r)
+	case r.Op == opRemove:
+		return n.remove(ctx, r)
+	}
+	return nil, fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
+}
+
+// forward passes a request to the leader, one hop at the most.
+func (n *Node) forward(ctx context.Context, r request) (outcome string, err error) {
+	leader, ok := n.Member(n.state().Leader)
+	if !ok || r.Forwarded {
+		return "", errNoLeader
+	}
+	r.Forwarded = true
+	err = call(ctx, leader.Address, n.opts.Secret, r, &outcome)
+	return outcome, err
+}

@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// admit takes the node at an address one step further: to a learner, or from that to a voter, in place of any that had its address.
+func (n *Node) admit(ctx context.Context, address string) error {
+	s := n.survey(ctx, address)[0]
+	if err := n.obstacle(&s); err != nil {
+		return fmt.Errorf("the leader cannot work with %s: %w", address, err)
+	}
+	n.learn(s.Self, nil)
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	switch own, id := n.state(), s.Self.ID; {
+	case s.Admitted || slices.Contains(own.Voters, id):
+		return nil
+	case slices.Contains(own.Learners, id):
+		return n.change(ctx, own, append(own.without(own.Voters, address), id), own.without(own.Learners, address))
+	default:
+		return n.change(ctx, own, own.Voters, append(own.without(own.Learners, address), id))
+	}
+}
+
+// without is a copy of ids without the nodes at an address.
+func (r *Record) without(ids []uint64, address string) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool {
+		m, _ := r.find(id)
+		return m.Address == address
+	})
+}
+
+// change returns when the shard has other members than it had in a state. REQUIRES: changing held since then.
+func (n *Node) change(ctx context.Context, from *state, voters, learners []uint64) error {
+	if !from.Leading {
+		return errNoLeader
+	}
+	if err := n.shard.Load().ChangeMembers(voters, learners); err != nil {
+		return err
+	}
+	voters, learners = slices.Sorted(slices.Values(voters)), slices.Sorted(slices.Values(learners))
+	for pause(ctx, retryPause) {
+		now := n.state()
+		if slices.Equal(now.Voters, voters) && slices.Equal(now.Learners, learners) && len(now.Outgoing) == 0 {
+			return nil
+		}
+		if now.Term != from.Term || !now.Leading {
+			break
+		}
+	}
+	return errors.New("the change was begun, but is not confirmed: see `metaq cluster status`, and repeat it if need be")
+}
+
+func noMember(address string) error {
+	return fmt.Errorf("%s is no member: name a node as `metaq cluster status` does", address)
+}
+
+func (n *Node) remove(ctx context.Context, r request) (string, error) {
+	nodes := n.status(ctx).Nodes
+	rest := slices.DeleteFunc(slices.Clone(nodes), func(s NodeStatus) bool { return s.Address == r.Node })
+	spare, summary := tolerance(rest)
+	switch {
+	case len(rest) == len(nodes):
+		return "", noMember(r.Node)
+	case r.Node == n.Self().Address:
+		return "", fmt.Errorf("%s leads: run `metaq cluster move-leader` first", r.Node)
+	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && s.Up }):
+		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
+	case spare < 0:
+		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
+	case r.DryRun:
+		return fmt.Sprintf("%s would be removed. Then %s", r.Node, summary), nil
+	}
+	n.changing.Lock()
+	defer n.changing.Unlock()
+	own := n.state()
+	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary), n.change(ctx, own, own.without(own.Voters, r.Node), own.without(own.Learners, r.Node))
+}
+
+func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
+	self := n.Self()
+	if r.Node == self.Address {
+		return r.Node + " leads already", nil
+	}
+	to, err := successor(n.status(ctx).Nodes, r.Node)
+	if err != nil || r.DryRun {
+		return fmt.Sprintf("the lead would move from %s to %s", self.Address, to.Address), err
+	}
+	for again := true; again; again = pause(ctx, retryPause) {
+		switch n.state().Leader {
+		case to.ID:
+			return fmt.Sprintf("the lead has moved from %s to %s", self.Address, to.Address), nil
+		case self.ID:
+			if err := n.shard.Load().MoveLead(to.ID); err != nil && n.state().Leading {
+				return "", fmt.Errorf("move the lead to %s: %w", to.Address, err)
+			}
+		case 0:
+		default:
+			return "", fmt.Errorf("another node than %s was elected: try again", to.Address)
+		}
+	}
+	return "", fmt.Errorf("%s has not taken the lead: see `metaq cluster status`", to.Address)
+}
+
+// successor is the follower at an address or, for "", the one that is least behind.
+func successor(nodes []NodeStatus, address string) (best NodeStatus, err error) {
+	for _, s := range nodes {
+		if s.Role == roleFollower && s.counts() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {
+			best = s
+		}
+	}
+	switch {
+	case best.ID != 0:
+		return best, nil
+	case address != "" && !slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == address }):
+		return best, noMember(address)
+	}
+	return best, errors.New("only a follower that is up and has caught up can take the lead: see `metaq cluster status`")
+}

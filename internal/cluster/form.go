@@ -1,0 +1,170 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	mathrand "math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+)
+
+// retryPause is the time between two looks at something that is waited for.
+const retryPause = 100 * time.Millisecond
+
+// maxID keeps ids exact in every reader of JSON.
+const maxID = 1 << 53
+
+// Form returns when the node belongs to a cluster, with what its shard is to be opened by. A member needs no other node for that, and a new node one
+// member. Where there is none, all nodes of Options.Join have to answer. What waiting cannot mend is an error, and leaves the data as they were.
+func (n *Node) Form(ctx context.Context) (Record, error) {
+	r, step := n.record.Load(), n.resume
+	switch {
+	case r.Cluster == "":
+		step = n.enter
+		n.opts.Log.Info("looking for the cluster; a new one forms when all nodes answer", "join", strings.Join(n.opts.Join, ","))
+		if err := n.commit(func(r *Record) { r.Self.ID = cmp.Or(r.Self.ID, 1+mathrand.Uint64N(maxID)) }); err != nil {
+			return Record{}, err
+		}
+	case r.Opened && !n.opts.HasData:
+		return Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start with an empty data folder to get a new copy")
+	case !slices.Contains(n.opts.Join, r.Self.Address):
+		return Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
+	}
+	for {
+		if done, err := step(ctx); done || err != nil {
+			return *n.record.Load(), err
+		}
+		if !pause(ctx, retryPause) {
+			return Record{}, context.Cause(ctx)
+		}
+	}
+}
+
+func copyError(address string) error {
+	return fmt.Errorf("the data folder is that of node %s, which is another process: a node's id cannot be used twice, so start this one with an empty data folder", address)
+}
+
+// resume makes sure that the folder's address leads to this process: a copy elsewhere must never vote.
+func (n *Node) resume(ctx context.Context) (done bool, err error) {
+	s := n.survey(ctx, n.Self().Address)[0]
+	switch {
+	case s.err != nil:
+		n.report(s.address, fmt.Errorf("this data folder is that node's, and runs only at its address; check --bind and --broker-port: %w", s.err))
+		return false, nil
+	case s.Process != n.process:
+		return false, copyError(s.address)
+	}
+	return true, nil
+}
+
+// enter joins the cluster that others have, or founds it if it is this node's turn.
+func (n *Node) enter(ctx context.Context) (done bool, err error) {
+	var answers, members []sighting
+	for _, s := range n.survey(ctx, n.opts.Join...) {
+		if s.err == nil && s.Cluster == "" {
+			s.err = n.checkFounder(&s)
+		}
+		if n.report(s.address, s.err); s.err != nil {
+			continue
+		}
+		if answers = append(answers, s); s.Cluster != "" {
+			members = append(members, s)
+		}
+	}
+	address, err := n.findSelf(answers)
+	switch {
+	case address == "":
+		return false, err
+	case len(members) > 0:
+		return n.adopt(address, members)
+	case len(answers) == len(n.opts.Join):
+		return n.found(address, answers)
+	}
+	return false, nil
+}
+
+// checkFounder says why a cluster cannot be founded with a node.
+func (n *Node) checkFounder(s *sighting) error {
+	if s.Self.ID == 0 {
+		return errStarting
+	}
+	return cmp.Or(n.opts.Shared.check(s.Shared), Shared{"join": strings.Join(n.opts.Join, ",")}.check(Shared{"join": strings.Join(s.Join, ",")}))
+}
+
+// findSelf returns the address at which this process has answered, if any.
+func (n *Node) findSelf(answers []sighting) (address string, err error) {
+	for i, s := range answers {
+		for _, o := range answers[:i] {
+			switch {
+			case o.Process == s.Process:
+				return "", fmt.Errorf("%s and %s are the same node: name each one once in --join", o.address, s.address)
+			case o.Self.ID == s.Self.ID:
+				return "", fmt.Errorf("%s and %s have copies of one data folder: start one of them with an empty one", o.address, s.address)
+			}
+		}
+		if s.Process == n.process {
+			address = s.address
+		}
+	}
+	if address == "" && len(answers) == len(n.opts.Join) {
+		return "", errors.New("no address of --join leads to this node: add its own host and broker port")
+	}
+	return address, nil
+}
+
+// adopt takes the cluster of its members.
+func (n *Node) adopt(address string, members []sighting) (done bool, err error) {
+	for _, s := range members {
+		if s.Cluster != members[0].Cluster {
+			return false, fmt.Errorf("%s and %s belong to different clusters: correct --join", members[0].address, s.address)
+		}
+		if m, ok := s.find(n.Self().ID); ok && m.Address != address {
+			return false, copyError(m.Address)
+		}
+	}
+	if n.opts.HasData {
+		return false, fmt.Errorf("this node has data of its own, and %s belongs to a cluster already: logs cannot be merged, so join with an empty data folder", members[0].address)
+	}
+	i := slices.IndexFunc(members, func(s sighting) bool { return s.Opened }) // only then is the size of the segments known
+	if i < 0 {
+		return false, nil
+	}
+	s := members[i]
+	if err := n.opts.Shared.check(s.Shared); err != nil {
+		return false, fmt.Errorf("node %s: %w", s.address, err)
+	}
+	n.learn(s.Self, s.Known)
+	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
+	return true, n.commit(func(r *Record) {
+		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes = address, s.Cluster, s.Founders, s.SegmentBytes
+	})
+}
+
+// found makes a new cluster, if this node has the data or, where none has, the first address. One with data is the only voter until others have copied it.
+func (n *Node) found(address string, all []sighting) (done bool, err error) {
+	founders := slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return !s.HasData })
+	switch len(founders) {
+	case 0:
+		founders = all
+	case 1:
+	default:
+		if n.opts.HasData {
+			err = fmt.Errorf("%s and %s both have data: logs cannot be merged, so keep one, and start the others with empty data folders", founders[0].address, founders[1].address)
+		}
+		return false, err
+	}
+	if founders[0].address != address {
+		return false, nil
+	}
+	var ids []uint64
+	for _, s := range founders {
+		s.Self.Address, ids = s.address, append(ids, s.Self.ID)
+		n.learn(s.Self, nil)
+	}
+	n.opts.Log.Info("founding the cluster", "as", address)
+	return true, n.commit(func(r *Record) { r.Self.Address, r.Cluster, r.Founders = address, rand.Text(), ids })
+}

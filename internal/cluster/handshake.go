@@ -1,0 +1,132 @@
+package cluster
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+
+	"github.com/metaqio/metaq/internal/remoting"
+)
+
+// Each side sends a greeting: the preface, the protocol's version (u8) and a nonce. Then each proves that it has the secret with an HMAC of its role and
+// both greetings. The dialer is first, so who merely reaches the port gets nothing to try secrets against.
+const (
+	protocolVersion = 1
+	nonceBytes      = 32
+	greetingBytes   = len(remoting.PeerPreface) + 1 + nonceBytes
+)
+
+var (
+	errSecret   = errors.New("the cluster secrets differ: give every node and command the same one, with --cluster-secret-file or METAQ_CLUSTER_SECRET")
+	errNoSecret = errors.New("other machines are reached only with a cluster secret: make one with `metaq cluster secret`")
+	errNoNode   = errors.New("it does not answer as a node of a cluster: start it with --join")
+)
+
+// NewSecret makes a cluster secret.
+func NewSecret() string { return rand.Text() + rand.Text() }
+
+func newGreeting() []byte {
+	b := make([]byte, greetingBytes)
+	rand.Read(b) // never fails
+	b[copy(b, remoting.PeerPreface)] = protocolVersion
+	return b
+}
+
+func readGreeting(r io.Reader) ([]byte, error) {
+	b := make([]byte, greetingBytes)
+	if _, err := io.ReadFull(r, b); err != nil {
+		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
+			return nil, err
+		}
+		return nil, errNoNode
+	}
+	if !bytes.HasPrefix(b, []byte(remoting.PeerPreface)) {
+		return nil, errNoNode
+	}
+	return b, nil
+}
+
+func checkVersion(greeting []byte) error {
+	if v := greeting[len(remoting.PeerPreface)]; v != protocolVersion {
+		return fmt.Errorf("it speaks version %d of the cluster protocol, this program %d: run the same release of metaq everywhere", v, protocolVersion)
+	}
+	return nil
+}
+
+func proof(secret, role string, dialer, acceptor []byte) []byte {
+	h := hmac.New(sha256.New, []byte(secret))
+	h.Write([]byte(role))
+	h.Write(dialer)
+	h.Write(acceptor)
+	return h.Sum(nil)
+}
+
+func readProof(r io.Reader, want []byte) error {
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(r, got); err != nil {
+		return err
+	}
+	if !hmac.Equal(got, want) {
+		return errSecret
+	}
+	return nil
+}
+
+// checkReach lets only loopback do without a secret.
+func checkReach(c net.Conn, secret string) error {
+	if a, ok := c.RemoteAddr().(*net.TCPAddr); secret == "" && (!ok || !a.IP.IsLoopback()) {
+		return errNoSecret
+	}
+	return nil
+}
+
+// greet is the dialer's part of the handshake.
+func greet(c net.Conn, secret string) error {
+	if err := checkReach(c, secret); err != nil {
+		return err
+	}
+	ours := newGreeting()
+	if _, err := c.Write(ours); err != nil {
+		return err
+	}
+	theirs, err := readGreeting(c)
+	if err != nil {
+		return err
+	}
+	if err := checkVersion(theirs); err != nil {
+		return err
+	}
+	if _, err := c.Write(proof(secret, "dialer", ours, theirs)); err != nil {
+		return err
+	}
+	return readProof(c, proof(secret, "acceptor", ours, theirs))
+}
+
+// welcome is the acceptor's part of the handshake.
+func welcome(c net.Conn, secret string) error {
+	if err := checkReach(c, secret); err != nil {
+		return err
+	}
+	theirs, err := readGreeting(c)
+	if err != nil {
+		return err
+	}
+	ours := newGreeting()
+	if _, err := c.Write(ours); err != nil {
+		return err
+	}
+	if err := checkVersion(theirs); err != nil {
+		return err
+	}
+	if err := readProof(c, proof(secret, "dialer", theirs, ours)); err != nil {
+		_, _ = c.Write(make([]byte, sha256.Size)) // so the dialer can tell a wrong secret from a broken connection
+		return err
+	}
+	_, err = c.Write(proof(secret, "acceptor", theirs, ours))
+	return err
+}

@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+)
+
+// Member is a node of the cluster.
+type Member struct {
+	ID        uint64 `json:"id"`                  // of its replica; random
+	Address   string `json:"address"`             // as in --join; it never changes
+	Advertise string `json:"advertise,omitempty"` // what clients are told instead
+}
+
+// Record is what a node keeps on its disk. See docs/formats/raft.md.
+type Record struct {
+	Self         Member   `json:"self"`
+	Cluster      string   `json:"cluster,omitempty"`  // random; empty until the node belongs to one
+	Founders     []uint64 `json:"founders,omitempty"` // the first voters
+	SegmentBytes int64    `json:"segmentBytes,omitempty"`
+	Opened       bool     `json:"opened,omitempty"`   // the shard's folder was made
+	Admitted     bool     `json:"admitted,omitempty"` // the node has been a voter: it never asks for that again
+	Known        []Member `json:"known,omitempty"`    // all that it has heard of; the log says which of them are members
+}
+
+func (r *Record) find(id uint64) (Member, bool) {
+	if id == r.Self.ID {
+		return r.Self, true
+	}
+	if i := slices.IndexFunc(r.Known, func(m Member) bool { return m.ID == id }); i >= 0 {
+		return r.Known[i], true
+	}
+	return Member{ID: id}, false
+}
+
+// Shared are the settings that all nodes must agree on, by name.
+type Shared map[string]string
+
+// check says how those of another node differ.
+func (s Shared) check(theirs Shared) error {
+	for _, name := range slices.Sorted(maps.Keys(s)) {
+		if s[name] != theirs[name] {
+			return fmt.Errorf("its %s is %s, not %s: start all nodes with the same", name, theirs[name], s[name])
+		}
+	}
+	return nil
+}
+
+// Self is this node.
+func (n *Node) Self() Member { return n.record.Load().Self }
+
+// Member finds a node by its id.
+func (n *Node) Member(id uint64) (Member, bool) { return n.record.Load().find(id) }
+
+// Members are the voters and learners whose addresses are known, in the order of those. There are none before [Node.Attach].
+func (n *Node) Members() (members []Member) {
+	for _, id := range n.state().members() {
+		if m, ok := n.Member(id); ok {
+			members = append(members, m)
+		}
+	}
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Address, b.Address) })
+	return members
+}
+
+// learn notes what a node says of itself and, if they are new, of others.
+func (n *Node) learn(m Member, others []Member) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := *n.record.Load()
+	before := r.Known
+	r.Known = slices.Clone(before)
+	for i, k := range r.Known {
+		if k.ID == m.ID && k.Address == m.Address {
+			r.Known[i] = m
+		}
+	}
+	for _, o := range append([]Member{m}, others...) {
+		if _, ok := r.find(o.ID); !ok {
+			r.Known = append(r.Known, o)
+		}
+	}
+	if !slices.Equal(before, r.Known) {
+		n.record.Store(&r)
+	}
+}
+
+// commit changes the record: on the disk first, so that other nodes hear nothing that a crash takes back. It belongs to the goroutine of Form and Run.
+func (n *Node) commit(change func(*Record)) error {
+	r := *n.record.Load()
+	change(&r)
+	if !reflect.DeepEqual(r, n.saved) {
+		if err := n.opts.Save(r); err != nil {
+			return err
+		}
+		n.saved = r
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r.Known = n.record.Load().Known // with what was learnt meanwhile
+	n.record.Store(&r)
+	return nil
+}

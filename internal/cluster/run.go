@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+)
+
+// How often the other nodes are asked how they are: while this one lacks something, and else.
+const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
+
+// ErrRemoved ends the Run of a node that is no member any more.
+var ErrRemoved = errors.New("this node was removed from its cluster: to join again, start it with an empty data folder")
+
+// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends.
+func (n *Node) Run(ctx context.Context) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	watching.Go(func() { n.watchLeader(ctx) })
+	for surveyed := (time.Time{}); pause(ctx, urgentSurvey); {
+		own := n.state()
+		if err := n.commit(func(r *Record) { r.Admitted = r.Admitted || slices.Contains(own.Voters, r.Self.ID) }); err != nil {
+			n.opts.Throttled.Warn("the list of nodes cannot be saved; it is tried again", "error", err)
+		}
+		if own.serves() && len(n.Members()) == len(own.members()) && time.Since(surveyed) < routineSurvey {
+			continue
+		}
+		if err := n.tend(ctx); err != nil {
+			return err
+		}
+		surveyed = time.Now()
+	}
+	return nil
+}
+
+func (s *state) serves() bool { return s.Leader != 0 && s.votes(s.Self.ID) && !s.InDoubt }
+
+// watchLeader logs who leads, and says when the node is ready.
+func (n *Node) watchLeader(ctx context.Context) {
+	ready := sync.OnceFunc(func() { close(n.ready) })
+	for leader := uint64(0); pause(ctx, retryPause); {
+		own := n.state()
+		if own.serves() && own.Admitted {
+			ready()
+		}
+		if own.Leader == leader {
+			continue
+		}
+		if leader = own.Leader; leader == 0 {
+			n.opts.Log.Warn("the cluster has no leader: this node cannot serve until it reaches a majority")
+		} else {
+			m, _ := n.Member(leader)
+			n.opts.Log.Info("the cluster has a leader", "leader", m.Address, "term", own.Term)
+		}
+	}
+}
+
+// tend surveys the other nodes, and compares this one's place with what the leader says.
+func (n *Node) tend(ctx context.Context) error {
+	own := n.state()
+	var addresses []string
+	for _, m := range n.Members() {
+		addresses = append(addresses, m.Address)
+	}
+	if !own.serves() { // its members may be long out of date
+		addresses = append(addresses, n.opts.Join...)
+		for _, m := range own.Known {
+			addresses = append(addresses, m.Address)
+		}
+	}
+	slices.Sort(addresses)
+	for _, s := range n.survey(ctx, slices.Compact(addresses)...) {
+		err := n.obstacle(&s)
+		if n.report(s.address, cmp.Or(err, s.checkClock())); err != nil {
+			continue
+		}
+		switch n.learn(s.Self, s.Known); {
+		case !s.Leading || s.Term < own.Term || slices.Contains(s.Voters, own.Self.ID):
+		case !own.Admitted:
+			n.apply(ctx, &s)
+		case !slices.Contains(s.members(), own.Self.ID):
+			return ErrRemoved
+		}
+	}
+	return nil
+}
+
+// apply asks the leader for the next step towards a vote.
+func (n *Node) apply(ctx context.Context, leader *sighting) {
+	own := n.state()
+	if slices.Contains(leader.Learners, own.Self.ID) && own.InDoubt {
+		n.opts.Throttled.Info("copying the log", "position", own.Applied, "of", leader.Applied)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, openTime)
+	defer cancel()
+	if err := call(ctx, leader.address, n.opts.Secret, request{Op: opAdmit, Node: own.Self.Address}, new(string)); err != nil {
+		n.opts.Throttled.Info("waiting to be admitted", "reason", err)
+	}
+}

@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// surveyTime is how long a node may take to say how it is.
+	surveyTime = 2 * time.Second
+	// maxSkew is how far clocks may be apart without a warning.
+	maxSkew = 5 * time.Second
+)
+
+var (
+	errStarting = errors.New("it is starting, or waits for the other nodes")
+	errForeign  = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
+	errReplaced = errors.New("a node with another data folder has its address now")
+)
+
+// state is what a node says of itself.
+type state struct {
+	Record
+	Process string    `json:"process"`
+	Version string    `json:"version"`
+	Join    []string  `json:"join"`
+	Shared  Shared    `json:"shared"`
+	HasData bool      `json:"hasData"`
+	Clock   time.Time `json:"clock"`
+
+	// Once its shard is open.
+	Term     uint64   `json:"term"`
+	Leader   uint64   `json:"leader"`
+	Leading  bool     `json:"leading"` // and it has applied what earlier leaders left
+	InDoubt  bool     `json:"inDoubt"`
+	Applied  int64    `json:"applied"` // position
+	Voters   []uint64 `json:"voters"`
+	Learners []uint64 `json:"learners"`
+	Outgoing []uint64 `json:"outgoing"`
+}
+
+func (n *Node) state() *state {
+	o := &n.opts
+	s := &state{Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: o.Join, Shared: o.Shared, HasData: o.HasData, Clock: time.Now()}
+	if sh := n.shard.Load(); sh != nil {
+		led := sh.LeadingTerm() // before the members, which are then at least those of its beginning
+		r := sh.Status()
+		s.Term, s.Leader, s.InDoubt, s.Applied = r.Term, r.Leader, r.InDoubt, int64(sh.Applied())
+		s.Leading = led == r.Term && r.Leader == s.Self.ID
+		s.Voters, s.Learners, s.Outgoing = r.Voters, r.Learners, r.Outgoing
+	}
+	return s
+}
+
+func (s *state) members() []uint64 {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Voters, s.Learners, s.Outgoing))))
+}
+
+// votes says that a node is a voter, and no change is under way.
+func (s *state) votes(id uint64) bool { return slices.Contains(s.Voters, id) && len(s.Outgoing) == 0 }
+
+// sighting is what was found at an address.
+type sighting struct {
+	state
+	address string
+	err     error         // why there is no state
+	skew    time.Duration // by which its clock differs at least
+}
+
+// survey asks nodes how they are, all at once.
+func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	found := make([]sighting, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() {
+			s, begun := &found[i], time.Now()
+			s.address = address
+			if s.err = call(ctx, address, n.opts.Secret, request{Op: opState}, &s.state); s.err == nil {
+				s.skew = max(0, begun.Sub(s.Clock), time.Until(s.Clock))
+			} else if e, ok := errors.AsType[*net.OpError](s.err); ok {
+				s.err = fmt.Errorf("no answer: %w", e.Err) // without the local port, so that it is the same each time
+			}
+		})
+	}
+	asking.Wait()
+	return found
+}
+
+// obstacle says why this node cannot work with the one that was seen, or nil.
+func (n *Node) obstacle(s *sighting) error {
+	switch ours := n.record.Load().Cluster; {
+	case s.err != nil:
+		return s.err
+	case s.Cluster != "" && s.Cluster != ours:
+		return errForeign
+	case len(s.Voters) == 0:
+		return errStarting
+	}
+	return n.opts.Shared.check(s.Shared)
+}
+
+func (s *sighting) checkClock() error {
+	if s.skew <= maxSkew {
+		return nil
+	}
+	return fmt.Errorf("its clock is %s apart, by which delays and retention shift when the lead moves: synchronize the clocks", s.skew.Round(maxSkew))
+}
+
+// report logs what is wrong with a node, when that changes. It belongs to the goroutine of Form and Run.
+func (n *Node) report(address string, err error) {
+	switch before := n.problems[address]; {
+	case errors.Is(err, context.Canceled), errors.Is(err, errStarting):
+	case err == nil && before != "":
+		delete(n.problems, address)
+		n.opts.Log.Info("a node is in order", "node", address)
+	case err != nil && before != err.Error():
+		n.problems[address] = err.Error()
+		n.opts.Log.Warn("a node is not in order", "node", address, "problem", err)
+	}
+}

@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/raftlog"
+)
+
+const (
+	// maxQueued bounds the bytes that wait for one node, but for the last message. More is dropped, and raft sends it again.
+	maxQueued = 64 << 20
+	// receiveWindow is how many bytes are read from a node before the shard has to have taken them.
+	receiveWindow = 8 << 20
+	bufferBytes   = 64 << 10
+
+	redialPause = 50 * time.Millisecond
+	// The receiver sends a byte each pulseTime; without one for silenceTime the sender connects anew. TCP alone may take minutes after a partition.
+	pulseTime, silenceTime = 500 * time.Millisecond, 4 * time.Second
+)
+
+// route names a connection. Heartbeats have their own, so that they never wait behind frames.
+type route struct {
+	to         uint64
+	heartbeats bool
+}
+
+// outbox holds the messages of a route.
+type outbox struct {
+	filled chan struct{}
+
+	mu       sync.Mutex // guards the following
+	messages []raftlog.Message
+	queued   int // their weight
+	taken    int // that of those that are being written
+}
+
+func (o *outbox) put(m raftlog.Message) {
+	o.mu.Lock()
+	if o.queued+o.taken < maxQueued {
+		o.messages, o.queued = append(o.messages, m), o.queued+weight(&m)
+	}
+	o.mu.Unlock()
+	select {
+	case o.filled <- struct{}{}:
+	default:
+	}
+}
+
+// take returns what waits. It counts against the bound until the next call.
+func (o *outbox) take() (messages []raftlog.Message) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	messages, o.messages, o.taken, o.queued = o.messages, nil, o.queued, 0
+	return messages
+}
+
+// Send queues a message for another replica, or drops it. It does not block.
+func (n *Node) Send(m raftlog.Message) {
+	r := route{m.To(), m.IsHeartbeat()}
+	n.mu.Lock()
+	o, known := n.outboxes[r]
+	if !known {
+		o = &outbox{filled: make(chan struct{}, 1)}
+		n.outboxes[r] = o
+	}
+	n.mu.Unlock()
+	if !known {
+		n.spawn(func() { n.deliver(r.to, o) })
+	}
+	o.put(m)
+}
+
+// deliver connects whenever there is something to send, until the node is closed.
+func (n *Node) deliver(to uint64, o *outbox) {
+	for {
+		select {
+		case <-n.life.Done():
+			return
+		case <-o.filled:
+		}
+		c, err := n.Dial(n.life, to, purposeRaft)
+		if err == nil {
+			err = write(n.life, c, o)
+		}
+		n.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)
+		for o.take() != nil {
+		}
+		pause(n.life, redialPause)
+	}
+}
+
+// write sends messages until the connection breaks or ctx ends, and closes it.
+func write(ctx context.Context, c net.Conn, o *outbox) error {
+	var listening sync.WaitGroup
+	defer listening.Wait()
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	context.AfterFunc(ctx, func() { c.Close() })
+	listening.Go(func() { end(hearPulse(c)) })
+	w := bufio.NewWriterSize(c, bufferBytes)
+	for {
+		for batch := o.take(); batch != nil; batch = o.take() {
+			for i := range batch {
+				if err := writeMessage(w, &batch[i]); err != nil {
+					return err
+				}
+			}
+			if err := w.Flush(); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-o.filled:
+		}
+	}
+}
+
+func hearPulse(c net.Conn) (err error) {
+	for b := make([]byte, 16); err == nil; {
+		c.SetReadDeadline(time.Now().Add(silenceTime))
+		_, err = c.Read(b)
+	}
+	return err
+}
+
+// receive gives the messages of a stream to the shard.
+func (n *Node) receive(from uint64, c net.Conn) {
+	defer c.Close()
+	ctx, end := context.WithCancel(n.life)
+	defer end()
+	n.spawn(func() {
+		defer end()
+		for pause(ctx, pulseTime) {
+			if _, err := c.Write([]byte{0}); err != nil {
+				return
+			}
+		}
+	})
+	if err := n.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)); errors.Is(err, raftlog.ErrMessage) {
+		n.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)
+	}
+}
+
+// read reads no further while the shard is behind, so TCP holds the sender back.
+func (n *Node) read(ctx context.Context, from uint64, r *bufio.Reader) error {
+	s, self := n.shard.Load(), n.Self().ID
+	for {
+		for window := receiveWindow; window > 0; {
+			m, err := readMessage(r)
+			if err != nil {
+				return err
+			}
+			if m.From() != from || m.To() != self {
+				return fmt.Errorf("%w: node %d sent %s", raftlog.ErrMessage, from, &m)
+			}
+			window -= weight(&m)
+			s.Receive(m)
+		}
+		if err := s.AwaitReceived(ctx); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,107 @@
+package daemon
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// ClusterFormat is the format of a data folder that belongs to a cluster.
+const ClusterFormat = 4
+
+// clusterName cannot be that of a shard.
+const clusterName = "node+cluster"
+
+// The length of a cluster secret, in bytes.
+const minSecret, maxSecret = 16, 4096
+
+// ReadCluster decodes what the folder knows of its cluster into v, which stays as it is if there is nothing.
+func (d *DataDir) ReadCluster(v any) error {
+	path := filepath.Join(d.Path, clusterName)
+	b, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read cluster file: %w", err)
+	}
+	if err := json.Unmarshal(b, v); err != nil {
+		return fmt.Errorf("%s is damaged: put it back from a backup, or start with an empty data folder to get a new copy from the other nodes: %w", path, err)
+	}
+	return nil
+}
+
+// WriteCluster replaces what ReadCluster reads.
+func (d *DataDir) WriteCluster(v any) error {
+	b, err := json.Marshal(v)
+	if err == nil {
+		err = replaceFile(d.fs, filepath.Join(d.Path, clusterName), append(b, '\n'))
+	}
+	if err != nil {
+		return fmt.Errorf("write cluster file: %w", err)
+	}
+	return nil
+}
+
+// ReadSecret returns the cluster secret in a file or, if none is named, the given one, which may be empty. No error shows it.
+func ReadSecret(file, given string) (string, error) {
+	if file != "" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", fmt.Errorf("read cluster-secret-file: %w", err)
+		}
+		defer f.Close()
+		b, err := io.ReadAll(io.LimitReader(f, 2*maxSecret))
+		if err != nil {
+			return "", fmt.Errorf("read cluster-secret-file: %w", err)
+		}
+		given = string(b)
+	}
+	given = strings.TrimSpace(given)
+	if (file != "" || given != "") && (len(given) < minSecret || len(given) > maxSecret) {
+		return "", fmt.Errorf("the cluster secret has %d bytes, not %d to %d: make one with `metaq cluster secret`", len(given), minSecret, maxSecret)
+	}
+	return given, nil
+}
+
+// hidden is text that is never shown.
+func hidden(field func(*Settings) *string) binding {
+	return bind("text", field, func(v string) (string, error) { return v, nil }, func(v string) string { return strings.Repeat("*", min(len(v), 3)) })
+}
+
+// validateJoin is the part of Validate that concerns a cluster.
+func (s Settings) validateJoin(fail func(format string, args ...any)) {
+	if len(s.Join) == 0 {
+		return
+	}
+	if len(s.Join) == 1 {
+		fail("join: %s is one address: name each node, this one too", s.Join[0])
+	}
+	if s.BrokerPort <= 0 {
+		fail("broker-port: the nodes of a cluster reach each other on it, so it cannot be %d: give the port that --join names for this node", s.BrokerPort)
+	}
+	bound, _ := netip.ParseAddr(s.Bind)
+	if !bound.IsLoopback() && s.ClusterSecret == "" && s.ClusterSecretFile == "" {
+		fail("join: across machines it needs a secret: make one with `metaq cluster secret`, and give it to every node with --cluster-secret-file or METAQ_CLUSTER_SECRET")
+	}
+	for i, address := range s.Join {
+		host, _, _ := net.SplitHostPort(address) // it was checked when it was read
+		switch ip, err := netip.ParseAddr(host); {
+		case slices.Contains(s.Join[:i], address):
+			fail("join: %s is named twice", address)
+		case ip.IsUnspecified():
+			fail("join: %s is no address at which others reach a node", address)
+		case err == nil && !ip.IsLoopback() && bound.IsLoopback():
+			fail("join: %s cannot reach a node that listens only on %s: add --bind, --allow-anonymous and a cluster secret", address, s.Bind)
+			return
+		}
+	}
+}

@@ -1,0 +1,53 @@
+package raftlog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+)
+
+// ErrMessage says that bytes are no message of another replica.
+var ErrMessage = errors.New("malformed raft message")
+
+// numbers are what a message says besides raft's part, in the order of the wire.
+func (m *Message) numbers() []*uint64 {
+	return []*uint64{&m.doubt, &m.ends.id, &m.ends.until, &m.members.term, &m.members.index}
+}
+
+// IsHeartbeat says that the message is a heartbeat or the answer to one, which may overtake all others.
+func (m *Message) IsHeartbeat() bool {
+	return m.raft.GetType() == raftpb.MsgHeartbeat || m.raft.GetType() == raftpb.MsgHeartbeatResp
+}
+
+// AppendHeader encodes all but the frames: the numbers as varints, then raft's protobuf.
+func (m *Message) AppendHeader(dst []byte) ([]byte, error) {
+	for _, n := range m.numbers() {
+		dst = binary.AppendUvarint(dst, *n)
+	}
+	return proto.MarshalOptions{}.MarshalAppend(dst, m.raft)
+}
+
+// ParseHeader decodes a message, whose Frames are as many as it has, and left to be filled. The error is [ErrMessage].
+func ParseHeader(b []byte) (Message, error) {
+	m := Message{raft: new(raftpb.Message)}
+	for _, n := range m.numbers() {
+		size := 0
+		if *n, size = binary.Uvarint(b); size <= 0 {
+			return Message{}, fmt.Errorf("%w: it is cut off", ErrMessage)
+		}
+		b = b[size:]
+	}
+	if err := proto.Unmarshal(b, m.raft); err != nil {
+		return Message{}, fmt.Errorf("%w: %w", ErrMessage, err)
+	}
+	kind, entries := m.raft.GetType(), len(m.raft.GetEntries())
+	if _, known := raftpb.MessageType_name[int32(kind)]; !known || raft.IsLocalMsg(kind) || kind == raftpb.MsgProp || entries > maxMessage {
+		return Message{}, fmt.Errorf("%w: no replica sends %v with %d entries", ErrMessage, kind, entries)
+	}
+	m.Frames = make([][]byte, entries)
+	return m, nil
+}

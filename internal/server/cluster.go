@@ -1,0 +1,161 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/shard"
+)
+
+// resignTime is how long a leader that is to stop waits for another one. With drainTime it leaves half of daemon.GracePeriod.
+const resignTime = 3 * time.Second
+
+// acceptPause follows a connection that could not be accepted.
+const acceptPause = 50 * time.Millisecond
+
+var errEmbedded = errors.New("join: an embedded server cannot be a node of a cluster; run `metaq server --join`")
+
+// openAll opens the parts, in a cluster once that has formed.
+func (n *Server) openAll(ctx context.Context, folder string) (err error) {
+	s := n.opts.Settings
+	if n.data != nil {
+		if err := n.data.ReadCluster(&n.place); err != nil {
+			return err
+		}
+	}
+	if len(s.Join) == 0 {
+		if n.place.Cluster != "" {
+			return fmt.Errorf("data folder %s is that of node %s of a cluster, and alone would diverge from the others: start it with --join; nothing was changed",
+				folder, n.place.Self.Address)
+		}
+		return n.open(folder)
+	}
+	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(*net.TCPListener)
+	if !ok || n.data == nil {
+		return errEmbedded
+	}
+	if n.cluster, err = n.newNode(folder); err != nil {
+		return err
+	}
+	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
+	defer n.acceptNodes(ln)()
+	if n.place, err = n.cluster.Form(ctx); err != nil {
+		return err
+	}
+	if err := n.open(folder); err != nil {
+		return err
+	}
+	return n.cluster.Attach(n.broker.Shard())
+}
+
+func (n *Server) newNode(folder string) (*cluster.Node, error) {
+	s := n.opts.Settings
+	secret, err := daemon.ReadSecret(s.ClusterSecretFile, s.ClusterSecret)
+	if err != nil {
+		return nil, err
+	}
+	files, err := n.opts.Disk.List(filepath.Join(folder, s.Shard))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("look for data: %w", err)
+	}
+	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
+	return cluster.New(cluster.Options{
+		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place, Save: n.savePlace, HasData: len(files) > 0,
+		Shared: cluster.Shared{
+			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
+			"program's data format": strconv.Itoa(daemon.FormatVersion),
+		},
+		Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
+	}), nil
+}
+
+// savePlace shuts older programs out before the folder belongs to a cluster: they would run it alone.
+func (n *Server) savePlace(r cluster.Record) error {
+	if r.Cluster != "" {
+		if err := n.data.Raise(daemon.ClusterFormat); err != nil {
+			return err
+		}
+	}
+	return n.data.WriteCluster(r)
+}
+
+// acceptNodes serves other nodes until stop is called, and turns clients away: there is no broker yet.
+func (n *Server) acceptNodes(ln *net.TCPListener) (stop func()) {
+	stopped := make(chan struct{})
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		for {
+			if c, err := ln.Accept(); err == nil {
+				n.cluster.Accept(c)
+				continue
+			}
+			select {
+			case <-stopped:
+				return
+			case <-time.After(acceptPause):
+			}
+		}
+	})
+	return func() { // deadlines fail only on a listener that is closed
+		close(stopped)
+		_ = ln.SetDeadline(time.Now())
+		accepting.Wait()
+		_ = ln.SetDeadline(time.Time{})
+	}
+}
+
+// replicated makes a shard one of the cluster's replicas, if there is a cluster.
+func (n *Server) replicated(o shard.Options) shard.Options {
+	if n.cluster == nil {
+		return o
+	}
+	o.ID, o.Voters, o.Send = n.place.Self.ID, n.place.Founders, n.cluster.Send
+	if size := n.place.SegmentBytes; size != 0 && size != o.SegmentBytes {
+		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", o.SegmentBytes, "used", size)
+		o.SegmentBytes = size
+	}
+	return o
+}
+
+// peers is who takes the connections of other nodes; nil without a cluster.
+func (n *Server) peers() func(net.Conn) {
+	if n.cluster == nil {
+		return nil
+	}
+	return n.cluster.Accept
+}
+
+// attend says when the node is ready and, when ctx ends, gives its lead away while it still serves.
+func (n *Server) attend(ctx context.Context) error {
+	defer n.resign(context.WithoutCancel(ctx))
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-n.cluster.Ready():
+	}
+	return n.whileReady(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
+}
+
+func (n *Server) resign(ctx context.Context) {
+	s := n.broker.Shard()
+	if s.Status().Leader != n.place.Self.ID {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, resignTime)
+	defer cancel()
+	if err := s.Resign(ctx); err != nil {
+		n.log.Warn("the lead was not handed over before the stop", "error", err)
+		return
+	}
+	n.log.Info("the lead was handed over before the stop")
+}
