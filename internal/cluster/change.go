@@ -66,14 +66,19 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 	switch {
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
-	case r.Node == n.Self().Address:
-		return "", fmt.Errorf("%s leads: run `metaq cluster move-leader` first", r.Node)
 	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && s.Up }):
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
 	case r.DryRun:
 		return fmt.Sprintf("%s would be removed. Then %s", r.Node, summary), nil
+	case r.Node == n.Self().Address:
+		if _, err := n.moveLeader(ctx, request{}); err != nil {
+			return "", err
+		}
+		pause(ctx, 2*retryPause) // a new leader changes nothing before it has heard its followers
+		r.Forwarded = false
+		return n.forward(ctx, r)
 	}
 	n.changing.Lock()
 	defer n.changing.Unlock()

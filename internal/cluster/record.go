@@ -15,7 +15,7 @@ type Member struct {
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 }
 
-// Record is what a node keeps on its disk. See docs/formats/raft.md.
+// Record is what a node keeps on its disk. See docs/formats/README.md.
 type Record struct {
 	Self         Member   `json:"self"`
 	Cluster      string   `json:"cluster,omitempty"`  // random; empty until the node belongs to one

@@ -83,7 +83,7 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 			s, begun := &found[i], time.Now()
 			s.address = address
 			if s.err = call(ctx, address, n.opts.Secret, request{Op: opState}, &s.state); s.err == nil {
-				s.skew = max(0, begun.Sub(s.Clock), time.Until(s.Clock))
+				s.skew = skew(begun, s.Clock, time.Now())
 			} else if e, ok := errors.AsType[*net.OpError](s.err); ok {
 				s.err = fmt.Errorf("no answer: %w", e.Err) // without the local port, so that it is the same each time
 			}
@@ -91,6 +91,11 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 	}
 	asking.Wait()
 	return found
+}
+
+// skew is by how much a clock differs at least that was read between two moments of ours.
+func skew(asked, clock, answered time.Time) time.Duration {
+	return max(0, asked.Sub(clock), clock.Sub(answered))
 }
 
 // obstacle says why this node cannot work with the one that was seen, or nil.

@@ -10,7 +10,7 @@ const (
 	becauseLoops    = "event loops serve all requests; there are no pools to size"
 	becauseOneLog   = "the log is written by plain writes of whole batches, and everything else is derived from it"
 	becauseMetrics  = "metrics are read from /metrics, on every port"
-	becauseReplicas = "this version keeps one replica of a shard, and cannot provide the copies asked for"
+	becauseReplicas = "replicas are set up with --join, not with slaves, controllers or DLedger"
 	becauseAccess   = "this version has no access control, so clients that should be refused would be let in"
 	becauseTimers   = "timers are a view of the log that is always on, and delivers when a message is due"
 	becauseTxn      = "decisions about transactions are entries of the log; there is no second topic for them"

@@ -43,6 +43,9 @@ func TestSniff(t *testing.T) {
 		"HEAD /":                 kindHTTP,
 		"CONNECT a:1":            kindHTTP,
 		"TRACE /":                kindHTTP,
+		"METAQ":                  kindUnknown,
+		"METAQ-PEER\n\x01":       kindPeer,
+		"METAL":                  kindOther,
 		"SSH-2.0-x":              kindOther,
 		"get /":                  kindClassic, // and malformed
 	} {

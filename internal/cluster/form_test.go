@@ -1,0 +1,175 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/view/queue"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// site is an address, and the node that is started there.
+type site struct {
+	*Node
+	t       *testing.T
+	ln      net.Listener
+	address string
+}
+
+// sites are in the order of their addresses.
+func sites(t *testing.T, n int) (list []*site) {
+	for range n {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		t.Cleanup(func() { ln.Close() })
+		list = append(list, &site{t: t, ln: ln, address: ln.Addr().String()})
+	}
+	slices.SortFunc(list, func(a, b *site) int { return strings.Compare(a.address, b.address) })
+	return list
+}
+
+func (s *site) start(o Options, join ...*site) *site {
+	for _, j := range join {
+		o.Join = append(o.Join, j.address)
+	}
+	if o.Shared == nil {
+		o.Shared = Shared{"ring-bytes": "1"}
+	}
+	if o.Record.Self.ID == 0 {
+		o.Record.Self.ID = uint64(s.ln.Addr().(*net.TCPAddr).Port)
+	}
+	o.Log, o.Throttled, o.Save = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler), func(Record) error { return nil }
+	s.Node = New(o)
+	go func() {
+		for c, err := s.ln.Accept(); err == nil; c, err = s.ln.Accept() {
+			s.Accept(c)
+		}
+	}()
+	s.t.Cleanup(func() { s.Close() })
+	return s
+}
+
+func (s *site) form() error {
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	defer cancel()
+	r, err := s.Form(ctx)
+	if err != nil {
+		return err
+	}
+	sh, _, err := shard.Open(shard.Options{
+		FS: vfs.NewMem(), Dir: "shard", ID: r.Self.ID, Voters: r.Founders, Send: s.Send, Queues: queue.New(1 << 20), SegmentBytes: 1 << 20, RingBytes: 1 << 20,
+	})
+	require.NoError(s.t, err)
+	s.t.Cleanup(func() { sh.Close() })
+	return s.Attach(sh)
+}
+
+func three(t *testing.T) (a, b, c *site) {
+	all := sites(t, 3)
+	for _, s := range all {
+		s.start(Options{}, all...)
+	}
+	for _, s := range all {
+		require.NoError(t, s.form())
+	}
+	return all[0], all[1], all[2]
+}
+
+func TestEmptyNodesAllVoteFromTheStart(t *testing.T) {
+	a, b, c := three(t)
+	for _, s := range []*site{a, b, c} {
+		require.Equal(t, []Member{a.Self(), b.Self(), c.Self()}, s.Members())
+		require.Equal(t, a.state().Cluster, s.state().Cluster)
+		require.Len(t, s.state().Voters, 3)
+	}
+}
+
+func TestTheNodeWithDataIsTheOnlyFounder(t *testing.T) {
+	all := sites(t, 2)
+	empty, full := all[0].start(Options{}, all...), all[1].start(Options{HasData: true}, all...)
+	done, err := empty.enter(t.Context())
+	require.NoError(t, err)
+	require.False(t, done)
+	require.NoError(t, full.form())
+	require.NoError(t, empty.form())
+	require.Equal(t, []uint64{full.Self().ID}, empty.state().Voters)
+}
+
+func TestNoClusterFormsUnlessAllAgree(t *testing.T) {
+	for want, third := range map[string]func(all []*site){
+		"does not answer":        func(all []*site) { all[2].start(Options{}, all...).Close() },
+		"secrets differ":         func(all []*site) { all[2].start(Options{Secret: NewSecret()}, all...) },
+		"ring-bytes is 2, not 1": func(all []*site) { all[2].start(Options{Shared: Shared{"ring-bytes": "2"}}, all...) },
+		"its join is":            func(all []*site) { all[2].start(Options{}, all[1:]...) },
+	} {
+		all := sites(t, 3)
+		first := all[0].start(Options{}, all...)
+		all[1].start(Options{}, all...)
+		third(all)
+		for tries := 0; !strings.Contains(first.problems[all[2].address], want); tries++ { // a slow answer is another problem
+			require.Less(t, tries, 30, "%q is not in %v", want, first.problems)
+			done, err := first.enter(t.Context())
+			require.NoError(t, err)
+			require.False(t, done)
+		}
+	}
+}
+
+func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
+	a, b, c := three(t)
+	copied := Options{Record: b.state().Record, HasData: true}
+	for want, start := range map[string]func(s, other *site){
+		"has data of its own":     func(s, _ *site) { s.start(Options{HasData: true}, a, s) },
+		"ring-bytes is 1, not 2":  func(s, _ *site) { s.start(Options{Shared: Shared{"ring-bytes": "2"}}, a, s) },
+		"leads to this node":      func(s, _ *site) { s.start(Options{}, a, b, c) },
+		"are the same node":       func(s, _ *site) { s.start(Options{}, s, s) },
+		"is another process":      func(s, _ *site) { s.start(copied, a, b, s) },
+		"--join does not name":    func(s, _ *site) { s.start(copied, a, c, s) },
+		"holds no such shard":     func(s, _ *site) { s.start(Options{Record: copied.Record}, a, b, c) },
+		"id cannot be used twice": func(s, _ *site) { s.start(Options{Record: Record{Self: Member{ID: b.Self().ID}}}, a, s) },
+		"both have data":          func(s, o *site) { s.start(Options{HasData: true}, s, o.start(Options{HasData: true}, s, o)) },
+		"copies of one data":      func(s, o *site) { s.start(Options{Record: o.start(Options{}, s, o).state().Record}, s, o) },
+	} {
+		two := sites(t, 2)
+		start(two[0], two[1])
+		before := two[0].state().Record
+		require.ErrorContains(t, two[0].form(), want)
+		require.Equal(t, before, two[0].state().Record)
+	}
+	stranger := sighting{state: state{Record: Record{Cluster: "other"}}}
+	require.ErrorIs(t, a.obstacle(&stranger), errForeign)
+	_, err := a.adopt(a.address, []sighting{{state: *b.state()}, stranger})
+	require.ErrorContains(t, err, "different clusters")
+}
+
+func TestClocksThatAreApartAreNamed(t *testing.T) {
+	begun := time.Now()
+	for clock, want := range map[time.Duration]string{0: "<nil>", time.Minute: "<nil>", -3 * time.Minute: "3m0s apart", 4 * time.Minute: "3m0s apart"} {
+		s := sighting{skew: skew(begun, begun.Add(clock), begun.Add(time.Minute))}
+		require.Contains(t, fmt.Sprint(s.checkClock()), want)
+	}
+}
+
+func TestToleranceCountsOnlyVotesThatCount(t *testing.T) {
+	kinds := map[rune]NodeStatus{'u': {Up: true}, 'd': {}, 'c': {Up: true, CatchingUp: true}, 'l': {Up: true, Role: roleLearner}}
+	for states, want := range map[string]int{"u": 0, "uu": 0, "ud": -1, "uuu": 1, "uuc": 0, "ull": 0, "udc": -1, "uuuu": 1, "uuuuu": 2} {
+		var nodes []NodeStatus
+		for _, s := range states {
+			nodes = append(nodes, kinds[s])
+		}
+		spare, _ := tolerance(nodes)
+		require.Equal(t, want, spare, states)
+	}
+}

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/raftlog"
+)
+
+// appending is a message with one frame.
+func appending(t testing.TB, frame []byte) raftlog.Message {
+	t.Helper()
+	header, err := new(raftlog.Message).AppendHeader(nil)
+	require.NoError(t, err)
+	m, err := raftlog.ParseHeader(append(header, "\x08\x03\x10\x02\x18\x01\x3a\x00"...))
+	require.NoError(t, err)
+	m.Frames[0] = frame
+	return m
+}
+
+func TestANodeThatReadsNothingCostsBoundedMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, m := &outbox{filled: make(chan struct{}, 1)}, appending(t, make([]byte, 1<<20))
+		ours, theirs := net.Pipe()
+		ended := make(chan error)
+		go func() { ended <- write(t.Context(), ours, o) }()
+		for range 1000 {
+			o.put(m)
+			synctest.Wait()
+		}
+		require.Len(t, o.messages, maxQueued>>20-1, "and one is being written")
+		for range maxQueued >> 20 {
+			_, err := readMessage(theirs)
+			require.NoError(t, err)
+		}
+		synctest.Wait()
+		o.put(appending(t, []byte("there is room again")))
+		got, err := readMessage(theirs)
+		require.NoError(t, err)
+		require.Equal(t, "there is room again", string(got.Frames[0]))
+
+		o.put(m)
+		begun := time.Now()
+		require.Error(t, <-ended)
+		require.Equal(t, silenceTime, time.Since(begun), "a silent connection is given up")
+	})
+}
+
+func TestStreamsAreOnlyForNodesOfTheCluster(t *testing.T) {
+	a, b, _ := three(t)
+	b.Handle("who", func(from uint64, c net.Conn) { writeJSON(c, from) })
+	c, err := a.Dial(t.Context(), b.Self().ID, "who")
+	require.NoError(t, err)
+	defer c.Close()
+	var from uint64
+	require.NoError(t, readJSON(c, &from))
+	require.Equal(t, a.Self().ID, from)
+
+	for want, change := range map[string]func(*hello){
+		"another cluster":        func(h *hello) { h.Cluster = "other" },
+		"another data folder":    func(h *hello) { h.To++ },
+		"ring-bytes is 1, not 2": func(h *hello) { h.Shared = Shared{"ring-bytes": "2"} },
+		"serves no streams":      func(h *hello) { h.Purpose = "what" },
+	} {
+		h := hello{Purpose: "who", Cluster: a.state().Cluster, From: a.Self(), To: b.Self().ID, Shared: a.opts.Shared}
+		change(&h)
+		_, err := open(t.Context(), b.address, "", h)
+		require.ErrorContains(t, err, want)
+	}
+	require.NoError(t, b.Close())
+	require.ErrorIs(t, readJSON(c, &from), io.EOF)
+}
+
+func FuzzMessage(f *testing.F) {
+	var seed bytes.Buffer
+	require.NoError(f, writeMessage(&seed, new(appending(f, []byte("frame")))))
+	f.Add(seed.Bytes())
+	f.Add([]byte("\xff\xff\xff\xff"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := readMessage(bytes.NewReader(b))
+		if err != nil {
+			return
+		}
+		var wire bytes.Buffer
+		require.NoError(t, writeMessage(&wire, &m))
+		again, err := readMessage(&wire)
+		require.NoError(t, err)
+		require.Equal(t, m.String(), again.String())
+		require.Equal(t, m.Frames, again.Frames)
+		require.Zero(t, wire.Len())
+	})
+}

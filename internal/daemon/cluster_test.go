@@ -1,0 +1,58 @@
+package daemon
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestJoinComesFromEverySource(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "metaq.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("join:\n  - a:1\n  - b:2\n"), 0o600))
+	for _, src := range []Sources{{Files: []string{file}}, {Environ: []string{"METAQ_JOIN=a:1,b:2"}}, {Flags: map[string]string{"join": "a:1,b:2"}}} {
+		s, _, err := Load(src)
+		require.NoError(t, err)
+		require.Equal(t, []string{"a:1", "b:2"}, s.Join)
+	}
+}
+
+func TestAJoinThatCannotWorkIsRefused(t *testing.T) {
+	for given, want := range map[string]string{
+		"join=a:1":                   "name each node",
+		"join=a,b":                   "not host:port",
+		"join=a:1,a:1":               "named twice",
+		"join=a:1,0.0.0.0:1":         "0.0.0.0:1 is no address",
+		"join=a:1,192.0.2.1:1":       "add --bind",
+		"join=a:1,b:1 broker-port=0": "cannot be 0",
+		"join=a:1,b:1 bind=0.0.0.0 allow-anonymous=true": "needs a secret",
+	} {
+		_, _, err := Load(Sources{Assignments: strings.Fields(given)})
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestTheClusterSecretIsReadAndNeverShown(t *testing.T) {
+	const secret = "sixteen or more letters"
+	s, report, err := Load(Sources{Environ: []string{"METAQ_CLUSTER_SECRET=" + secret}})
+	require.NoError(t, err)
+	require.Equal(t, secret, s.ClusterSecret)
+	row, _ := Lookup("cluster-secret")
+	require.NotContains(t, fmt.Sprint(row.Value(s), s.RocketMQ(), report), secret)
+
+	file := filepath.Join(t.TempDir(), "secret")
+	_, err = ReadSecret(file, secret)
+	require.ErrorIs(t, err, os.ErrNotExist)
+	for _, bad := range []string{"", "short", strings.Repeat("x", 10_000)} {
+		require.NoError(t, os.WriteFile(file, []byte(bad), 0o600))
+		_, err = ReadSecret(file, "")
+		require.ErrorContains(t, err, "metaq cluster secret")
+	}
+	require.NoError(t, os.WriteFile(file, []byte(secret+"\r\n"), 0o600))
+	got, err := ReadSecret(file, "another")
+	require.NoError(t, err)
+	require.Equal(t, secret, got)
+}

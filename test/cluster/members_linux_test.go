@@ -1,0 +1,89 @@
+package cluster_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/daemon"
+)
+
+func TestANodeWithDataGrowsToThree(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	g[0].start("--set=segment-bytes=9MiB") // the others take that size
+	g[0].awaitReady()
+	l := startLoad(g)
+	g[0].kill()
+	g.start()
+	require.Contains(t, g[1].said(), "segment-bytes is not used")
+	g[0].kill()
+	l.check(g[1:])
+
+	g[0].start()
+	g[0].requireExit(1, "start it with --join")
+	for _, n := range g {
+		folder, err := daemon.ReadNode(n.path("data"))
+		require.NoError(t, err)
+		require.Equal(t, daemon.ClusterFormat, folder.Format, "older programs refuse it")
+	}
+}
+
+func TestNodesAreReplacedAddedAndRemoved(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	g.start()
+	l := startLoad(g)
+
+	emptied := g.awaitWhole()
+	emptied.kill()
+	require.NoError(t, os.RemoveAll(emptied.path("data")))
+	emptied.start(g.join())
+	g.awaitWhole()
+
+	added, old := newNode(t), g.without(emptied)[0]
+	g = append(g, added)
+	added.start(g.join())
+	g.awaitWhole()
+	added.awaitAnswer("is no member", "cluster", "remove", "nobody:1", "--yes")
+	added.awaitAnswer("would be removed. Then 3 of 3", "cluster", "remove", old.address, "--dry-run")
+	old.lead()
+	added.awaitAnswer("would move", "cluster", "move-leader", "--dry-run")
+	g.awaitWhole()
+	added.awaitAnswer("is no member", "cluster", "remove", old.address, "--yes")
+	old.requireExit(1, "was removed from its cluster")
+	old.start(g.join())
+	old.requireExit(1, "was removed from its cluster")
+	g = g.without(old)
+	g.awaitWhole()
+	l.check(g)
+}
+
+func TestAStopEndsTheWaitForOtherNodes(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	g[0].start(g.join())
+	g[0].awaitAnswer("waits for the other nodes", "cluster", "status")
+	g[0].stop()
+	g[0].start() // the folder belongs to no cluster yet
+	g[0].awaitReady()
+	g[0].awaitAnswer("start it with --join", "cluster", "status")
+}
+
+// TestASurvivorGoesOnAlone does what the manual says about a majority that is gone.
+func TestASurvivorGoesOnAlone(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	g.start()
+	startLoad(g).check(g)
+	survivor := g[2] // it has led last
+	before := survivor.read(topic)
+	for _, n := range g {
+		n.kill()
+	}
+	require.NoError(t, os.Remove(survivor.path("data/node+cluster")))
+	require.NoError(t, os.Remove(survivor.path("data/broker-a/raft.members")))
+	survivor.start()
+	require.Subset(t, survivor.read(topic), before)
+}
