@@ -113,6 +113,14 @@ func (s *stream) Close() error {
 	return s.Conn.Close()
 }
 
+// CloseWrite closes our side of the stream.
+func (s *stream) CloseWrite() error {
+	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
 func (n *Node) serve(c net.Conn) error {
 	c.SetDeadline(time.Now().Add(openTime))
 	if err := welcome(c, n.opts.Secret); err != nil {
