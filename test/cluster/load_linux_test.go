@@ -93,7 +93,7 @@ func startLoad(g group) *load {
 		if name == patient {
 			retries = 1000
 		}
-		p, err := c.Producer(client.Retries(retries), client.SendLimit(limit))
+		p, err := c.Producer(client.ProducerGroup(name), client.Retries(retries), client.SendLimit(limit))
 		require.NoError(t, err)
 		l.running.Go(func() { l.send(ctx, p, name) })
 	}
