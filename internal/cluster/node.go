@@ -29,7 +29,7 @@ type Options struct {
 	Throttled *slog.Logger // for what others can cause at any rate
 }
 
-// Node is one process of a cluster. Form, Attach and Run are called in this order; all else by any goroutine.
+// Node is one process of a cluster. Form, Copy, Attach and Run are called in this order; all else by any goroutine.
 type Node struct {
 	opts    Options
 	process string                 // random: tells this process from one on a copy of its folder
@@ -57,7 +57,7 @@ func New(o Options) *Node {
 	n := &Node{
 		opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record, problems: map[string]string{}, outboxes: map[route]*outbox{},
 	}
-	n.handlers = map[string]func(uint64, net.Conn){purposeRaft: n.receive}
+	n.handlers = map[string]func(uint64, net.Conn){purposeRaft: n.receive, purposeSnapshot: n.serveSnapshot}
 	n.life, n.end = context.WithCancel(context.Background())
 	o.Record.Self.Advertise = o.Advertise
 	n.record.Store(&o.Record)

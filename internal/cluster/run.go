@@ -68,16 +68,15 @@ func (n *Node) tend(ctx context.Context) error {
 		addresses = append(addresses, m.Address)
 	}
 	if !own.serves() { // its members may be long out of date
-		addresses = append(addresses, n.opts.Join...)
-		for _, m := range own.Known {
-			addresses = append(addresses, m.Address)
-		}
+		addresses = n.everywhere()
 	}
-	slices.Sort(addresses)
 	for _, s := range n.survey(ctx, slices.Compact(addresses)...) {
 		err := n.obstacle(&s)
-		if n.report(s.address, cmp.Or(err, s.checkClock())); err != nil {
+		if n.report(s.address, cmp.Or(err, s.checkGap(own), s.checkClock())); err != nil {
 			continue
+		}
+		if err := n.state().checkGap(&s.state); err != nil {
+			n.opts.Throttled.Error("this node cannot catch up", "problem", err)
 		}
 		switch n.learn(s.Self, s.Known); {
 		case !s.Leading || s.Term < own.Term || slices.Contains(s.Voters, own.Self.ID):
@@ -94,7 +93,7 @@ func (n *Node) tend(ctx context.Context) error {
 func (n *Node) apply(ctx context.Context, leader *sighting) {
 	own := n.state()
 	if slices.Contains(leader.Learners, own.Self.ID) && own.InDoubt {
-		n.opts.Throttled.Info("copying the log", "position", own.Applied, "of", leader.Applied)
+		n.opts.Throttled.Info("catching up", "position", own.Applied, "of", leader.Applied)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTime)

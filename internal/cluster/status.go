@@ -43,7 +43,7 @@ func (n *Node) status(ctx context.Context) Status {
 		}
 		st.Nodes, addresses = append(st.Nodes, node), append(addresses, m.Address)
 	}
-	found, furthest := n.survey(ctx, addresses...), int64(0)
+	found, furthest, leader := n.survey(ctx, addresses...), int64(0), new(state)
 	for i, s := range found {
 		node, err := &st.Nodes[i], n.obstacle(&s)
 		if err == nil && s.Self.ID != node.ID {
@@ -53,15 +53,18 @@ func (n *Node) status(ctx context.Context) Status {
 			node.CatchingUp, node.Version, furthest, err = s.InDoubt, s.Version, max(furthest, s.Applied), s.checkClock()
 		}
 		if node.Up && s.Leading && node.ID == own.Leader {
-			node.Role, st.Leader = roleLeader, node.Address
+			node.Role, st.Leader, leader = roleLeader, node.Address, &found[i].state
 		}
 		if err != nil {
 			node.Problem = err.Error()
 		}
 	}
 	for i, s := range found {
-		if st.Nodes[i].Up {
-			st.Nodes[i].BehindBytes = furthest - s.Applied
+		if node := &st.Nodes[i]; node.Up {
+			node.BehindBytes = furthest - s.Applied
+			if err := s.checkGap(leader); err != nil {
+				node.CatchingUp, node.Problem = true, err.Error()
+			}
 		}
 	}
 	slices.SortStableFunc(st.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Address, b.Address) })

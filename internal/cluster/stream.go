@@ -13,8 +13,9 @@ const openTime = 5 * time.Second
 
 // The purposes of this package's own streams.
 const (
-	purposeRaft = "raft"
-	purposeCall = "call" // the only one that needs no more than the secret
+	purposeRaft     = "raft"
+	purposeSnapshot = "snapshot"
+	purposeCall     = "call" // the only one that needs no more than the secret
 )
 
 // hello follows the handshake. Its answer is the verdict: why the stream is refused, or "".

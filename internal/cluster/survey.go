@@ -20,6 +20,7 @@ const (
 var (
 	errStarting = errors.New("it is starting, or waits for the other nodes")
 	errForeign  = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
+	errStranded = errors.New("retention has deleted entries that it lacks: stop it, empty its data folder and start it again")
 	errReplaced = errors.New("a node with another data folder has its address now")
 )
 
@@ -39,6 +40,8 @@ type state struct {
 	Leading  bool     `json:"leading"` // and it has applied what earlier leaders left
 	InDoubt  bool     `json:"inDoubt"`
 	Applied  int64    `json:"applied"` // position
+	LogStart int64    `json:"logStart"`
+	LogEnd   int64    `json:"logEnd"`
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
 	Outgoing []uint64 `json:"outgoing"`
@@ -51,6 +54,7 @@ func (n *Node) state() *state {
 		led := sh.LeadingTerm() // before the members, which are then at least those of its beginning
 		r := sh.Status()
 		s.Term, s.Leader, s.InDoubt, s.Applied = r.Term, r.Leader, r.InDoubt, int64(sh.Applied())
+		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
 		s.Leading = led == r.Term && r.Leader == s.Self.ID
 		s.Voters, s.Learners, s.Outgoing = r.Voters, r.Learners, r.Outgoing
 	}
@@ -64,12 +68,30 @@ func (s *state) members() []uint64 {
 // votes says that a node is a voter, and no change is under way.
 func (s *state) votes(id uint64) bool { return slices.Contains(s.Voters, id) && len(s.Outgoing) == 0 }
 
+// checkGap says whether a node cannot catch up with a leader, which needs the last entry that both have.
+func (s *state) checkGap(leader *state) error {
+	if leader.Leading && leader.LogStart > 0 && s.LogEnd <= leader.LogStart && s.LogEnd < leader.LogEnd {
+		return errStranded
+	}
+	return nil
+}
+
 // sighting is what was found at an address.
 type sighting struct {
 	state
 	address string
 	err     error         // why there is no state
 	skew    time.Duration // by which its clock differs at least
+}
+
+// everywhere lists all addresses at which members may be.
+func (n *Node) everywhere() []string {
+	addresses := slices.Clone(n.opts.Join)
+	for _, m := range n.record.Load().Known {
+		addresses = append(addresses, m.Address)
+	}
+	slices.Sort(addresses)
+	return slices.Compact(addresses)
 }
 
 // survey asks nodes how they are, all at once.

@@ -88,6 +88,7 @@ func (n *Node) rejoin(cutFrames int) error {
 		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; give others an empty folder", ErrReplica, n.replicaPath())
 	case n.fresh:
 		n.doubt = newDoubt()
+		n.replica.since = n.st.last() // changes of members in a founder's log are those of an earlier cluster
 	case n.replica.unsure:
 		n.beginDoubt("it did not stop in order with durability async, or had not caught up")
 	case cutFrames > 0: // frames promise little while a follower is behind

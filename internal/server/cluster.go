@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,6 +51,12 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
 	defer n.acceptNodes(ln)()
 	if n.place, err = n.cluster.Form(ctx); err != nil {
+		return err
+	}
+	if size := n.place.SegmentBytes; size != 0 && size != s.SegmentBytes {
+		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", s.SegmentBytes, "used", size)
+	}
+	if err := n.cluster.Copy(ctx, n.replicated(shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, s.Shard), Log: n.log})); err != nil {
 		return err
 	}
 	if err := n.open(folder); err != nil {
@@ -120,10 +127,7 @@ func (n *Server) replicated(o shard.Options) shard.Options {
 		return o
 	}
 	o.ID, o.Voters, o.Send = n.place.Self.ID, n.place.Founders, n.cluster.Send
-	if size := n.place.SegmentBytes; size != 0 && size != o.SegmentBytes {
-		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", o.SegmentBytes, "used", size)
-		o.SegmentBytes = size
-	}
+	o.SegmentBytes = cmp.Or(n.place.SegmentBytes, o.SegmentBytes)
 	return o
 }
 

@@ -75,6 +75,9 @@ func TestAStopEndsTheWaitForOtherNodes(t *testing.T) {
 func TestASurvivorGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
+	g[0].start() // so the log has changes of members
+	g[0].awaitReady()
+	g[0].kill()
 	g.start()
 	startLoad(g).check(g)
 	survivor := g[2] // it has led last
@@ -86,4 +89,9 @@ func TestASurvivorGoesOnAlone(t *testing.T) {
 	require.NoError(t, os.Remove(survivor.path("data/broker-a/raft.members")))
 	survivor.start()
 	require.Subset(t, survivor.read(topic), before)
+	survivor.kill()
+	g = group{survivor, newNode(t), newNode(t)}
+	g.start()
+	survivor.kill()
+	require.Subset(t, g[1].read(topic), before)
 }

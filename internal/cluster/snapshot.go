@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/shard"
+)
+
+const (
+	// stallTime ends a copy that gets nowhere. The receiver may have a whole segment to sync.
+	stallTime = 2 * time.Minute
+	// A copy that has failed is begun again after a pause that doubles up to maxCopyPause.
+	maxCopyPause = 5 * time.Second
+)
+
+// Copy returns when the shard can be opened: a node that comes after the founders first gets a snapshot from the leader. It follows [Node.Form].
+func (n *Node) Copy(ctx context.Context, o shard.Options) error {
+	if n.opts.HasData || slices.Contains(o.Voters, o.ID) {
+		return nil
+	}
+	for wait := retryPause; ; wait = min(2*wait, maxCopyPause) {
+		err := n.copyOnce(ctx, o)
+		if err == nil {
+			return nil
+		}
+		n.opts.Throttled.Warn("the leader's data are not copied yet; it is tried again", "error", err)
+		if !pause(ctx, wait) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+func (n *Node) copyOnce(ctx context.Context, o shard.Options) error {
+	for _, s := range n.survey(ctx, n.everywhere()...) {
+		err := n.obstacle(&s)
+		if n.report(s.address, err); err != nil {
+			continue
+		}
+		if n.learn(s.Self, s.Known); !s.Leading {
+			continue
+		}
+		c, err := n.Dial(ctx, s.Self.ID, purposeSnapshot)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		progress := func(bytes int64) {
+			n.opts.Throttled.Info("copying the leader's data", "leader", s.address, "bytes", bytes, "log_bytes", s.Applied-s.LogStart)
+		}
+		return within(ctx, c, func() error { return shard.ReadSnapshot(o, &transfer{conn: c, progress: progress}) })
+	}
+	return errNoLeader
+}
+
+func (n *Node) serveSnapshot(from uint64, c net.Conn) {
+	defer c.Close()
+	if err := n.shard.Load().WriteSnapshot(n.life, &transfer{conn: c}); err != nil {
+		m, _ := n.Member(from)
+		n.opts.Throttled.Warn("a new node has not got its copy", "node", m.Address, "error", err)
+	}
+}
+
+// transfer is a connection that must not stall.
+type transfer struct {
+	conn     net.Conn
+	read     int64
+	progress func(read int64)
+}
+
+func (t *transfer) Read(b []byte) (int, error) {
+	t.conn.SetDeadline(time.Now().Add(stallTime))
+	t.progress(t.read)
+	n, err := t.conn.Read(b)
+	t.read += int64(n)
+	return n, err
+}
+
+func (t *transfer) Write(b []byte) (int, error) {
+	t.conn.SetDeadline(time.Now().Add(stallTime))
+	return t.conn.Write(b)
+}
