@@ -40,6 +40,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/setting"
 	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/internal/view/txn"
 )
@@ -93,6 +94,7 @@ type Broker struct {
 	retention    *retention.Service
 	admin        admin.Features
 	views
+	replica *replica // nil: the shard has no others
 
 	polls     *longpoll.Polls
 	pool      *pool.Pool // for what may block
@@ -114,9 +116,10 @@ type views struct {
 	owners  *owner.View
 
 	overrides *override.View
+	settings  *setting.View
 }
 
-// Open opens a broker on its data.
+// Open opens a broker on its data. One with other replicas (Options.Shard.Send) writes nothing, and serves when Run has seen it elected.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
 	rec, err := b.openStore(&o)
@@ -127,6 +130,10 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 		return nil, rec, err
 	}
 	b.assemble(&o)
+	if b.store.Replicated() {
+		b.replica = newReplica(cmp.Or(o.Shard.ID, 1))
+		return b, rec, nil
+	}
 	if err := b.Registry.EnsureSystem(context.Background()); err != nil {
 		return nil, rec, errors.Join(fmt.Errorf("make system topics: %w", err), b.store.Shard.Close())
 	}
@@ -137,8 +144,9 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so, offsets := o.Shard, offset.New()
 	so.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New(), overrides: override.New()}
-	so.Views = []shard.View{b.timers, b.txns, b.pops, b.owners, b.overrides, b.windows}
+	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
+	b.overrides, b.settings = override.New(), setting.New()
+	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows}
 	so.Keys, so.Folded = b.keys, b.folded
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Now: o.Now, Raise: o.Raise, Applied: b.applied,
@@ -233,12 +241,19 @@ func (b *Broker) ClockSet(ctx context.Context) error {
 // Run does what happens by itself until ctx ends.
 func (b *Broker) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, run := range []func(context.Context) error{
-		b.store.Shard.Run, b.store.Shard.Check, b.polls.Run, b.Clients.Run, b.pulling.Run, b.popping.Run, b.delays.Run, b.transactions.Run, b.retention.Run, b.tidy,
-	} {
+	duties := b.leaderDuties()
+	if b.replica != nil {
+		duties = []func(context.Context) error{b.follow}
+	}
+	for _, run := range append(duties, b.store.Shard.Run, b.store.Shard.Check, b.polls.Run, b.popping.Run, b.delays.Run, b.transactions.Run, b.retention.Run, b.tidy) {
 		g.Go(func() error { return run(ctx) })
 	}
 	return g.Wait()
+}
+
+// leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
+func (b *Broker) leaderDuties() []func(context.Context) error {
+	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead}
 }
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.

@@ -44,7 +44,11 @@ func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, er
 		c.loop = b.NewLoop(ctx, Driver{Wake: c.wake})
 	}
 	c.loop.ctx = ctx
-	c.pass(func() { serve(c.loop, Reply{Conn: c}) })
+	c.pass(func() {
+		if to := (Reply{Conn: c}); !c.loop.follows(to) {
+			serve(c.loop, to)
+		}
+	})
 	for {
 		select {
 		case err := <-c.done:

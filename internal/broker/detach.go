@@ -55,7 +55,7 @@ func (l *Loop) GoAsk(to Reply, bytes int, t Task) {
 
 // detach makes a task ready for another goroutine. A panic in it is answered, and ends nothing else.
 func (l *Loop) detach(to Reply, t Task) func() {
-	b, parent := l.b, l.ctx
+	b, parent := l.b, l.b.store.InTerm(l.ctx, l.Term())
 	to.Detached = true
 	return func() {
 		ctx, cancel := context.WithTimeout(parent, taskTime)

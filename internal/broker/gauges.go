@@ -63,7 +63,7 @@ var (
 	errFailed     = errors.New("the shard has failed or is stopping")
 )
 
-// Ready is nil while sends are accepted, else why they are not.
+// Ready is nil while sends are accepted, or can be passed on to a leader; else why they are not.
 func (b *Broker) Ready() error {
 	if err := b.store.Shard.Failure(); err != nil {
 		return fmt.Errorf("%w: %w", errFailed, err)
@@ -71,7 +71,10 @@ func (b *Broker) Ready() error {
 	if err := b.store.Shard.WhyFull(); err != nil {
 		return refusal.Of(err)
 	}
-	if !b.store.Shard.Leads() {
+	if b.Leader().ID == 0 {
+		return refusal.ErrNoLeader
+	}
+	if b.replica == nil && !b.store.Shard.Leads() {
 		return errNotLeading
 	}
 	if why := b.store.Refusing.Load(); why != nil {

@@ -23,6 +23,7 @@ type Loop struct {
 	driver Driver
 	pass   pass
 	begun  bool
+	term   uint64 // of a replica, in which those who wait have come
 
 	cur    *flight        // of this pass
 	ready  []*shard.Batch // to be submitted
@@ -73,6 +74,9 @@ func (l *Loop) wake() {
 func (l *Loop) Begin() {
 	l.pass.begin(&l.cur.batch)
 	l.begun = true
+	if l.b.replica != nil {
+		l.enter(l.Term())
+	}
 }
 
 // end gives the views back.
@@ -113,6 +117,9 @@ func (l *Loop) Submit() {
 // called once more before the answers leave.
 func (l *Loop) Flush() (again bool) {
 	l.timePulls()
+	if l.b.replica != nil {
+		l.enter(l.b.store.Term())
+	}
 	for i, f := range l.after {
 		f()
 		l.after[i] = nil

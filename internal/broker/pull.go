@@ -19,6 +19,9 @@ func (l *Loop) Pull(c *Caller, r *pulling.Request, to Reply) {
 }
 
 func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
+	if l.follows(to) {
+		return
+	}
 	if l.pulling.IsZero() {
 		l.pulling = time.Now()
 	}

@@ -22,6 +22,9 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 }
 
 func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
+	if l.follows(to) {
+		return
+	}
 	if r.Only != popping.Ask && to.Conn.Full() { // before the messages are the client's
 		own := r.Clone()
 		to.Conn.Later(func() { l.receive(c, own, to) })

@@ -6,7 +6,10 @@ import "google.golang.org/protobuf/encoding/protowire"
 type PutSetting struct {
 	Name  string
 	Value string
-	Actor string
+	// Scope, if it is set, says whose setting it is, and that all nodes of a cluster keep it. Else the command is only a note.
+	Scope  string
+	Delete bool
+	Actor  string
 }
 
 // Kind implements Command.
@@ -14,7 +17,8 @@ func (*PutSetting) Kind() Kind { return KindPutSetting }
 
 // AppendBody implements Command.
 func (c *PutSetting) AppendBody(dst []byte) []byte {
-	return appendString(appendString(appendString(dst, 1, c.Name), 2, c.Value), 15, c.Actor)
+	dst = appendString(appendString(appendString(dst, 1, c.Name), 2, c.Value), 3, c.Scope)
+	return appendString(appendBool(dst, 4, c.Delete), 15, c.Actor)
 }
 
 // ParseBody implements Command.
@@ -26,6 +30,10 @@ func (c *PutSetting) ParseBody(b []byte) error {
 			c.Name = f.str()
 		case 2:
 			c.Value = f.str()
+		case 3:
+			c.Scope = f.str()
+		case 4:
+			c.Delete = f.bool()
 		case 15:
 			c.Actor = f.str()
 		}

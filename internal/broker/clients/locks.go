@@ -33,6 +33,8 @@ type Locks struct {
 	lease   func() time.Duration
 	now     func() time.Time
 	count   atomic.Int64 // of entries, so that the usual case costs nothing
+	// confirm has renewals stored too: only the log tells a replica that it still leads, and that nobody else has given the lock away.
+	confirm bool
 
 	mu      sync.Mutex // guards the following
 	groups  map[string]map[QueueID]*lock
@@ -65,6 +67,7 @@ const (
 func OpenLocks(st *store.Store, owners *owner.View, background *pool.Pool, now func() time.Time) *Locks {
 	l := newLocks(func() time.Duration { return st.Config().LockLease }, now)
 	l.store, l.pool, l.storing = st, background, make(chan struct{}, 1)
+	l.confirm = st.Replicated()
 	owners.Each(l.restore)
 	return l
 }
@@ -111,7 +114,7 @@ func (l *Locks) take(group, client string, queues []QueueID) (got, anew []QueueI
 		}
 		k.until = now.Add(l.lease())
 		got = append(got, q)
-		if k.stored != client {
+		if k.stored != client || l.confirm {
 			l.changed[lockID{group, q}] = struct{}{}
 			stored = false
 		}

@@ -29,6 +29,9 @@ func (l *Locks) StoreOwners(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	if err := l.store.StillLeads(ctx); err != nil {
+		return err
+	}
 	changes := l.changes()
 	if len(changes) == 0 { // somebody else has written ours
 		return nil
@@ -41,7 +44,7 @@ func (l *Locks) StoreOwners(ctx context.Context) error {
 // storeOwnersSoon is StoreOwners when nobody waits for it. What cannot be stored now is with the next change, or when locks are looked at again.
 func (l *Locks) storeOwnersSoon() {
 	l.pool.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), storingTime)
+		ctx, cancel := context.WithTimeout(l.store.InTerm(context.Background(), l.store.Term()), storingTime)
 		defer cancel()
 		if err := l.StoreOwners(ctx); err != nil && !errors.Is(err, shard.ErrStopped) && !errors.Is(err, shard.ErrNotLeader) {
 			l.store.Log.Warn("whose queues are free could not be stored, and is tried again; after a restart their next consumers would wait for the lease of the last ones", "error", err)

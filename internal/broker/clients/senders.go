@@ -38,12 +38,14 @@ const maxMissed = 1 << 16
 type Senders struct {
 	store   *store.Store
 	clients *Table
-	started int64 // ms
 
 	mu    sync.Mutex                 // guards the following
 	conns map[netip.AddrPort]*Caller // that have brought half messages
 	named map[netip.AddrPort]*Caller // that brought some before their first heartbeat, which has come now
 	lost  map[txn.Sender]int64       // producers whose connections broke lately, and when (ms)
+
+	started   int64            // ms
+	inherited message.Position // what lies before was stamped by other leaders' clocks
 }
 
 // NewSenders makes the list of a store.
@@ -138,7 +140,7 @@ func (s *Senders) find(o *txn.Open, born netip.AddrPort) (c *Caller, missed int6
 		c = nil
 	}
 	missed, lost := s.lost[o.Sender]
-	if !lost && o.Stored <= s.started {
+	if !lost && (o.Stored <= s.started || o.Position < s.inherited) {
 		missed = s.started
 	}
 	return c, missed

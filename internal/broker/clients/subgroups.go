@@ -160,9 +160,10 @@ func (t *Table) Partners(group string, c *Client) (ids []string) {
 
 // resumeGroups notes at the start which groups may have members from before, and which were split.
 func (t *Table) resumeGroups() {
-	t.resumed = map[string]bool{}
+	s := &start{time.Now(), map[string]bool{}}
+	defer t.start.Store(s)
 	for _, name := range t.store.Offsets.Groups() {
-		t.resumed[name] = true
+		s.groups[name] = true
 		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, subgroupMark) {
 			t.splits[group] = &Split{append(t.splits[group].All(), Subgroup{Name: name, left: time.Now()})}
 		}

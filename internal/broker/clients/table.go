@@ -2,6 +2,7 @@ package clients
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -16,8 +17,7 @@ type Table struct {
 
 	store   *store.Store
 	filters filter.Parser
-	started time.Time
-	resumed map[string]bool // groups that had offsets at the start; does not change
+	start   atomic.Pointer[start]
 
 	mu        sync.RWMutex // guards the following, and the fields of Client that belong to the table
 	groups    map[string]map[*Client]struct{}
@@ -33,10 +33,16 @@ type Table struct {
 	conflicts map[string][]Conflict // by group
 }
 
+// start is when this node began to serve, and the groups that had offsets then.
+type start struct {
+	at     time.Time
+	groups map[string]bool
+}
+
 // Open makes the table of a store, with the subgroups that its offsets tell of.
 func Open(st *store.Store, l *Locks) *Table {
 	t := newTable()
-	t.store, t.Locks, t.started = st, l, time.Now()
+	t.store, t.Locks = st, l
 	t.resumeGroups()
 	return t
 }
@@ -181,6 +187,9 @@ func (t *Table) Unregister(c *Client, id, producer, consumer string) {
 			t.changed(g)
 		}
 	}
+	if t.store.Replicated() {
+		t.leaveEverywhere(id, consumer)
+	}
 	if t.Locks.release(consumer, id) {
 		t.Locks.storeOwnersSoon()
 	}
@@ -199,5 +208,6 @@ const startGrace = 30 * time.Second
 
 // Returning says whether members of a group from before the start may be back that have not said who they are.
 func (t *Table) Returning(group string) bool {
-	return t.resumed[group] && time.Since(t.started) < startGrace
+	s := t.start.Load()
+	return s.groups[group] && time.Since(s.at) < startGrace
 }

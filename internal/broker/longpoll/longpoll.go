@@ -63,6 +63,15 @@ func (all *Polls) Run(ctx context.Context) error {
 	}
 }
 
+// Wake wakes all lists in which a request waits.
+func (all *Polls) Wake() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for l := range all.lists {
+		l.wake()
+	}
+}
+
 // Request is a pull or a pop that waits.
 type Request interface {
 	// Retry looks again. When the deadline has passed (due), it has to remove or reschedule its Poll.

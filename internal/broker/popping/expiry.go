@@ -87,7 +87,7 @@ func (s *Service) Folded() {
 // Tend returns everything whose time is over.
 func (s *Service) Tend(ctx context.Context) error {
 	for {
-		term := s.store.Shard.LeadingTerm() // before the views
+		term := s.store.Term() // before the views
 		if term == 0 {
 			return nil
 		}

@@ -63,6 +63,10 @@ const (
 	maxTold    = 1 << 16
 )
 
+func newBefore() *before {
+	return &before{ends: map[*queue.Queue]message.QueueOffset{}, readers: map[readerID]*reader{}, told: map[toldOffset]struct{}{}}
+}
+
 // lookBefore finds out whether clients may know more than the log has, and where queues end in that case.
 func (s *Service) lookBefore() {
 	lost, err := shard.Ahead(s.folder)
@@ -73,7 +77,11 @@ func (s *Service) lookBefore() {
 	if !lost && kept == nil {
 		return
 	}
-	k := &before{ends: map[*queue.Queue]message.QueueOffset{}, readers: map[readerID]*reader{}, told: map[toldOffset]struct{}{}}
+	k := newBefore()
+	if s.store.Replicated() { // where queues end is known when it leads
+		s.before.Store(k)
+		return
+	}
 	if kept != nil {
 		k.earlier = map[*queue.Queue]message.QueueOffset{}
 	}
@@ -90,7 +98,7 @@ func (s *Service) lookBefore() {
 			k.earlier[q] = kept[topic][q.ID()]
 		}
 	})
-	s.before = k
+	s.before.Store(k)
 	if kept == nil {
 		if err := shard.WriteEnds(s.folder, ends); err != nil {
 			s.store.Log.Warn("where the queues end cannot be noted: if the broker starts again before its consumers are back, they may pass over new messages", "error", err)
@@ -109,7 +117,7 @@ const comeBackTime = 10 * time.Minute
 
 // runBefore removes the ends from the disk when that time is over.
 func (s *Service) runBefore(ctx context.Context) error {
-	for s.before != nil {
+	for s.before.Load() != nil {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -261,5 +269,5 @@ func (k *before) answered(topic []byte, queue int32, off message.QueueOffset, cl
 
 // Answered notes that a client was told an offset of a queue that it had asked for, where that is not done by a pass: it may go there.
 func (s *Service) Answered(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) {
-	s.before.answer(topic, queue, off, client)
+	s.before.Load().answer(topic, queue, off, client)
 }

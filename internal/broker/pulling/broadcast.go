@@ -161,7 +161,9 @@ func (s *Service) runNotes(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			s.flushNotes(context.WithoutCancel(ctx))
+			if !s.store.Replicated() { // else there may be no majority to wait for
+				s.flushNotes(context.WithoutCancel(ctx))
+			}
 			return nil
 		case <-tick.C:
 			s.flushNotes(ctx)

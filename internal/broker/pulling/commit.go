@@ -67,7 +67,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		return CommitKnown, err
 	}
 	if m != "" {
-		r.Offset = p.before.credible(o, q, r.Client, r.Offset, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
+		r.Offset = p.before.Load().credible(o, q, r.Client, r.Offset, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
 		return p.commitOwn(r, m), nil
 	}
 	outcome := p.judge(r, o, q)
@@ -101,7 +101,7 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 		role.Name = c.name // it has left the group
 	}
 	at := p.table(role.Name, o).At(o.queue)
-	off := p.before.credible(o, q, r.Client, r.Offset, at)
+	off := p.before.Load().credible(o, q, r.Client, r.Offset, at)
 	back := off == r.Offset && !early
 	off = min(off, q.End())
 	var stored, late bool

@@ -72,12 +72,12 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	if r == nil {
 		return res, false
 	}
-	if to, back := p.before.sendBack(r, q, t.At(o.queue)); back {
+	if to, back := p.before.Load().sendBack(r, q, t.At(o.queue)); back {
 		res = p.redirect(q, to)
 		q.soften(&res)
 		return res, true
 	}
-	r.Commit = min(p.before.credible(o, q.Queue, r.Client, r.Commit, t.At(o.queue)), q.Queue.End())
+	r.Commit = min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, t.At(o.queue)), q.Queue.End())
 	switch {
 	case q.member != "":
 		p.advance(r, q, q.member)
@@ -109,7 +109,7 @@ func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, mo
 		}
 	}
 	if r != nil {
-		if to, back := p.before.sendBack(r, q, at); back {
+		if to, back := p.before.Load().sendBack(r, q, at); back {
 			return p.redirect(q, to), true
 		}
 		p.pulls(q, r, t)
@@ -126,7 +126,7 @@ func (p *Pass) pulls(q *pull, r *Request, t *offset.Table) {
 	h, at, was := g.share(c.name), t.At(o.queue), c.at()
 	rereads := g.reader(c.name) == c && was != offset.None && q.Offset < at // else a lower commit is just older than one that came another way
 	g.pull(c, q.Offset)
-	off := min(p.before.credible(o, q.Queue, r.Client, r.Commit, at), q.Queue.End())
+	off := min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, at), q.Queue.End())
 	if h != nil && q.Offset > max(h.done, was) {
 		h.from = q.Offset // nobody knows what it got of those before
 	}
@@ -180,7 +180,7 @@ func (p *Pass) toldBefore(q *pull, t *offset.Table) bool {
 
 // redirect is the result of a pull that has to go on elsewhere.
 func (p *Pass) redirect(q *pull, to message.QueueOffset) Result {
-	p.before.answer(q.dest.Name, q.Queue.ID(), to, q.client)
+	p.before.Load().answer(q.dest.Name, q.Queue.ID(), to, q.client)
 	q.cursor.lead(offset.None)
 	res := q.bounds()
 	res.Status, res.Next = OffsetReset, to

@@ -130,7 +130,7 @@ func (p *Pass) checkPull(q *pull, r *Request) error {
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
 	q.Max = min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
-	q.reader = p.before.find(q.key(), r.Client)
+	q.reader = p.before.Load().find(q.key(), r.Client)
 	var err error
 	if q.Filter, q.stale, err = p.subscription(r, q.group); err != nil {
 		return err

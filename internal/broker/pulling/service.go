@@ -2,6 +2,7 @@ package pulling
 
 import (
 	"context"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -25,7 +26,7 @@ type Service struct {
 	pops     *pop.View     // a group may change between pulling and popping
 	folder   shard.Options // where the ends of queues are noted
 
-	before   *before // nil: nobody knows more than the log has
+	before   atomic.Pointer[before] // nil: nobody knows more than the log has
 	readings readings
 	notes    notes
 }
@@ -34,7 +35,9 @@ type Service struct {
 func Open(st *store.Store, reg *registry.Registry, t *clients.Table, m *metrics.Meters, pops *pop.View, folder shard.Options) *Service {
 	s := &Service{store: st, registry: reg, clients: t, locks: t.Locks, meters: m, pops: pops, folder: folder}
 	s.lookBefore()
-	s.followEnds(context.Background())
+	if !st.Replicated() { // else TakeOver does
+		s.followEnds(context.Background())
+	}
 	return s
 }
 

@@ -72,6 +72,16 @@ func New(r Reason, format string, args ...any) error {
 	return &Error{Reason: r, Text: fmt.Sprintf(format, args...)}
 }
 
+// Follower is in the text of a refusal after which nothing was changed, and the leader may be asked instead.
+const Follower = "this node does not lead the shard"
+
+// Refusals of a replica. Clients know ErrNoLeader by its first words.
+var (
+	ErrFollower = &Error{Unavailable, Follower + ": nothing was changed"}
+	ErrNoLeader = &Error{Unavailable, "this node reaches no leader: it is cut off, or most nodes of the cluster are down. " +
+		"Try another node, and see metaq cluster status"}
+)
+
 // Of gives the reason of any error that a use case or a batch returned.
 func Of(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
@@ -87,7 +97,7 @@ func Of(err error) *Error {
 	case errors.Is(err, shard.ErrStopped):
 		return &Error{Unavailable, "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):
-		return &Error{Unavailable, "this node does not lead the shard: " + err.Error()}
+		return &Error{Unavailable, Follower + ": " + err.Error()}
 	case errors.Is(err, shard.ErrTooLarge):
 		return &Error{MessageIllegal, err.Error()}
 	}

@@ -57,6 +57,11 @@ func (r *retention) tend(ctx context.Context) {
 		r.trimmed = s.Trim()
 	}
 	before, why := s.expired(use)
+	if s.store.Replicated() {
+		if r.follow(); s.store.Term() == 0 {
+			return
+		}
+	}
 	if why == whyFull && r.resting() {
 		return
 	}
@@ -69,10 +74,25 @@ func (r *retention) tend(ctx context.Context) {
 		return
 	}
 	s.logDrop(before, why, use)
+	r.free(before)
+}
+
+// follow frees what another leader has given up.
+func (r *retention) follow() {
+	r.s.store.Shard.RLock()
+	start := r.s.store.Queues.Start()
+	r.s.store.Shard.RUnlock()
+	if start > r.dropped {
+		r.free(start)
+	}
+}
+
+// free has the queues trimmed and the segments deleted, after the log was given up before a position.
+func (r *retention) free(before message.Position) {
 	r.dropped, r.rest = before, restTicks
-	s.givenUp.Store(int64(before))
-	r.trimmed = s.Trim()
-	s.store.Shard.CheckpointNow()
+	r.s.givenUp.Store(int64(before))
+	r.trimmed = r.s.Trim()
+	r.s.store.Shard.CheckpointNow()
 }
 
 // resting says whether what was given up last may not be free yet.

@@ -27,10 +27,17 @@ func New(st *store.Store, reg *registry.Registry, m *metrics.Meters) *Service {
 	return &Service{store: st, registry: reg, meters: m}
 }
 
-// Run looks after the log, the topics and the disk until ctx ends.
-func (s *Service) Run(ctx context.Context) error {
+// Run looks after the log and the disk until ctx ends, on every replica.
+func (s *Service) Run(ctx context.Context) error { return runAll(ctx, s.runRetention, s.runDiskWatch) }
+
+// Lead looks after the topics until ctx ends, on the leader.
+func (s *Service) Lead(ctx context.Context) error {
+	return runAll(ctx, s.runTopicRetention, s.runCompaction)
+}
+
+func runAll(ctx context.Context, duties ...func(context.Context) error) error {
 	var g errgroup.Group
-	for _, run := range []func(context.Context) error{s.runRetention, s.runTopicRetention, s.runCompaction, s.runDiskWatch} {
+	for _, run := range duties {
 		g.Go(func() error { return run(ctx) })
 	}
 	return g.Wait()

@@ -57,7 +57,8 @@ type Store struct {
 	opts    Options
 	conf    atomic.Pointer[config.Config]
 	raised  raised
-	unheard atomic.Bool // commits that were announced may have failed
+	unheard atomic.Bool   // commits that were announced may have failed
+	serving atomic.Uint64 // see Serve
 }
 
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
@@ -120,6 +121,7 @@ func (s *Store) Submit(ctx context.Context, batch *shard.Batch) error {
 	if batch.Empty() {
 		return nil
 	}
+	s.bind(ctx, batch)
 	return s.Shard.Do(ctx, batch)
 }
 

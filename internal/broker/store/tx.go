@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/config"
@@ -60,7 +61,7 @@ func (s *Store) Begin() *Tx {
 // Begin takes the views; changes go into batch.
 func (tx *Tx) Begin(batch *shard.Batch) {
 	s := tx.store
-	tx.Term = s.Shard.LeadingTerm() // before the views
+	tx.Term = s.Term() // before the views
 	s.Shard.RLock()
 	if s.unheard.Load() && s.unheard.Swap(false) {
 		s.Offsets.Forget()
@@ -79,6 +80,9 @@ func (tx *Tx) Pause() { tx.store.Shard.RUnlock() }
 // Finish gives the views back and returns the batch, which is to be submitted unless it is empty.
 func (tx *Tx) Finish() *shard.Batch {
 	tx.flushCommits()
+	if tx.store.Replicated() && !tx.Batch.Empty() {
+		tx.Batch.Term = cmp.Or(tx.Batch.Term, tx.Term, noTerm)
+	}
 	tx.Pause()
 	return tx.Batch
 }

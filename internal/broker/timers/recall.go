@@ -43,7 +43,7 @@ func answer(list []*recall, err error) {
 	}
 }
 
-var errNoRecalls = &refusal.Error{Reason: refusal.NotLeading, Text: "recall failed, this node does not lead the shard"}
+var errNoRecalls = &refusal.Error{Reason: refusal.NotLeading, Text: "recall failed, " + refusal.Follower}
 
 // errNotPending is what a recall finds that comes too late.
 var errNotPending = &refusal.Error{Reason: refusal.IllegalOperation, Text: "recall failed, the message is not pending any more"}

@@ -47,7 +47,7 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-wait.C:
 		}
 		pause := time.Second
-		if s.store.Shard.Leads() {
+		if s.store.Term() != 0 {
 			err := s.hastenTransactions(ctx, watch)
 			if err == nil {
 				err = s.Tend(ctx)

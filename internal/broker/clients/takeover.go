@@ -1,0 +1,60 @@
+package clients
+
+import (
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/view/owner"
+)
+
+// TakeOver makes the locks those that the log knows of, for a replica that begins to lead. Their leases begin now, so none ends before the last leader's would.
+func (l *Locks) TakeOver(ctx context.Context, owners *owner.View) error {
+	select {
+	case l.storing <- struct{}{}:
+		defer func() { <-l.storing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	l.store.Shard.RLock()
+	defer l.store.Shard.RUnlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.groups)
+	clear(l.changed)
+	l.count.Store(0)
+	owners.Each(l.restore)
+	return nil
+}
+
+// TakeOver makes the table what it is after a start, for a replica that begins to lead.
+func (t *Table) TakeOver() {
+	t.ExpireClients(time.Now().Add(time.Hour))
+	t.store.Shard.RLock()
+	defer t.store.Shard.RUnlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.splits)
+	clear(t.retired)
+	t.resumeGroups()
+}
+
+// TakeOver gives all senders the time to come back that they have after a start, for a replica that begins to lead.
+func (s *Senders) TakeOver() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	clear(s.conns)
+	clear(s.named)
+	clear(s.lost)
+	s.started, s.inherited = s.store.Now(), s.store.Shard.Applied()
+}
+
+// leaveEverywhere takes a client out of a consumer group over all its connections. After a change of leaders it has one to each node that has led, and
+// unregisters over the newest only.
+func (t *Table) leaveEverywhere(id, group string) {
+	for _, m := range t.Members(group) {
+		if m.Client.ID == id {
+			t.leave(m.Client, "", group, false)
+			t.changed(group)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Of the replicas of a shard only the leader serves. For its features, taking over is what a start is for a single node: they forget what they had in
+// memory and read the views anew, and clients say again who they are.
+
+// watchPeriod is how often a replica looks at who leads.
+const watchPeriod = 25 * time.Millisecond
+
+// Leader is who leads the shard, as far as a replica knows.
+type Leader struct {
+	ID   uint64 // 0: nobody is known to, or this node has not taken over yet
+	Term uint64
+	Here bool // it is this node
+	// Changed is closed when this is out of date.
+	Changed <-chan struct{}
+}
+
+// Duty is what somebody outside the broker does for each leadership of a replica.
+type Duty struct {
+	// Begin is called before the first request is served. After an error it is called again.
+	Begin func(context.Context) error
+	// Run runs until its context ends, with the leadership.
+	Run func(context.Context) error
+}
+
+// replica is what a broker with other replicas has besides.
+type replica struct {
+	id     uint64
+	leader atomic.Pointer[Leader]
+	duties []Duty
+
+	changed chan struct{} // of leader; belongs to follow
+	wake    chan struct{}
+}
+
+func newReplica(id uint64) *replica {
+	r := &replica{id: id, changed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	r.leader.Store(&Leader{Changed: r.changed})
+	return r
+}
+
+// Leader tells who leads. A broker without replicas always does.
+func (b *Broker) Leader() Leader {
+	if b.replica == nil {
+		return Leader{ID: 1, Term: b.store.Term(), Here: true}
+	}
+	return *b.replica.leader.Load()
+}
+
+// AddDuty adds a duty to a replica, before Run.
+func (b *Broker) AddDuty(d Duty) { b.replica.duties = append(b.replica.duties, d) }
+
+// announce tells who leads, if that is news.
+func (r *replica) announce(id, term uint64) {
+	if was := r.leader.Load(); was.ID == id && (was.Term == term || id == 0) {
+		return
+	}
+	old := r.changed
+	r.changed = make(chan struct{})
+	r.leader.Store(&Leader{ID: id, Term: term, Here: id == r.id, Changed: r.changed})
+	close(old)
+}
+
+// follow begins and ends the leaderships of this node, and announces those of others, until ctx ends.
+func (b *Broker) follow(ctx context.Context) error {
+	r, sh := b.replica, b.store.Shard
+	tick := time.NewTicker(watchPeriod)
+	defer tick.Stop()
+	var own *leadership
+	for {
+		status := sh.Status() // it knows of a lost election also while the disk hangs
+		leads := ctx.Err() == nil && status.Leader == r.id && sh.LeadingTerm() == status.Term
+		if own != nil && (!leads || own.term != status.Term) {
+			b.store.Serve(0)
+			b.polls.Wake()
+			own.end()
+		}
+		if leads && (own == nil || own.term != status.Term) {
+			own = b.lead(ctx, status.Term, own)
+		}
+		switch {
+		case ctx.Err() != nil:
+			r.announce(0, 0)
+			own.wait()
+			return nil
+		case status.Leader != r.id:
+			r.announce(status.Leader, status.Term)
+		case !leads || !own.ready.Load():
+			r.announce(0, 0)
+		case b.store.Term() != own.term:
+			b.store.Serve(own.term)
+			r.announce(r.id, own.term)
+		}
+		select {
+		case <-ctx.Done():
+		case <-r.wake:
+		case <-tick.C:
+		}
+	}
+}
+
+// leadership is one term in which this node leads.
+type leadership struct {
+	term  uint64
+	ready atomic.Bool // it has taken over
+	end   context.CancelFunc
+	work  errgroup.Group
+}
+
+// wait waits for the duties of a leadership that has ended, if there was one.
+func (l *leadership) wait() {
+	if l != nil {
+		_ = l.work.Wait() // duties log their errors, and go on
+	}
+}
+
+// lead takes over, and then does the leader's duties, in the background.
+func (b *Broker) lead(ctx context.Context, term uint64, last *leadership) *leadership {
+	ctx, end := context.WithCancel(b.store.InTerm(context.WithoutCancel(ctx), term))
+	l := &leadership{term: term, end: end}
+	l.work.Go(func() error {
+		last.wait()
+		for err := b.takeOver(ctx); err != nil; err = b.takeOver(ctx) {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(time.Second):
+				b.store.Log.Warn("this node was elected but cannot serve yet", "term", term, "error", err)
+			}
+		}
+		l.ready.Store(true)
+		select {
+		case b.replica.wake <- struct{}{}:
+		default:
+		}
+		for _, run := range b.leaderDuties() {
+			l.work.Go(func() error { return run(ctx) })
+		}
+		for _, d := range b.replica.duties {
+			l.work.Go(func() error { return d.Run(ctx) })
+		}
+		return nil
+	})
+	return l
+}
+
+// takeOver makes what the features have in memory agree with the log, of which all is folded that earlier leaders have left. Timers, pops and
+// transactions need nothing: what they remember belongs to a term or a batch.
+func (b *Broker) takeOver(ctx context.Context) error {
+	if err := b.Clients.Locks.TakeOver(ctx, b.owners); err != nil {
+		return err
+	}
+	b.Clients.TakeOver()
+	b.senders.TakeOver()
+	b.pulling.TakeOver(ctx)
+	if err := b.Registry.EnsureSystem(ctx); err != nil {
+		return fmt.Errorf("make system topics: %w", err)
+	}
+	for _, d := range b.replica.duties {
+		if err := d.Begin(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Term is the term in which a replica serves the requests of this pass. When it is 0, a door makes none: they are for the leader.
+func (l *Loop) Term() uint64 { return l.pass.tx.Term }
+
+// follows refuses a request if this is a replica that does not serve.
+func (l *Loop) follows(to Reply) bool {
+	if l.b.replica == nil || l.Term() != 0 {
+		return false
+	}
+	to.refuse(refusal.ErrFollower)
+	return true
+}
+
+// enter sends the requests away that have waited since another term.
+func (l *Loop) enter(term uint64) {
+	if term == l.term {
+		return
+	}
+	l.term = term
+	for conn := range l.parked {
+		for _, w := range l.waiters(conn) {
+			w.end()
+			w.seat().to.refuse(refusal.ErrFollower)
+		}
+	}
+}
