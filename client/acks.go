@@ -125,6 +125,7 @@ func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Contex
 			}
 			return ask(ctx, k)
 		}()
+		failsOver(l.from.Broker, err)
 		r.mu.Lock()
 		until := l.until
 		r.mu.Unlock()
@@ -256,6 +257,7 @@ func (r *Receiver) renewed(l *lease, answer *protocol.Command, err error, d time
 		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "queue", l.queue, "offset", l.offset, "error", err)
 		r.over(l, err)
 	case err != nil:
+		failsOver(l.from.Broker, err)
 		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "offset", l.offset, "error", err)
 	}
 }

@@ -92,13 +92,9 @@ func (l *lane) store(ctx context.Context, at int64) error {
 	if !m.onServer() {
 		return nil
 	}
-	k, err := m.known(ctx, l.b)
-	if err != nil {
-		return err
-	}
-	_, err = m.c.links.Ask(ctx, k, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+	_, err := m.c.askLeader(ctx, l.b, m.known, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
 		ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
 		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.Name), Lo: true,
-	}, nil)
+	})
 	return err
 }

@@ -15,11 +15,15 @@ import (
 // beat tells all connected brokers which groups we are in; again, or only those who do not know the present state.
 func (c *Client) beat(again bool) {
 	for _, b := range c.routes.All() {
+		if again && b.Replicated() {
+			_, _ = b.Link(c.ctx) // a new leader may have something to ask; the next heartbeat tries again
+		}
 		if k := b.Conn(); k != nil {
 			if again {
 				k.Greeted.Store(0)
 			}
 			if err := c.greet(c.ctx, k); err != nil && c.ctx.Err() == nil {
+				failsOver(b, err)
 				c.o.log.Warn("a broker does not take our heartbeat", "broker", b.Name, "error", err)
 			}
 		}

@@ -27,6 +27,7 @@ func (m *member) lock(ctx context.Context, b *cluster.Broker, lanes []*lane) err
 	asked := time.Now() // the server's time runs from when it answers: ours is over first
 	answer, err := m.c.links.Ask(ctx, k, protocol.ReqLockBatchMq, cluster.NoHeader{}, m.lockBody(lanes))
 	if err != nil {
+		failsOver(b, err)
 		return err
 	}
 	var got protocol.LockBatchResponse

@@ -60,13 +60,9 @@ func (l *lane) at(ctx context.Context, t time.Time) (int64, error) {
 
 // offset asks the broker for a number. All answers to such questions have the same field.
 func (l *lane) offset(ctx context.Context, code int32, h cluster.Header) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.m.c.o.timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.m.c.patienceWith(l.b))
 	defer cancel()
-	k, err := l.m.known(ctx, l.b)
-	if err != nil {
-		return 0, err
-	}
-	answer, err := l.m.c.links.Ask(ctx, k, code, h, nil)
+	answer, err := l.m.c.askLeader(ctx, l.b, l.m.known, code, h)
 	if err != nil {
 		return 0, err
 	}

@@ -235,6 +235,7 @@ func (l *lane) failed(epoch int, err error) {
 	if first {
 		l.m.c.o.log.Warn("cannot pull; it is tried again until it works", "queue", l.queue, "error", err)
 	}
+	failsOver(l.b, err)
 	l.m.c.routes.Soon(l.key.Topic)
 	time.AfterFunc(rest/2+time.Duration(rand.Int64N(int64(rest/2))), l.pull)
 }

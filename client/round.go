@@ -154,7 +154,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 			return nil, ctx.Err()
 		}
 	}
-	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused {
+	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused || leaderless(p.err) {
 		return nil, s.trouble(ctx, p.err)
 	}
 	s.Works()
@@ -188,6 +188,7 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 // trouble notes that a broker does not answer, unless that is because ctx has ended. Where the topic is may have changed as well.
 func (s *source) trouble(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
+		failsOver(s.Broker, err)
 		s.Failed(time.Now())
 		s.r.m.c.routes.Soon(s.sub.Topic)
 	}

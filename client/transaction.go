@@ -118,17 +118,13 @@ func (p *Producer) end(ctx context.Context, half *parcel, sent Sent, d Decision)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.c.o.timeout) // what was decided is told, even if nobody waits any more
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.c.patienceWith(half.to.Broker)) // what was decided is told, even if nobody waits any more
 	defer cancel()
-	k, err := half.to.Link(ctx)
-	if err != nil {
-		return fmt.Errorf("end transaction: %w", err)
-	}
 	p.c.tracer.ended(p, half, d)
-	_, err = p.c.links.Ask(ctx, k, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
+	_, err = p.c.askLeader(ctx, half.to.Broker, p.c.producerLink, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
 		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
-	}, nil)
+	})
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
@@ -201,8 +197,15 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	if b == nil {
 		return fmt.Errorf("recall from %s: %w: broker %s is not there", p.c.o.ns.Unwrap(h.Topic), ErrNoQueue, h.Broker)
 	}
-	_, err = p.c.links.Call(ctx, b.Address(), protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
+	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
+	defer cancel()
+	k, err := b.Link(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = p.c.links.Ask(ctx, k, protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
 		ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker,
 	}, nil)
+	failsOver(b, err) // it is not repeated: the answer to a second one would be that it is too late
 	return err
 }

@@ -13,6 +13,8 @@ type Broker struct {
 	addr  atomic.Pointer[string] // of its master, or "" while it has none
 	conn  atomic.Pointer[Link]
 
+	failover atomic.Pointer[failover] // nil: it is not replicated
+
 	until   atomic.Int64 // it is left alone so long (unix ns), and after that until a single message got through
 	pause   atomic.Int64 // how long it was left alone the last time (ns)
 	latency atomic.Int64 // of its answers to producers with PickFastest (ns), a moving mean
@@ -44,6 +46,9 @@ func (b *Broker) Link(ctx context.Context) (*Link, error) {
 	if conn := b.Conn(); conn != nil {
 		return conn, nil
 	}
+	if f := b.failover.Load(); f != nil {
+		return b.follow(ctx, f)
+	}
 	conn, err := b.links.Get(ctx, b.Address())
 	if err != nil {
 		return nil, err
@@ -54,8 +59,9 @@ func (b *Broker) Link(ctx context.Context) (*Link, error) {
 
 // moved takes a new address.
 func (b *Broker) moved(addr string) {
-	if old := b.addr.Swap(&addr); old == nil || *old != addr {
+	if old := b.addr.Swap(&addr); old != nil && *old != addr {
 		b.conn.Store(nil)
+		b.abandon(*old)
 	}
 }
 

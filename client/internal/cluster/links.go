@@ -170,6 +170,10 @@ func (l *Links) CallInto(ctx context.Context, addr string, code int32, h Header,
 	if err != nil {
 		return err
 	}
+	if route, ok := into.(*routeAnswer); ok {
+		name, _ := answer.Ext.Get(protocol.FieldReplicated)
+		route.replicated, into = string(name), &route.TopicRouteData
+	}
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
 		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)
 	}

@@ -154,7 +154,8 @@ func (r *Routes) ask(topic string, q *question) {
 	before := r.by[topic]
 	switch {
 	case err == nil:
-		q.route = r.build(topic, data, template)
+		q.route = r.build(topic, data.TopicRouteData, template)
+		r.replicate(data.replicated)
 		r.by[topic] = q.route
 	case errors.Is(err, ErrNoTopic):
 		delete(r.by, topic)
@@ -168,8 +169,14 @@ func (r *Routes) ask(topic string, q *question) {
 	}
 }
 
+// routeAnswer is what a name server says of a topic.
+type routeAnswer struct {
+	protocol.TopicRouteData
+	replicated string // see protocol.FieldReplicated
+}
+
 // fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.
-func (r *Routes) fetch(topic string) (data protocol.TopicRouteData, template bool, err error) {
+func (r *Routes) fetch(topic string) (data routeAnswer, template bool, err error) {
 	err = r.askNames(r.links.ctx, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
 	if !errors.Is(err, ErrNoTopic) || message.IsRetryTopic(topic) || message.IsDLQTopic(topic) {
 		return data, false, err
