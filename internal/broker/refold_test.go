@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/setting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -111,6 +112,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 			x.cold(t, ctx)
 		case 8:
 			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
+			require.NoError(t, b.ChangeSettings(ctx, "", b.Settings(), map[setting.Key]string{{Scope: "kv/N", Name: name}: "", {Scope: "kv/N", Name: "last"}: name}))
 			require.NoError(t, b.StoreOverrides(ctx, []entry.Override{{Name: g, Value: name}}))
 			require.NoError(t, b.store.Do(ctx, &entry.DeleteOffsets{Group: g, Topic: name}))
 			require.NoError(t, b.Admin(tester).Note(ctx, "test", name))

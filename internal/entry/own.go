@@ -1,11 +1,9 @@
 package entry
 
-import (
-	"google.golang.org/protobuf/encoding/protowire"
-)
+import "google.golang.org/protobuf/encoding/protowire"
 
 // OwnQueues says that queues of a topic are a client's, which consumes them in order for its group. Without a client they are nobody's. It is
-// written when queues change hands, not when a lease is renewed.
+// written when queues change hands; in a cluster also when a lease is renewed.
 type OwnQueues struct {
 	Group, Topic string
 	Queues       []int32

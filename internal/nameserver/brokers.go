@@ -54,7 +54,7 @@ func (s *Server) registerBroker(c Conn, cmd *protocol.Command) *protocol.Command
 // isSelf says whether it is the broker of this process that registers, because it was told to register with all name servers of a cluster.
 func (s *Server) isSelf(h *protocol.RegisterBrokerRequest, ext *protocol.Ext) bool {
 	from, ok := ext.Get(processField)
-	if !ok || string(from) != process {
+	if !ok || string(from) != process && s.share == nil { // in a cluster, the leader is our broker
 		return false
 	}
 	s.mu.RLock()

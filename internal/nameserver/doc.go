@@ -14,7 +14,8 @@
 //
 // A Registrar registers a local broker with other name servers: at the start, after each change, and every 30 s; and takes it off at the end.
 //
-// Name servers do not know each other, so nothing is replicated. There are no clients' sessions, no permissions, and no controller here.
+// Name servers do not know each other, and those of a cluster share only what Options.Share stores.
+// There are no clients' sessions, no permissions, and no controller here.
 //
 // Brokers send registrations from several threads, and an older one can overtake a newer one. A topic remembers the data version it came
 // with, and one with an older version from the same connection does not replace it. Apache's name server takes what comes last, and serves

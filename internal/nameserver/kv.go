@@ -70,7 +70,7 @@ func (s *Server) setKV(change func(kvConfig) (kvConfig, error)) error {
 	if err != nil || after == nil {
 		return err
 	}
-	if err := s.save(after, settings); err != nil {
+	if err := s.keep(after, settings); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -40,6 +40,8 @@ type Options struct {
 	// Override takes settings that the administrator at an address has changed, once they are checked. It keeps them in the place of the file, and
 	// gives them to Configure. It may block. Default: they are kept in the file.
 	Override func(values map[string]string, by string) error
+	// Share, if it is set, makes changes durable for all nodes of a cluster, in place of the file: see [Server.Follow]. It may block.
+	Share func(before, after State) error
 	// BrokerExpiry is the silence after which a broker that named no time of its own is forgotten: default 120 s.
 	BrokerExpiry time.Duration
 }

@@ -176,7 +176,11 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	if body == nil {
 		return noRoute(cmd, h.Topic)
 	}
-	return s.withBody(cmd, body)
+	answer := s.withBody(cmd, body)
+	if s.share != nil && form.local != "" {
+		answer.Ext.Set(protocol.FieldReplicated, s.local.Name)
+	}
+	return answer
 }
 
 // getZoneRoute is getRoute for a client that stays in its zone. Such routes are written in the old form whatever the version, as RocketMQ

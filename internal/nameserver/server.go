@@ -32,6 +32,7 @@ type Server struct {
 
 	initial  Settings // Options.Settings
 	override func(values map[string]string, by string) error
+	share    func(before, after State) error
 
 	fileMu sync.Mutex // held by who changes kv, settings and changed; guards the file
 
@@ -43,6 +44,8 @@ type Server struct {
 	settings Settings
 	changed  map[string]string // settings that differ from Options.Settings, as they are in the file
 	local    *localBroker
+
+	configured, overrides map[string]string // see Configure
 }
 
 // New makes a Server and reads its file. The error is about the file: it wraps ErrFile when its content is wrong.
@@ -51,7 +54,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		fs: o.FS, dir: o.Dir, now: o.Now, log: o.Log, limits: o.Limits, expiry: o.BrokerExpiry, started: o.Now(),
 		notices: make(chan *notice, maxNotices), warned: rate.Sometimes{First: 10, Interval: 10 * time.Second},
-		table: newTable(), settings: *o.Settings, told: o.Changed, initial: *o.Settings, override: o.Override,
+		table: newTable(), settings: *o.Settings, told: o.Changed, initial: *o.Settings, override: o.Override, share: o.Share,
 	}
 	if s.override == nil {
 		s.override = s.keepInFile

@@ -191,7 +191,7 @@ func (s *Server) keepInFile(values map[string]string, _ string) error {
 	defer s.fileMu.Unlock()
 	changed := maps.Clone(s.changed)
 	maps.Copy(changed, values)
-	if err := s.save(s.kv, changed); err != nil {
+	if err := s.keep(s.kv, changed); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -206,8 +206,14 @@ func (s *Server) keepInFile(values map[string]string, _ string) error {
 func (s *Server) Configure(configured, overrides map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.configured, s.overrides = configured, overrides
+	s.layer()
+}
+
+// layer finds the settings in force. The caller holds the lock.
+func (s *Server) layer() {
 	s.settings = s.initial
-	for _, values := range []map[string]string{configured, s.changed, overrides} {
+	for _, values := range []map[string]string{s.configured, s.changed, s.overrides} {
 		for name, value := range values {
 			if key, ok := settingKeys[name]; ok {
 				_ = key.set(&s.settings, value) // it was checked when it came

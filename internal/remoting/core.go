@@ -29,6 +29,7 @@ type core struct {
 	bufs   buffers
 	buf    []byte           // where is read to
 	dec    protocol.Decoder // of what is read
+	frame  []byte           // that is being served
 	now    int64
 	stop   bool // sessions end when nothing is waited for
 	secure bool // the connections are encrypted

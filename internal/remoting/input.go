@@ -116,6 +116,7 @@ func (c *core) hold(s *Session) {
 func (c *core) consume(s *Session, b []byte) (n int) {
 	mark, before := 0, len(s.Out)
 	defer func() {
+		c.frame = nil
 		if r := recover(); r != nil {
 			s.Out = s.Out[:min(mark, len(s.Out))] // no half answer
 			c.panicked(s, r)
@@ -149,7 +150,7 @@ func (c *core) consume(s *Session, b []byte) (n int) {
 			continue
 		}
 		mark = len(s.Out)
-		s.seen = true
+		s.seen, c.frame = true, frame
 		c.worker.Serve(s, cmd)
 		if s.paused { // the request is served again
 			c.pass.framesIn--

@@ -202,7 +202,7 @@ func (r *routine) idle() bool {
 			at = min(at, clock()+int64(scarceOutTime)) // memory may have become scarce by then
 		}
 		r.mu.Unlock()
-		timer := time.NewTimer(time.Duration(at - clock()))
+		timer := time.NewTimer(time.Duration(min(at, clock()+int64(time.Hour)) - clock()))
 		select {
 		case <-r.kick:
 		case <-timer.C:

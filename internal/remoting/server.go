@@ -290,6 +290,9 @@ func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, l
 
 // newSession makes the session of conn.
 func newSession(conn net.Conn, l *listener) *Session {
+	if a, ok := conn.(*Adopted); ok {
+		return &Session{listener: l, remote: a.Remote, local: a.Local, Attachment: a.Attachment}
+	}
 	return &Session{listener: l, remote: addrPort(conn.RemoteAddr()), local: addrPort(conn.LocalAddr())}
 }
 

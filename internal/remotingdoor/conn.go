@@ -17,6 +17,7 @@ type conn struct {
 	hostHex []byte // the address part of offset message ids
 	// fingerprint is that of the last heartbeat that told all subscriptions.
 	fingerprint int32
+	proxy       *proxy // gets the answers first; nil on a single node
 }
 
 // conn finds that of a session.
@@ -24,9 +25,14 @@ func (w *worker) conn(s *remoting.Session) *conn {
 	if c, ok := s.Attachment.(*conn); ok {
 		return c
 	}
+	c := w.newConn(s)
+	s.Attachment = c
+	return c
+}
+
+func (w *worker) newConn(s *remoting.Session) *conn {
 	c := &conn{Session: s, w: w, caller: broker.Caller{Protocol: "remoting", Addr: s.Remote(), Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
 	c.hostHex = appendHostHex(nil, c.caller.Host)
-	s.Attachment = c
 	return c
 }
 
@@ -71,16 +77,23 @@ func (c *conn) buffer(to broker.Reply) []byte {
 }
 
 func (c *conn) put(to broker.Reply, buffer []byte) {
-	if to.Detached {
+	switch {
+	case c.proxy != nil:
+		c.proxy.put(c, to, buffer, false)
+	case to.Detached:
 		c.Post(buffer)
-	} else {
+	default:
 		c.Out = buffer
 	}
 }
 
 // write sends an answer, if there is one and it is wanted.
 func (c *conn) write(to broker.Reply, a *protocol.Command) {
-	if a != nil && !to.OneWay {
+	switch {
+	case a == nil || to.OneWay:
+	case c.proxy != nil:
+		c.proxy.put(c, to, a.Append(c.buffer(to)), bounces(a))
+	default:
 		c.put(to, a.Append(c.buffer(to)))
 	}
 }
@@ -122,6 +135,11 @@ func (c *conn) fail(to broker.Reply, code int32, remark string) {
 
 // Done implements broker.Conn.
 func (c *conn) Done(to broker.Reply) { c.put(to, appendOK(c.buffer(to), to.ID, encodingOf(to))) }
+
+// HalfClosed implements broker.Flow.
+func (c *conn) HalfClosed() bool {
+	return c.Session.HalfClosed() || c.proxy != nil && c.proxy.local != c
+}
 
 // Room implements broker.Flow.
 func (c *conn) Room(bytes int) bool {

@@ -1,8 +1,10 @@
 package remotingdoor
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"net"
 	"net/netip"
 	"time"
 
@@ -36,6 +38,10 @@ type Options struct {
 	Describe func() []protocol.Setting
 	// Set changes settings by their RocketMQ names, all or none (UPDATE_BROKER_CONFIG).
 	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
+	// Dial opens a stream to [Door.Accept] of another node. It is set if, and only if, the broker has other replicas.
+	Dial func(ctx context.Context, node uint64) (net.Conn, error)
+	// Hold is how long a request then waits for a leader, or for the answer of one that was replaced; 2 s when zero.
+	Hold time.Duration
 	// Started is when the process began.
 	Started time.Time
 	Log     *slog.Logger
@@ -48,6 +54,8 @@ type Door struct {
 	table  map[int32]handler
 	ctx    context.Context // ends with the door
 	cancel context.CancelFunc
+
+	replica *replica // nil: the node is alone
 }
 
 // New makes a door.
@@ -58,11 +66,20 @@ func New(o Options) *Door {
 	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.table = d.handlers()
+	if o.Dial != nil {
+		d.replica = &replica{hold: cmp.Or(o.Hold, defaultHold), proxies: map[*proxy]struct{}{}}
+		d.replica.running.Go(d.follow)
+	}
 	return d
 }
 
-// Close ends what cold requests are still doing.
-func (d *Door) Close() { d.cancel() }
+// Close ends what cold requests are still doing, and the streams to other nodes.
+func (d *Door) Close() {
+	d.cancel()
+	if d.replica != nil {
+		d.replica.running.Wait()
+	}
+}
 
 // handler serves one request code, in one of the two ways.
 type handler struct {

@@ -29,6 +29,9 @@ type worker struct {
 func (d *Door) NewWorker(driver remoting.Driver) remoting.Worker {
 	w := &worker{d: d, driver: driver, loop: d.b.NewLoop(d.ctx, broker.Driver{Wake: driver.Wake, Stuck: driver.Replace})}
 	driver.Store(w.loop.Submit)
+	if d.replica != nil {
+		return &replicaWorker{worker: w}
+	}
 	return w
 }
 
@@ -37,13 +40,22 @@ func (w *worker) Begin() { w.loop.Begin() }
 
 // Serve implements remoting.Worker.
 func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
-	if w.loop.Crowded(true) && (brings(c.Code) || w.loop.Crowded(false) && changes(c.Code)) {
-		if s.Pause() {
-			w.loop.Relieved(w.driver.Resume)
-		}
-		return
+	if !w.loop.Crowded(true) || !w.pauses(s, c) {
+		w.dispatch(w.conn(s), c)
 	}
-	conn := w.conn(s)
+}
+
+// pauses has a session wait for the disk, which is behind, if its request would add to that.
+func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
+	waits := brings(c.Code) || w.loop.Crowded(false) && changes(c.Code)
+	if waits && s.Pause() {
+		w.loop.Relieved(w.driver.Resume)
+	}
+	return waits
+}
+
+// dispatch gives a request to its handler.
+func (w *worker) dispatch(conn *conn, c *protocol.Command) {
 	switch h, ok := w.d.table[c.Code]; {
 	case !ok:
 		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})

@@ -29,7 +29,7 @@ func (d nameDoor) Closed(s *remoting.Session) { d.Server.Closed(s) }
 
 // openNames makes the name server of this node, and the registration with others.
 func (n *Server) openNames(dir string) (err error) {
-	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.noteNames, Override: n.setNames})
+	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.noteNames, Share: n.sharer(), Override: n.setNames})
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ const noteTime = 5 * time.Second
 func (n *Server) noteNames(what, detail, by string) {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
-	if err := n.broker.Admin(&broker.Caller{User: by}).Note(ctx, what, detail); err != nil {
+	if err := n.broker.Admin(&broker.Caller{User: by}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)
 	}
 }

@@ -56,6 +56,7 @@ type Server struct {
 
 	cluster *cluster.Node  // nil without the setting join
 	place   cluster.Record // in it, at the start
+	replica replica
 
 	broker    *broker.Broker
 	door      *remotingdoor.Door
@@ -222,7 +223,7 @@ func (n *Server) open(data string) (err error) {
 		return err
 	}
 	n.door = remotingdoor.New(remotingdoor.Options{
-		Broker: b, NameServer: nameDoor{n.names}, StoreHost: n.storeHost,
+		Broker: b, NameServer: nameDoor{n.names}, StoreHost: n.storeHost, Dial: n.dialer(),
 		Settings: func() map[string]string { return n.settings().RocketMQ() }, Describe: n.describe, Set: n.set, Started: n.started, Log: n.log,
 	})
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
@@ -237,6 +238,9 @@ func (n *Server) open(data string) (err error) {
 	n.closers = append(n.closers, func() error { return n.remote.Shutdown(context.Background()) }) // at once, when it has run
 	for _, ln := range n.listeners {
 		n.remote.Listen(ln.Name, ln.Listener)
+	}
+	if n.cluster != nil {
+		n.openReplica()
 	}
 	return nil
 }
@@ -256,7 +260,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
 	g.Add("name server", n.names.Run)
-	if n.registrar != nil {
+	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
 		g.Add("registration", n.registrar.Run)
 	}
 	g.Add("http", n.http.Run)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -76,6 +77,9 @@ func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.
 	if err == nil {
 		err = n.override(ctx, values, actor)
 	}
+	if why, ok := errors.AsType[*refusal.Error](err); ok {
+		return why
+	}
 	if err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
@@ -95,6 +99,9 @@ func (n *Server) setNames(values map[string]string, actor string) error {
 
 // override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.
 func (n *Server) override(ctx context.Context, values map[string]string, actor string) error {
+	if n.cluster != nil {
+		return n.overrideEverywhere(ctx, values, actor)
+	}
 	if err := n.opts.Reload.Set(values, actor); err != nil {
 		return err
 	}
@@ -112,15 +119,21 @@ func (n *Server) storeOverrides(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	var list []entry.Override
-	for name, o := range n.opts.Reload.Current().Overrides {
+	return n.broker.StoreOverrides(ctx, overridesOf(n.opts.Reload))
+}
+
+func overridesOf(r *daemon.Reload) (list []entry.Override) {
+	for name, o := range r.Current().Overrides {
 		list = append(list, entry.Override{Name: name, Value: o.Value, Replaces: o.Replaces, Actor: o.Actor, Time: o.Time})
 	}
-	return n.broker.StoreOverrides(ctx, list)
+	return list
 }
 
 // runOverrides stores what no request waits for, until ctx ends: overrides that the configuration has ended, and those that the disk has refused.
 func (n *Server) runOverrides(ctx context.Context) error {
+	if n.cluster != nil {
+		return n.followLog(ctx)
+	}
 	var again <-chan time.Time
 	for {
 		select {

@@ -1,0 +1,48 @@
+package remoting
+
+import (
+	"net"
+	"net/netip"
+)
+
+// What a worker needs that passes requests on to another server, and the server that gets them.
+
+// Frame is the request that is being served, as it came. Only for the worker, in Serve.
+func (s *Session) Frame() []byte { return s.core.frame }
+
+// Hold is Pause for this session alone, until Release. Only for the worker, in Serve.
+func (s *Session) Hold() { s.held, s.paused = true, true }
+
+// Release ends Hold. Only for the worker, in a pass.
+func (s *Session) Release() {
+	s.paused, s.activeAt = false, s.core.now
+	s.Touched()
+}
+
+// Adopted is a connection that carries the frames of a client of another server.
+type Adopted struct {
+	net.Conn
+	Remote, Local netip.AddrPort // of its session
+	Attachment    any            // that its session begins with
+}
+
+// Adopt drives a connection that none of the listeners has accepted, and closes it in the end. MaxConns does not refuse it: the
+// other server has admitted the client.
+func (srv *Server) Adopt(conn *Adopted) {
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	if srv.stopping {
+		conn.Conn.Close()
+		return
+	}
+	srv.open.Add(1)
+	srv.wg.Go(func() { srv.serveRoutine(conn, nil, &listener{name: "cluster"}, false) })
+}
+
+// CloseWrite closes our side of the connection, if it has sides.
+func (c *Adopted) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package remotingdoor
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remoting"
+)
+
+// defaultHold is longer than an election, and shorter than the 3 s that clients wait.
+const defaultHold = 2 * time.Second
+
+// replica is what the door of one of several nodes has besides.
+type replica struct {
+	hold    time.Duration
+	bytes   atomic.Int64 // of the requests that all proxies keep
+	running sync.WaitGroup
+
+	mu      sync.Mutex // guards proxies
+	proxies map[*proxy]struct{}
+}
+
+// follow has all connections follow each change of leaders, until the door is closed.
+func (d *Door) follow() {
+	for r := d.replica; ; {
+		changed := d.b.Leader().Changed
+		r.mu.Lock()
+		for p := range r.proxies {
+			p.soon()
+		}
+		r.mu.Unlock()
+		select {
+		case <-changed:
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}
+
+// replicaWorker is the worker of such a door. The Attachment of its sessions is a *proxy for a client, a *guest for another node.
+type replicaWorker struct {
+	*worker
+	left []*conn // whose leadership is over; the broker is told when the views are given back
+}
+
+// guest is a client whose requests another node passes on. They are served in one term only: none is stored behind one that was refused.
+type guest struct {
+	term uint64
+	conn *conn
+}
+
+// Serve implements remoting.Worker.
+func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
+	if w.loop.Crowded(true) && w.pauses(s, c) {
+		return
+	}
+	if s.Attachment == nil {
+		s.Attachment = w.newProxy(s)
+	}
+	switch a := s.Attachment.(type) {
+	case *proxy:
+		a.serve(c)
+	case *guest:
+		if a.conn == nil {
+			a.conn = w.newConn(s)
+		}
+		if a.term == w.loop.Term() {
+			w.dispatch(a.conn, c)
+		} else {
+			a.conn.Refused(a.conn.reply(c, 0), refusal.ErrFollower)
+		}
+	}
+}
+
+// Flush implements remoting.Worker.
+func (w *replicaWorker) Flush() {
+	w.disconnect()
+	w.worker.Flush()
+}
+
+func (w *replicaWorker) disconnect() {
+	for _, c := range w.left {
+		w.loop.Forget(c)
+		w.d.b.Disconnect(&c.caller)
+	}
+	w.left = nil
+}
+
+// Closed implements remoting.Worker.
+func (w *replicaWorker) Closed(s *remoting.Session) {
+	w.worker.Closed(s)
+	switch a := s.Attachment.(type) {
+	case *proxy:
+		a.close()
+	case *guest:
+		if a.conn != nil {
+			w.left = append(w.left, a.conn)
+		}
+	}
+	w.disconnect()
+}
+
+// registers says whether requests of a code are those that other brokers send to each name server. They are not passed on.
+func registers(code int32) bool {
+	switch code {
+	case protocol.ReqRegisterBroker, protocol.ReqUnregisterBroker, protocol.ReqQueryDataVersion, protocol.ReqBrokerHeartbeat, protocol.ReqRegisterTopicInNamesrv:
+		return true
+	}
+	return false
+}
+
+// editsRoutes says whether requests of a code are those that tools send to each name server. A follower serves them too, for the day that it leads.
+func editsRoutes(code int32) bool {
+	return code == protocol.ReqDeleteTopicInNamesrv || code == protocol.ReqWipeWritePermOfBroker || code == protocol.ReqAddWritePermOfBroker
+}
+
+// repeatable says whether a request may go to a new leader although the old one may have served it.
+func repeatable(code int32) bool {
+	switch code {
+	case protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage, protocol.ReqPeekMessage, protocol.ReqNotification,
+		protocol.ReqHeartBeat, protocol.ReqUnregisterClient, protocol.ReqLockBatchMq, protocol.ReqUnlockBatchMq, protocol.ReqUpdateConsumerOffset,
+		protocol.ReqEndTransaction, protocol.ReqCheckClientConfig:
+		return true
+	}
+	verb, _, _ := strings.Cut(protocol.ReqName(code), "_")
+	return verb == "GET" || verb == "QUERY" || verb == "SEARCH" || verb == "VIEW"
+}
+
+// bounces says whether an answer is that of a node that does not lead any more, and has changed nothing.
+func bounces(a *protocol.Command) bool {
+	return a.Code != protocol.RespSuccess && strings.Contains(a.Remark, refusal.Follower)
+}

@@ -1,0 +1,179 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/nameserver"
+	"github.com/metaqio/metaq/internal/view/setting"
+)
+
+// What a node of a cluster does so that clients find the same on each: requests go to the leader, and what administrators set goes through the log.
+
+// clientStreams is the purpose of the streams that carry clients' requests.
+const clientStreams = "client"
+
+// Scopes of the name server's values in the log. Part of the on-disk format.
+const (
+	scopeNames = "nameserver"
+	scopeKV    = "kv/" // and the namespace
+)
+
+// imported is set when the log has what the name server's file had before the cluster was formed.
+var imported = setting.Key{Scope: "imported", Name: "nameserver"}
+
+// shareTime bounds how long an administrator's change waits for a majority.
+const shareTime = 10 * time.Second
+
+// replica is the state of that.
+type replica struct {
+	file nameserver.State // at the start
+
+	mu      sync.Mutex                 // guards applied
+	applied map[string]daemon.Override // those of the log that are in force
+}
+
+// dialer is how the door reaches the leader; nil without a cluster.
+func (n *Server) dialer() func(context.Context, uint64) (net.Conn, error) {
+	if n.cluster == nil {
+		return nil
+	}
+	return func(ctx context.Context, id uint64) (net.Conn, error) { return n.cluster.Dial(ctx, id, clientStreams) }
+}
+
+// sharer is how the name server keeps changes; nil without a cluster.
+func (n *Server) sharer() func(before, after nameserver.State) error {
+	if n.cluster == nil {
+		return nil
+	}
+	return func(before, after nameserver.State) error {
+		ctx, cancel := context.WithTimeout(context.Background(), shareTime)
+		defer cancel()
+		if err := n.broker.ChangeSettings(ctx, "", flatten(before), flatten(after)); err != nil { // noteNames names who it was
+			return refusal.Of(err)
+		}
+		return nil
+	}
+}
+
+// openReplica connects the parts with the cluster.
+func (n *Server) openReplica() {
+	n.replica.file = n.names.State()
+	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: n.register})
+	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.door.Accept(c, n.remote) })
+}
+
+// takeOver brings settings and routes up to the log. Only the leader's name server is asked for routes.
+func (n *Server) takeOver(ctx context.Context) error {
+	if all, values := n.broker.Settings(), flatten(n.replica.file); len(values) > 0 && all[imported] == "" {
+		maps.Copy(values, all)
+		values[imported] = "true"
+		if err := n.broker.ChangeSettings(ctx, entry.ActorStart, all, values); err != nil {
+			n.log.Error("the name server's file is not in the log yet, and has no effect; that is tried again when this node is elected next", "error", err)
+		}
+	}
+	n.followNames()
+	n.followOverrides()
+	n.allTopicsChanged()
+	return nil
+}
+
+// register keeps the leader registered with other name servers.
+func (n *Server) register(ctx context.Context) error {
+	if n.registrar == nil {
+		return nil
+	}
+	for _, d := range []time.Duration{time.Second, 5 * time.Second} { // the last leader may unregister late, and take our id with it
+		defer time.AfterFunc(d, n.registrar.Changed).Stop()
+	}
+	return n.registrar.Run(ctx)
+}
+
+// followLog puts the settings of the log into force until ctx ends. It takes the place of runOverrides: a node never stores what only it has.
+func (n *Server) followLog(ctx context.Context) error {
+	tick := time.NewTicker(storeAgain)
+	defer tick.Stop()
+	for {
+		select {
+		case <-n.broker.SettingsChanged():
+			n.followNames()
+		case <-tick.C:
+			n.followOverrides()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (n *Server) followNames() {
+	n.names.Follow(func() nameserver.State { return namesState(n.broker.Settings()) })
+}
+
+func (n *Server) followOverrides() {
+	n.replica.mu.Lock()
+	defer n.replica.mu.Unlock()
+	if stored := n.storedOverrides(); n.replica.applied == nil || !maps.Equal(stored, n.replica.applied) {
+		n.replica.applied = stored
+		n.opts.Reload.Restore(stored)
+	}
+}
+
+// overrideEverywhere is override for a cluster: nothing is in force before it is in the log.
+func (n *Server) overrideEverywhere(ctx context.Context, values map[string]string, actor string) error {
+	select {
+	case n.storing <- struct{}{}:
+		defer func() { <-n.storing }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	now := n.opts.Reload.Current()
+	trial := daemon.NewReload(now.Configured, now.Origins, nil, slog.New(slog.DiscardHandler))
+	trial.Restore(n.storedOverrides())
+	if err := trial.Set(values, actor); err != nil {
+		return err
+	}
+	if err := n.broker.StoreOverrides(ctx, overridesOf(trial)); err != nil {
+		return refusal.Of(err)
+	}
+	n.followOverrides()
+	return nil
+}
+
+// flatten is the state of a name server as the log has it.
+func flatten(s nameserver.State) map[setting.Key]string {
+	all := map[setting.Key]string{}
+	for name, value := range s.Settings {
+		all[setting.Key{Scope: scopeNames, Name: name}] = value
+	}
+	for namespace, values := range s.KV {
+		for name, value := range values {
+			all[setting.Key{Scope: scopeKV + namespace, Name: name}] = value
+		}
+	}
+	return all
+}
+
+// namesState undoes flatten.
+func namesState(all map[setting.Key]string) nameserver.State {
+	s := nameserver.State{KV: map[string]map[string]string{}, Settings: map[string]string{}}
+	for k, value := range all {
+		if namespace, ok := strings.CutPrefix(k.Scope, scopeKV); ok {
+			if s.KV[namespace] == nil {
+				s.KV[namespace] = map[string]string{}
+			}
+			s.KV[namespace][k.Name] = value
+		} else if k.Scope == scopeNames {
+			s.Settings[k.Name] = value
+		}
+	}
+	return s
+}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remoting"
+)
+
+// member is a node of a cluster in this process, on loopback.
+type member struct {
+	*Server
+	data string
+	port *os.File // stays open, so that the address is ours over restarts
+	addr string
+	stop func()
+}
+
+func newMember(t *testing.T) *member {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	port, err := ln.(*net.TCPListener).File()
+	require.NoError(t, err)
+	t.Cleanup(func() { port.Close() })
+	return &member{data: t.TempDir(), port: port, addr: ln.Addr().String()}
+}
+
+// startMembers runs one node alone, or several as a cluster.
+func startMembers(t *testing.T, all ...*member) {
+	var join []string
+	for _, m := range all {
+		join = append(join, m.addr)
+	}
+	opened := make(chan error, len(all))
+	for _, m := range all {
+		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
+		if len(all) > 1 {
+			values["join"] = strings.Join(join, ",")
+		}
+		s, err := Settings(values)
+		require.NoError(t, err)
+		o := Options{Settings: s}
+		o.Listener, err = net.FileListener(m.port)
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() {
+			n, err := OpenContext(ctx, o)
+			m.Server = n
+			if opened <- err; err == nil {
+				err = errors.Join(n.Run(ctx), n.Close())
+			}
+			ended <- err
+		}()
+		m.stop = sync.OnceFunc(func() { cancel(); require.NoError(t, <-ended) })
+		t.Cleanup(m.stop)
+	}
+	for range all {
+		require.NoError(t, <-opened)
+	}
+}
+
+// answers asks until a leader answers: on a slow machine there may be an election at any time.
+func (m *member) answers(t *testing.T, code int32, body string, fields ...string) (a *protocol.Command) {
+	cmd := &protocol.Command{Code: code, Body: []byte(body)}
+	for pair := range slices.Chunk(fields, 2) {
+		cmd.Ext.Set(pair[0], pair[1])
+	}
+	require.Eventually(t, func() bool {
+		c, err := remoting.Dial(t.Context(), m.addr, remoting.ClientOptions{Timeout: 8 * time.Second})
+		if err != nil {
+			return false
+		}
+		defer c.Close()
+		a, err = c.Call(t.Context(), cmd)
+		return err == nil && a.Code != protocol.RespServiceNotAvailable
+	}, 3*time.Minute, 20*time.Millisecond)
+	return a
+}
+
+func TestWhatAdministratorsSetIsTheSameOnAllNodes(t *testing.T) {
+	t.Parallel()
+	all := []*member{newMember(t), newMember(t), newMember(t)}
+	do := func(m *member, code int32, body string, fields ...string) string {
+		a := m.answers(t, code, body, fields...)
+		require.Zero(t, a.Code, a.Remark)
+		return string(a.Body)
+	}
+	startMembers(t, all[0])
+	do(all[0], protocol.ReqPutKvConfig, "", "namespace", "N", "key", "old", "value", "1")
+	do(all[0], protocol.ReqPutKvConfig, "", "namespace", "N", "key", "gone", "value", "2")
+	all[0].stop()
+
+	startMembers(t, all...)
+	do(all[1], protocol.ReqPutKvConfig, "", "namespace", "N", "key", "new", "value", "3")
+	do(all[2], protocol.ReqDeleteKvConfig, "", "namespace", "N", "key", "gone")
+	do(all[1], protocol.ReqUpdateNamesrvConfig, "orderMessageEnable=true")
+	do(all[1], protocol.ReqUpdateBrokerConfig, "default-topic-queues=5")
+	do(all[2], protocol.ReqUpdateBrokerConfig, "defaultTopicQueueNums=3")
+	require.NotZero(t, all[1].answers(t, protocol.ReqUpdateBrokerConfig, "defaultTopicQueueNums=4\nring-bytes=16MiB").Code)
+	do(all[2], protocol.ReqUpdateAndCreateTopic, "", "topic", "T", "defaultTopic", "TBW102", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6",
+		"topicFilterType", "SINGLE_TAG", "order", "false")
+
+	check := func(running ...*member) {
+		for _, m := range running {
+			require.JSONEq(t, `{"table":{"new":"3","old":"1"}}`, do(m, protocol.ReqGetKvlistByNamespace, "", "namespace", "N"))
+			require.Contains(t, do(m, protocol.ReqGetNamesrvConfig, ""), "orderMessageEnable=true")
+			route := do(m, protocol.ReqGetRouteinfoByTopic, "", "topic", "T")
+			require.True(t, slices.ContainsFunc(running, func(m *member) bool { return strings.Contains(route, m.addr) }), route)
+			require.Eventually(t, func() bool { return m.broker.Config().DefaultQueues == 3 }, 3*time.Minute, 10*time.Millisecond)
+		}
+	}
+	check(all...)
+	require.Eventually(t, func() bool {
+		return !slices.ContainsFunc(all, func(m *member) bool {
+			s := m.broker.Shard().Status()
+			return len(s.Voters) < 3 || len(s.Outgoing) > 0 || s.InDoubt
+		})
+	}, 3*time.Minute, 10*time.Millisecond)
+	all[0].stop()
+	check(all[1:]...)
+	all[1].stop()
+	all[2].stop()
+	startMembers(t, all...)
+	check(all...)
+}
