@@ -106,9 +106,9 @@ func TestWhatAdministratorsSetIsTheSameOnAllNodes(t *testing.T) {
 	do(all[1], protocol.ReqPutKvConfig, "", "namespace", "N", "key", "new", "value", "3")
 	do(all[2], protocol.ReqDeleteKvConfig, "", "namespace", "N", "key", "gone")
 	do(all[1], protocol.ReqUpdateNamesrvConfig, "orderMessageEnable=true")
-	do(all[1], protocol.ReqUpdateBrokerConfig, "default-topic-queues=5")
-	do(all[2], protocol.ReqUpdateBrokerConfig, "defaultTopicQueueNums=3")
-	require.NotZero(t, all[1].answers(t, protocol.ReqUpdateBrokerConfig, "defaultTopicQueueNums=4\nring-bytes=16MiB").Code)
+	do(all[1], protocol.ReqUpdateBrokerConfig, "max-message-bytes=50000")
+	do(all[2], protocol.ReqUpdateBrokerConfig, "maxMessageSize=30000")
+	require.NotZero(t, all[1].answers(t, protocol.ReqUpdateBrokerConfig, "maxMessageSize=40000\nring-bytes=16MiB").Code)
 	do(all[2], protocol.ReqUpdateAndCreateTopic, "", "topic", "T", "defaultTopic", "TBW102", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6",
 		"topicFilterType", "SINGLE_TAG", "order", "false")
 
@@ -118,7 +118,7 @@ func TestWhatAdministratorsSetIsTheSameOnAllNodes(t *testing.T) {
 			require.Contains(t, do(m, protocol.ReqGetNamesrvConfig, ""), "orderMessageEnable=true")
 			route := do(m, protocol.ReqGetRouteinfoByTopic, "", "topic", "T")
 			require.True(t, slices.ContainsFunc(running, func(m *member) bool { return strings.Contains(route, m.addr) }), route)
-			require.Eventually(t, func() bool { return m.broker.Config().DefaultQueues == 3 }, 3*time.Minute, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return m.broker.Config().MaxMessageBytes == 30000 }, 3*time.Minute, 10*time.Millisecond)
 		}
 	}
 	check(all...)
