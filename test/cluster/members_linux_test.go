@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/doctor"
 )
 
 func TestANodeWithDataGrowsToThree(t *testing.T) {
@@ -23,6 +24,8 @@ func TestANodeWithDataGrowsToThree(t *testing.T) {
 
 	g[0].start()
 	g[0].requireExit(1, "start it with --join")
+	repair := doctor.Repair{Dir: g[0].path("data/broker-a/log"), Gaps: []doctor.Gap{{Entries: 1}}}
+	require.ErrorContains(t, repair.Apply(), "belongs to a cluster")
 	for _, n := range g {
 		folder, err := daemon.ReadNode(n.path("data"))
 		require.NoError(t, err)
