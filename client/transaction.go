@@ -190,22 +190,15 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	if err != nil {
 		return invalid("Recall: handle %q: %w", handle, err)
 	}
-	if _, err := p.c.routes.Get(ctx, h.Topic); err != nil {
-		return err
-	}
-	b := p.c.routes.Broker(h.Broker)
-	if b == nil {
-		return fmt.Errorf("recall from %s: %w: broker %s is not there", p.c.o.ns.Unwrap(h.Topic), ErrNoQueue, h.Broker)
-	}
-	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
-	defer cancel()
-	k, err := b.Link(ctx)
+	k, err := p.c.routes.Link(ctx, h.Topic, h.Broker)
 	if err != nil {
 		return err
 	}
-	_, err = p.c.links.Ask(ctx, k, protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
+	_, err = p.c.links.Call(ctx, k.Addr, protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
 		ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker,
 	}, nil)
-	failsOver(b, err) // it is not repeated: the answer to a second one would be that it is too late
+	if b := p.c.routes.Broker(h.Broker); b != nil {
+		failsOver(b, err) // it is not repeated: the answer to a second one would be that it is too late
+	}
 	return err
 }
