@@ -85,3 +85,24 @@ func TestEntriesThatAreNotAppliedStayInMemory(t *testing.T) {
 	s.add(desc{})
 	require.Len(t, s.descs, keep+1)
 }
+
+func TestAFollowerCatchesUpInBoundedSteps(t *testing.T) {
+	c := newTrio(t)
+	for range 1000 {
+		c.write(c.nodes[0], 1, 15_000)
+		c.run(1, c.nodes[:2])
+	}
+	burst, most := 0, 0
+	c.drops = func(m Message) bool {
+		if m.From() == 3 {
+			burst = 0
+		}
+		for _, f := range m.Frames {
+			burst += len(f)
+		}
+		most = max(most, burst)
+		return false
+	}
+	c.requireAgreement()
+	require.InDelta(t, maxInflightBytes, most, 2*maxEntriesBytes)
+}

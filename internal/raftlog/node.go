@@ -111,7 +111,7 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 		return nil, rec, err
 	}
 	n.st = &storage{
-		history: history{log: o.Log, logger: o.Logger}, st: n.state, members: n.replica.members,
+		history: history{log: o.Log, logger: o.Logger}, st: n.state, members: n.replica.members, weighs: !n.alone(),
 		committed: o.Base.Index, applied: o.Base.Index, first: o.Base.Index + 1, baseTerm: o.Base.Term, baseEnd: o.Base.Position,
 	}
 	if rec, err = n.recover(); err == nil {
@@ -127,7 +127,7 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 	n.term = n.state.term
 	n.rn, err = raft.NewRawNode(&raft.Config{
 		ID: o.ID, ElectionTick: o.ElectionTicks, HeartbeatTick: 1, Storage: n.st, Applied: n.st.applied,
-		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 64, CheckQuorum: !o.NoCheckQuorum, PreVote: !o.NoCheckQuorum,
+		MaxSizePerMsg: maxMessage, MaxInflightMsgs: 64, MaxInflightBytes: maxInflightBytes / weightUnit, CheckQuorum: !o.NoCheckQuorum, PreVote: !o.NoCheckQuorum,
 		DisableProposalForwarding: true, StepDownOnRemoval: true, Logger: raftLogger{o.Logger},
 		DisableConfChangeValidation: true, // raft does not see what a proposal changes: proposeMembers keeps the order
 	})

@@ -16,6 +16,10 @@ const keep = 1 << 16
 // maxEntriesBytes ends the entries of a message by the size of their frames, which raft does not see.
 const maxEntriesBytes = 256 << 10
 
+// raft bounds what is on its way to a follower by the data of the entries, so those read from the log get a byte for each weightUnit of their frame. Else
+// a leader would read for so long on behalf of one that catches up that it loses the lead.
+const weightUnit, maxInflightBytes = 512, 4 << 20
+
 // desc describes an entry: where its frame is.
 type desc struct {
 	pos  message.Position
@@ -28,6 +32,7 @@ type desc struct {
 type storage struct {
 	history history
 	st      *state
+	weighs  bool // see weightUnit
 	// committed is the last entry that was known to be committed at the start: the base of what raft knows.
 	committed uint64
 	members   Members // at the start
@@ -105,7 +110,11 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		out, size = append(out, newEntry(i, d)), size+int(d.size)
+		e := newEntry(i, d)
+		if more := int(d.size)/weightUnit - len(e.Data); s.weighs && more > 0 && d.kind == commitlog.KindMessages {
+			e.Data = append(e.Data, make([]byte, more)...)
+		}
+		out, size = append(out, e), size+int(d.size)
 	}
 	return out, nil
 }

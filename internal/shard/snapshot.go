@@ -54,7 +54,7 @@ func (s *Shard) WriteSnapshot(ctx context.Context, w io.Writer) (err error) {
 	return z.Close()
 }
 
-// ReadSnapshot makes the folder of a new replica, whole or not at all. It must not exist.
+// ReadSnapshot makes the folder of a new replica, whole or not at all. It must be missing or empty.
 func ReadSnapshot(o Options, r io.Reader) error {
 	o.ensureDefaults()
 	dir := o.Dir
@@ -64,6 +64,7 @@ func ReadSnapshot(o Options, r io.Reader) error {
 		err = importAll(&o, r)
 	}
 	if err == nil {
+		_ = o.FS.Remove(dir) // if it is there, and empty
 		err = o.FS.Rename(o.Dir, dir)
 	}
 	if err != nil {

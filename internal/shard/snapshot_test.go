@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// interrupted is a buffer that has something done when it first holds a segment.
+// interrupted is a buffer that has something done when it first holds half a segment.
 type interrupted struct {
 	bytes.Buffer
 	by func()
