@@ -82,7 +82,11 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		c.loop = b.NewLoop(ctx, Driver{Wake: c.wake})
 	}
 	c.loop.ctx = ctx
-	c.pass(func() { serve(c.loop, Reply{Conn: c}) })
+	c.pass(func() {
+		if to := (Reply{Conn: c}); !c.loop.follows(to) {
+			serve(c.loop, to)
+		}
+	})
 	for {
 		done := c.done
 		if c.loop.flying > 0 { // the caller's next request has to see what a pull has committed

@@ -13,6 +13,13 @@ import (
 // keep is how many of the newest descriptors stay in memory, besides all that are not applied; older ones are read from the log again.
 const keep = 1 << 16
 
+// maxEntriesBytes ends the entries of a message by the size of their frames, which raft does not see.
+const maxEntriesBytes = 256 << 10
+
+// raft bounds what is on its way to a follower by the data of the entries, so those read from the log get a byte for each weightUnit of their frame. Else
+// a leader would read for so long on behalf of one that catches up that it loses the lead.
+const weightUnit, maxInflightBytes = 512, 4 << 20
+
 // desc describes an entry: where its frame is.
 type desc struct {
 	pos  message.Position
@@ -25,6 +32,7 @@ type desc struct {
 type storage struct {
 	history history
 	st      *state
+	weighs  bool // see weightUnit
 	// committed is the last entry that was known to be committed at the start: the base of what raft knows.
 	committed uint64
 	members   Members // at the start
@@ -97,12 +105,16 @@ func (s *storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	}
 	n := max(1, min(hi-lo, maxSize/(2*descriptorSize)))
 	out := make([]*raftpb.Entry, 0, n)
-	for i := lo; i < lo+n; i++ {
+	for i, size := lo, 0; i < lo+n && size < maxEntriesBytes; i++ {
 		d, err := s.lookup(i)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, newEntry(i, d))
+		e := newEntry(i, d)
+		if more := int(d.size)/weightUnit - len(e.Data); s.weighs && more > 0 && d.kind == commitlog.KindMessages {
+			e.Data = append(e.Data, make([]byte, more)...)
+		}
+		out, size = append(out, e), size+int(d.size)
 	}
 	return out, nil
 }
