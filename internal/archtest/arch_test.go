@@ -97,6 +97,7 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 	require.NoError(t, err)
 	var cases []string
 	for _, p := range listed {
+		var product [][]byte
 		for _, name := range slices.Concat(p.GoFiles, p.CgoFiles, p.IgnoredGoFiles, p.TestGoFiles, p.XTestGoFiles) {
 			full := filepath.Join(p.Dir, name)
 			src, err := os.ReadFile(full)
@@ -107,6 +108,9 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 			shown, err := filepath.Rel(root, full)
 			require.NoError(t, err)
 			report(t, checkSource(filepath.ToSlash(shown), src))
+			if !strings.HasSuffix(name, "_test.go") {
+				product = append(product, src)
+			}
 			if _, open := public[p.rel]; open && !strings.HasSuffix(name, "_test.go") {
 				report(t, checkSurface(shown, src))
 			}
@@ -114,6 +118,7 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 				cases = append(cases, string(m[1]))
 			}
 		}
+		report(t, checkSize(p.rel, product))
 	}
 	list, err := os.ReadFile(filepath.Join(root, "internal", "archtest", "testdata", "cases.md"))
 	require.NoError(t, err)
