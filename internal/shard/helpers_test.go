@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/setting"
 	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/internal/view/topic"
 	"github.com/metaqio/metaq/internal/view/txn"
@@ -46,6 +47,7 @@ type replica struct {
 	pops      *pop.View
 	owners    *owner.View
 	overrides *override.View
+	settings  *setting.View
 	windows   *dedup.View
 	keys      *key.View // nil but in the simulation
 	failed    error
@@ -61,7 +63,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.queues.Records(), r.windows}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.queues.Records(), r.windows}
 }
 
 type setup struct {
@@ -84,7 +86,7 @@ var logTo io.Writer = io.Discard
 
 func (s setup) open() (*replica, error) {
 	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
-	r.pops = pop.New(r.offsets)
+	r.pops, r.settings = pop.New(r.offsets), setting.New()
 	if s.segment == 0 {
 		s.segment = 1 << 20
 	}

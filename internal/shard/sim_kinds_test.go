@@ -70,7 +70,7 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 	case entry.KindOwnQueues:
 		return &entry.OwnQueues{Group: group, Topic: topic, Queues: []int32{items[0].Queue}, Client: []string{"", "c1", "c2"}[rng.IntN(3)]}
 	case entry.KindPutSetting:
-		return &entry.PutSetting{Name: "name", Value: fmt.Sprint(rng.IntN(10))}
+		return &entry.PutSetting{Scope: topic, Name: "name", Value: fmt.Sprint(rng.IntN(10))}
 	case entry.KindPutOverride:
 		return &entry.PutOverride{Override: entry.Override{Name: group, Value: topic}}
 	case entry.KindDeleteOverride:

@@ -93,6 +93,10 @@ func TestANodeThatRetentionHasOvertakenSaysWhatToDo(t *testing.T) {
 	}
 	g[0].awaitLog("old segments dropped")
 	g[1].awaitLog("old segments dropped")
+	for _, n := range g[:2] { // they have the entries in memory still
+		n.kill()
+		n.start(small...)
+	}
 	g[2].start(small...)
 	g[2].awaitLog("empty its data folder")
 	g[0].awaitAnswer("retention has deleted entries that it lacks", "cluster", "status")
