@@ -91,20 +91,22 @@ func (p *Parser) remember(text string, c compiled) {
 }
 
 func parseTags(expression string) (Filter, error) {
-	expression = strings.TrimSpace(expression)
-	if expression == "" || expression == "*" {
+	if e := strings.TrimSpace(expression); e == "" || e == "*" {
 		return Filter{}, nil
 	}
 	var f Filter
-	for tag := range strings.SplitSeq(expression, "||") {
-		if tag = strings.TrimSpace(tag); tag == "" {
-			continue
+	for part := range strings.SplitSeq(expression, "||") {
+		// Clients disagree on whether a blank outside ASCII is part of a tag, so both readings match.
+		for _, tag := range slices.Compact([]string{strings.TrimSpace(part), strings.TrimFunc(part, isBlank)}) {
+			if tag == "" {
+				continue
+			}
+			if len(f.tags) == maxTags {
+				return Filter{}, fmt.Errorf("the expression has more than %d tags", maxTags)
+			}
+			f.tags = append(f.tags, tag)
+			f.codes = append(f.codes, message.TagHash([]byte(tag)))
 		}
-		if len(f.tags) == maxTags {
-			return Filter{}, fmt.Errorf("the expression has more than %d tags", maxTags)
-		}
-		f.tags = append(f.tags, tag)
-		f.codes = append(f.codes, message.TagHash([]byte(tag)))
 	}
 	if len(f.tags) == 0 {
 		return Filter{}, fmt.Errorf("the expression %q names no tag", expression)
