@@ -39,6 +39,9 @@ func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	local := s.localAddress(c)
+	if local != "" && s.local.ToolAddress != nil && cmd.Language == protocol.LanguageJava {
+		local = s.local.ToolAddress(c)
+	}
 	info := protocol.ClusterInfo{BrokerAddrTable: map[string]protocol.BrokerData{}, ClusterAddrTable: map[string][]string{}}
 	for _, name := range slices.Sorted(maps.Keys(s.table.brokers)) {
 		b := s.table.brokers[name]

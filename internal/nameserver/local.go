@@ -11,7 +11,8 @@ type localBroker struct {
 	*Local
 	// shapes are the topics as the broker named them last. An administrator's change of permissions holds until the broker changes
 	// the topic itself.
-	shapes map[string]shape
+	shapes  map[string]shape
+	deleted []deletion // the oldest first
 }
 
 // setLocal puts the broker of this process into the table, in place of the one before (nil: there was none) and of any replica that

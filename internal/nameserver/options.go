@@ -106,7 +106,13 @@ type Local struct {
 	// Address is what a client that asks over c is told as the broker's address, host:port, an IPv6 host in brackets. Empty hides
 	// the broker from that client. Any goroutine; quick.
 	Address func(c Conn) string
-	// HAAddress is the same for replication. nil: none.
+	// ToolAddress replaces Address in the cluster information for Java clients. RocketMQ's tools take a message for consumed only if
+	// its store host is the address that they find there. nil: Address.
+	ToolAddress func(c Conn) string
+	// Implicit gives a topic that the broker does not have but will serve when it is used, or nil. Such a topic has a route here, and is
+	// in no list. Any goroutine; it must not wait for a lock. nil: there are none.
+	Implicit func(name string) *protocol.TopicConfig
+	// HAAddress is Address for replication. nil: none.
 	HAAddress func(c Conn) string
 	// Topics gives all topics as they are to be shown, with permissions as the broker's own permission allows, and the version of
 	// that list. SetLocal, LocalChanged and the Registrar call it, and no request does.

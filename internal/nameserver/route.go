@@ -156,14 +156,14 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	defer s.mu.RUnlock()
 	e := s.table.topics[string(h.Topic)]
 	if e == nil {
-		return noRoute(cmd, h.Topic)
+		return s.getImplicitRoute(c, cmd, &h, form)
 	}
 	if s.local != nil {
 		if _, has := e.at(s.local.Name); has {
 			form.local = s.local.Address(c)
 		}
 	}
-	if h.ZoneMode && len(strings.TrimSpace(string(h.ZoneName))) > 0 {
+	if zoned(&h) {
 		return s.getZoneRoute(cmd, &h, form)
 	}
 	body, ok := e.cache.get(s.table.generation, form)
@@ -177,6 +177,10 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 		return noRoute(cmd, h.Topic)
 	}
 	return s.withBody(cmd, body)
+}
+
+func zoned(h *protocol.GetRouteinfoRequest) bool {
+	return h.ZoneMode && strings.TrimSpace(string(h.ZoneName)) != ""
 }
 
 // getZoneRoute is getRoute for a client that stays in its zone. Such routes are written in the old form whatever the version, as RocketMQ

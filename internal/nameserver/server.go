@@ -179,8 +179,12 @@ func (s *Server) LocalTopicChanged(name string, topic func(name string) *protoco
 	c := topic(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.local != nil {
-		s.table.setLocalTopic(s.local, name, c)
+	if s.local == nil {
+		return
+	}
+	s.table.setLocalTopic(s.local, name, c)
+	if c == nil {
+		s.local.noteDeleted(name, s.now())
 	}
 }
 
