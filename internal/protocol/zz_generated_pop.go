@@ -29,8 +29,8 @@ type PopMessageRequest struct {
 	ConsumerGroup []byte // required
 	Topic         []byte // required
 	QueueId       int32  // required; -1: all queues
-	MaxMsgNums    int32
-	InvisibleTime int64  // ms until an unacknowledged message comes again
+	MaxMsgNums    int32  // 32 when absent
+	InvisibleTime int64  // 60000 when absent; ms until an unacknowledged message comes again
 	PollTime      int64  // ms that the request may be held
 	BornTime      int64  // ms; 0: now
 	InitMode      int32  // start of a new group: 0 the oldest message, 1 the end
@@ -43,7 +43,7 @@ type PopMessageRequest struct {
 
 // Decode reads h from e. The error is a [*FieldError].
 func (h *PopMessageRequest) Decode(e *Ext) error {
-	*h = PopMessageRequest{}
+	*h = PopMessageRequest{MaxMsgNums: 32, InvisibleTime: 60000}
 	var seen uint32
 	for i := range e.fields {
 		f := &e.fields[i]
@@ -499,14 +499,14 @@ func (h *NotificationResponse) Encode(e *Ext) {
 type PeekMessageRequest struct {
 	Topic         []byte // required
 	QueueId       int32  // required
-	MaxMsgNums    int32
+	MaxMsgNums    int32  // 32 when absent
 	ConsumerGroup []byte // required
 	Bname         []byte
 }
 
 // Decode reads h from e. The error is a [*FieldError].
 func (h *PeekMessageRequest) Decode(e *Ext) error {
-	*h = PeekMessageRequest{}
+	*h = PeekMessageRequest{MaxMsgNums: 32}
 	var seen uint32
 	for i := range e.fields {
 		f := &e.fields[i]

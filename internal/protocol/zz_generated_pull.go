@@ -22,9 +22,9 @@ type PullMessageRequest struct {
 	Topic                []byte // required
 	QueueId              int32  // required
 	QueueOffset          int64  // required
-	MaxMsgNums           int32
+	MaxMsgNums           int32  // 32 when absent
 	SysFlag              int32  // 1 commit, 2 may be held, 4 subscription is given, 8 class filter, 16 lite pull
-	CommitOffset         int64  // what was consumed so far, used with sysFlag 1
+	CommitOffset         int64  // -1 when absent; what was consumed so far, used with sysFlag 1
 	SuspendTimeoutMillis int64  // how long it may be held
 	Subscription         []byte // filter expression, used with sysFlag 4
 	SubVersion           int64  // version of the subscription, ms
@@ -45,7 +45,7 @@ type PullMessageRequest struct {
 func (h *PullMessageRequest) Decode(e *Ext) error {
 	skip := h.before.known(e)
 	if skip == 0 {
-		*h = PullMessageRequest{Lo: true}
+		*h = PullMessageRequest{MaxMsgNums: 32, CommitOffset: -1, Lo: true}
 	}
 	var seen, twice uint32
 	for i := unknown(skip, 0); i < len(e.fields); i = unknown(skip, i+1) {

@@ -369,13 +369,13 @@ type QueryConsumeQueueRequest struct {
 	Topic         string
 	QueueId       int32
 	Index         int64 // queue offset to begin with
-	Count         int32
+	Count         int32 // 10 when absent
 	ConsumerGroup string
 }
 
 // Decode reads h from e. The error is a [*FieldError].
 func (h *QueryConsumeQueueRequest) Decode(e *Ext) error {
-	*h = QueryConsumeQueueRequest{}
+	*h = QueryConsumeQueueRequest{Count: 10}
 	for i := range e.fields {
 		f := &e.fields[i]
 		switch string(f.Key) {
@@ -411,7 +411,7 @@ func (h *QueryConsumeQueueRequest) Encode(e *Ext) {
 	if h.Index != 0 {
 		e.SetInt("index", h.Index)
 	}
-	if h.Count != 0 {
+	if h.Count != 10 {
 		e.SetInt("count", int64(h.Count))
 	}
 	if len(h.ConsumerGroup) > 0 {
