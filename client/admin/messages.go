@@ -3,10 +3,12 @@ package admin
 import (
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
@@ -233,11 +235,26 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 	if err != nil {
 		return Message{}, err
 	}
-	if host, position, err := message.ParseOffsetID(id); err == nil {
-		if b, ok := holder(brokers, host); ok {
-			return c.at(ctx, b, topic, position)
-		}
+	host, position, err := message.ParseOffsetID(id)
+	b, ok := holder(brokers, host)
+	if err != nil || !ok {
+		return c.byUniqueKey(ctx, topic, id)
 	}
+	m, err := c.at(ctx, b, topic, position)
+	if topic == "" || err == nil && strings.EqualFold(m.OffsetID, id) {
+		return m, err
+	}
+	keyed, keyErr := c.byUniqueKey(ctx, topic, id) // some clients make keys that read as offset ids
+	switch {
+	case keyErr == nil:
+		return keyed, nil
+	case err == nil:
+		return m, nil
+	}
+	return Message{}, fmt.Errorf("%w; as an offset id: %w", keyErr, err)
+}
+
+func (c *Client) byUniqueKey(ctx context.Context, topic, id string) (Message, error) {
 	if topic == "" {
 		return Message{}, fmt.Errorf("%s is no offset id of a broker here; to find it as a unique key the topic is needed", id)
 	}
@@ -252,7 +269,7 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 }
 
 // holder finds the broker whose address an offset id has. Where addresses are translated on the way, the port must do, or that there
-// is but one broker. A unique key is taken for an offset id only if its process id is zero: there the port is.
+// is but one broker.
 func holder(brokers []Broker, host netip.AddrPort) (Broker, bool) {
 	if len(brokers) == 1 {
 		return brokers[0], true
@@ -295,7 +312,7 @@ func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n in
 	var found []Message
 	for _, b := range r.Brokers {
 		answer, err := c.call(ctx, b.Addr, protocol.ReqQueryMessage, &protocol.QueryMessageRequest{
-			Topic: topic, Key: key, MaxNum: int32(n), EndTimestamp: time.Now().Add(time.Hour).UnixMilli(), UniqueKeyQuery: unique,
+			Topic: topic, Key: key, MaxNum: int32(n), EndTimestamp: math.MaxInt64, UniqueKeyQuery: unique,
 		}, nil, protocol.RespQueryNotFound)
 		if err != nil {
 			return nil, err
