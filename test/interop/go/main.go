@@ -26,7 +26,7 @@ func main() {
 		beMember(s.nameServer, *group, *ordered)
 		return
 	}
-	for _, register := range []func(*suite){sending, bodies, groups, positions, skips, pulling, retrying, repeats, transactions, traces, restarts} {
+	for _, register := range []func(*suite){sending, bodies, groups, positions, skips, pulling, retrying, habits, repeats, transactions, traces, restarts} {
 		register(s)
 	}
 	var wanted []string

@@ -12,7 +12,7 @@ import (
 	"github.com/apache/rocketmq-client-go/v2/primitive"
 )
 
-// retryLimit bounds a first retry: the client learns of the retry topic with
+// retryLimit bounds a first retry: with Apache, the client learns of the retry topic with
 // its next routes (30 s) and takes it up in the next round (20 s).
 const retryLimit = 120 * time.Second
 

@@ -18,6 +18,8 @@ public final class Main {
         Groups.register(suite);
         Positions.register(suite);
         Skips.register(suite);
+        Habits.register(suite);
+        Revocations.register(suite);
         Pulling.register(suite);
         LitePulling.register(suite);
         Ordering.register(suite);

@@ -27,7 +27,7 @@ final class Raw {
         transport.start();
     }
 
-    private RemotingCommand ask(String address, int code, Map<String, String> fields, byte[] body) throws Exception {
+    RemotingCommand ask(String address, int code, Map<String, String> fields, byte[] body) throws Exception {
         RemotingCommand request = RemotingCommand.createRequestCommand(code, null);
         request.setExtFields(new HashMap<>(fields));
         request.setBody(body);

@@ -20,7 +20,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 
 /** Messages that the consumer refuses: again after a while, in the end a dead letter. */
 final class Retrying {
-    /** A client learns of a new retry topic with its next routes (30 s) and takes it up in the next round (20 s). */
+    /** With Apache, a client learns of a new retry topic with its next routes (30 s) and takes it up in the next round (20 s). */
     private static final Duration LIMIT = Duration.ofSeconds(90);
 
     private Retrying() {}

@@ -23,6 +23,8 @@ final class Version {
         Compressions.register(suite);
         Admin.register(suite);
         Popping.register(suite);
+        Preparing.register(suite);
+        Lookups.register(suite);
         Recalls.register(suite);
         Traces.register(suite);
     }
