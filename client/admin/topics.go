@@ -97,12 +97,15 @@ func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
 	for _, b := range r.Brokers {
 		config, err := c.topicConfig(ctx, b.Addr, name)
 		if answered(err, protocol.RespTopicNotExist) {
-			continue // the route is older
+			continue // the route is older, or is for a topic that is made on first use
 		}
 		if err != nil {
 			return Topic{}, err
 		}
 		t.Brokers = append(t.Brokers, fromTopicConfig(b.Name, config))
+	}
+	if len(t.Brokers) == 0 {
+		return Topic{}, fmt.Errorf("topic %s %w", name, ErrNotThere)
 	}
 	return t, nil
 }
@@ -168,6 +171,11 @@ func (c *Client) brokersNamed(ctx context.Context, name string) ([]Broker, error
 
 // DeleteTopic deletes a topic with its messages and offsets from all brokers, and from the name server. Errors: ErrNotThere.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
+	if message.IsRetryTopic(name) { // it has a route before it exists
+		if _, err := c.Topic(ctx, name); err != nil {
+			return err
+		}
+	}
 	r, err := c.Route(ctx, name)
 	if err != nil {
 		return err
