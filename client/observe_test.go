@@ -60,7 +60,7 @@ func TestObserversSeeEverything(t *testing.T) {
 	require.NoError(t, p.SendOneWay(ctx, message("e")))
 	_, err = p.SendInTransaction(ctx, message("f"), func(context.Context, string) error { return nil })
 	require.NoError(t, err)
-	_, err = p.Send(ctx, &client.Message{Topic: "%RETRY%nobody", Body: []byte("g")})
+	_, err = p.Send(ctx, &client.Message{Topic: "%DLQ%nobody", Body: []byte("g")})
 	require.Error(t, err)
 	_, err = c.Consumer("watchers", func(ctx context.Context, d *client.Delivery) error {
 		if d.Property("route") != "north" || ctx.Value(mark{}) != "seen" {

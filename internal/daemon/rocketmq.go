@@ -53,6 +53,12 @@ func (s Settings) RocketMQ() map[string]string {
 		"useServerSideResetOffset":          strconv.FormatBool(s.ServerSideReset),
 		"channelExpiredTimeout":             itoa64(s.ClientExpiry.Milliseconds()),
 		deleteWhen:                          cmp.Or(s.Extra[deleteWhen], "04"),
+
+		"popFromRetryProbability":            itoa(s.PopRetryPercent),
+		"popFromRetryProbabilityForPriority": itoa(s.PriorityRetryPercent),
+		"priorityOrderAsc":                   strconv.FormatBool(s.PriorityAscending),
+		"useSeparateRetryQueue":              strconv.FormatBool(s.SeparateRetryQueues),
+
 		// What tools look for and what is always so here.
 		"brokerId":          "0",
 		"brokerRole":        "ASYNC_MASTER",

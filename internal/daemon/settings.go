@@ -68,6 +68,11 @@ type Settings struct {
 	TraceOn            bool
 	ServerSideReset    bool
 
+	PopRetryPercent      int
+	PriorityRetryPercent int
+	PriorityAscending    bool
+	SeparateRetryQueues  bool
+
 	// Transactions.
 	TransactionTimeout       time.Duration
 	TransactionCheckInterval time.Duration

@@ -71,7 +71,7 @@ var Table = []Setting{
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
 	}, {
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
-		Help: "Broker address to give to clients, for NAT and port mapping. By default a client gets the address it connected to. " +
+		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +
 			"Rules for the listeners other than `broker` (nameserver, vip, grpc, http) are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
 	}, {
@@ -187,6 +187,22 @@ var Table = []Setting{
 		Name: "mixed-message-types", Group: "Topics, groups, messages", Default: "false", Reloadable: true, RocketMQ: []string{"enableMixedMessageType"},
 		Help:    "Allow the topic attribute `message.type=MIXED`.",
 		binding: toggle(func(s *Settings) *bool { return &s.MixedMessageTypes }),
+	}, {
+		Name: "pop-retry-percent", Group: "Topics, groups, messages", Default: "20", Reloadable: true, RocketMQ: []string{"popFromRetryProbability"},
+		Help:    "Percentage of pops that take retries before new messages.",
+		binding: integer(func(s *Settings) *int { return &s.PopRetryPercent }, 0, 100),
+	}, {
+		Name: "priority-retry-percent", Group: "Topics, groups, messages", Default: "0", Reloadable: true, RocketMQ: []string{"popFromRetryProbabilityForPriority"},
+		Help:    "Percentage of pops by priority that take retries before new messages.",
+		binding: integer(func(s *Settings) *int { return &s.PriorityRetryPercent }, 0, 100),
+	}, {
+		Name: "priority-ascending", Group: "Topics, groups, messages", Default: "true", Reloadable: true, RocketMQ: []string{"priorityOrderAsc"},
+		Help:    "Pop the highest priority first. If off, priority 0 comes first.",
+		binding: toggle(func(s *Settings) *bool { return &s.PriorityAscending }),
+	}, {
+		Name: "separate-retry-queues", Group: "Topics, groups, messages", Default: "false", Reloadable: true, RocketMQ: []string{"useSeparateRetryQueue"},
+		Help:    "Retry popped messages in one queue per original queue, so that retries are ordered by priority too.",
+		binding: toggle(func(s *Settings) *bool { return &s.SeparateRetryQueues }),
 	}, {
 		Name: "trace-on", Group: "Topics, groups, messages", Default: "true", Reloadable: true, RocketMQ: []string{"traceOn"},
 		Help:    "Allow clients to publish message traces.",

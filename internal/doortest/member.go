@@ -23,7 +23,7 @@ func (s suite) TestC067TheRetryTopicFollowsTheGroup(t *testing.T) {
 	c.join("c1", "None", "T")
 	retry, _ := r.b.Topic("%RETRY%Three")
 	require.Equal(t, int32(3), retry.WriteQueues)
-	require.False(t, r.hasTopic("%RETRY%None"))
+	require.True(t, r.hasTopic("%RETRY%None"))
 	// C067: more queues for the group are more queues for its retry topic.
 	r.makeGroup("Three", func(g *entry.Group) { g.RetryQueues = 5 })
 	retry, _ = r.b.Topic("%RETRY%Three")

@@ -97,8 +97,8 @@ func (s suite) TestANegativeQueueMeansAnyOfThoseToWriteTo(t *testing.T) {
 		seen[a.Queue] = true
 	}
 	require.Equal(t, map[int32]bool{0: true, 1: true}, seen)
-	r.putTopic("T", 4, 0, 6)
-	requireRefused(t, c.send("T", -1, "x", "").err, refusal.InvalidQueue) // there is none
+	r.putTopic("T", 4, 1, 6)
+	require.Zero(t, c.stored("T", -1, "x", "").Queue)
 }
 
 // remoting.md §6.2 row 3, semantics §2.4: a broker without write permission refuses order topics only.
@@ -254,7 +254,7 @@ func (s suite) TestATopicIsMadeEvenIfTheMessageDoesNotFitIt(t *testing.T) {
 	_, c := s.start(t, options{})
 	requireRefused(t, c.send("New", 5, "x", "", templateQueues(2)).err, refusal.InvalidQueue)
 	c.mustSend("New", 1, "x", "")
-	requireRefused(t, c.send("Empty", 0, "x", "", templateQueues(-3)).err, refusal.InvalidQueue) // no queues at all
+	requireRefused(t, c.send("Usual", 8, "x", "", templateQueues(-3)).err, refusal.InvalidQueue) // it has those of the template
 }
 
 // quirk 5 and docs/compat.md: the switch of automatic creation takes effect at once, in both directions.

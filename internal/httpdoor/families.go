@@ -106,6 +106,8 @@ func messageFamilies() []family {
 			func(s *metrics.Stats) *stats.Counter { return &s.Sends }),
 		count(aboutMessages, "metaq_sent_bytes_total", "Bytes of accepted messages as they are stored.",
 			func(s *metrics.Stats) *stats.Counter { return &s.SendBytes }),
+		count(aboutMessages, "metaq_unnameable_tags_total", "Messages sent with a tag that no tag expression can select; the log names topic and producer.",
+			func(s *metrics.Stats) *stats.Counter { return &s.UnnameableTags }),
 		count(aboutMessages, "metaq_refused_sends_total", "Sends that were refused or failed, for any reason.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Refused }),
 		{

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -39,9 +38,9 @@ func consumeDirectly(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	_, pos, err := message.ParseOffsetID(h.MsgId)
+	pos, err := r.admin().Locate(ctx, h.Topic, h.MsgId)
 	if err != nil {
-		return r.fail(&refusal.Error{Reason: refusal.InvalidParameter, Text: fmt.Sprintf("msgId %.64q is no offset message id: %v", h.MsgId, err)})
+		return r.fail(err)
 	}
 	told, err := r.admin().ConsumeNow(ctx, h.ConsumerGroup, h.ClientId, h.Topic, h.MsgId, pos)
 	return r.told(told, err)

@@ -179,7 +179,7 @@ func TestAssignment(t *testing.T) {
 		return c.call(protocol.ReqSetMessageRequestMode, nil, fmt.Appendf(nil, `{"consumerGroup":%q,"mode":"POP","popShareQueueNum":%d,"topic":%q}`, group, share, topic))
 	}
 	require.Equal(t, int32(protocol.RespTopicNotExist), mode("X", "G", 0).Code)
-	require.Equal(t, int32(protocol.RespSubscriptionGroupNotExist), mode("T", "X", 0).Code)
+	require.Equal(t, int32(protocol.RespInvalidParameter), mode("T", "no name", 0).Code)
 	require.Equal(t, int32(protocol.RespNoPermission), mode("%RETRY%G", "G", 0).Code)
 	require.Equal(t, int32(0), mode("T", "G", 0).Code)
 	require.Equal(t, "POP-1 ", ask("a", "T", "AVG", "CLUSTERING"))

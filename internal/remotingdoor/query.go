@@ -35,12 +35,12 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 	if h.UniqueKeyQuery {
 		q.Kind, q.Max = search.UniqueKey, mostQueriedUnique
 	}
-	var res search.Result
-	if q.Max > 0 {
-		var err error
-		if res, err = r.admin().Query(ctx, &q); err != nil {
-			return r.fail(err)
-		}
+	if q.Max <= 0 {
+		q.Max = mostQueried
+	}
+	res, err := r.admin().Query(ctx, &q)
+	if err != nil {
+		return r.fail(err)
 	}
 	a := r.ok()
 	if res.Count == 0 {

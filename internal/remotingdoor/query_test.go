@@ -59,7 +59,7 @@ func TestMessagesAreFoundByTheirKeys(t *testing.T) {
 			require.Equal(t, none, c.bodies("T", "order-1 customer-7", 32, nil), "KEYS are words")
 			require.Equal(t, none, c.bodies("T", "nothing", 32, nil))
 			require.Equal(t, none, c.bodies("NoTopic", "order-1", 32, nil))
-			require.Equal(t, none, c.bodies("T", "customer-7", 0, nil))
+			require.Equal(t, []string{"one", "two"}, c.bodies("T", "customer-7", 0, nil))
 
 			require.Equal(t, []string{"two"}, c.bodies("T", "AA02", 32, nil))
 			require.Equal(t, []string{"two"}, c.bodies("T", "AA02", 0, ext{"_UNIQUE_KEY_QUERY": true}), "it has a limit of its own")

@@ -158,6 +158,9 @@ func resetOffset(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
+	if when, _ := r.Ext.Get("timestamp"); len(when) == 0 && (h.Offset < 0 || h.QueueId < 0) { // 0 would deliver everything again
+		return r.fail(&protocol.FieldError{Field: "timestamp", Why: "is missing"})
+	}
 	items, err := r.admin().ResetGroup(ctx, &admin.ResetRequest{
 		Group: h.Group, Topic: h.Topic, QueueID: h.QueueId, Offset: h.Offset, Timestamp: h.Timestamp, Force: h.IsForce,
 	})

@@ -3,7 +3,6 @@ package remotingdoor
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
@@ -55,8 +54,8 @@ func resumeTransaction(ctx context.Context, r *request) *protocol.Command {
 	err := h.Decode(&r.Ext)
 	if err == nil {
 		var at message.Position
-		if _, at, err = message.ParseOffsetID(h.MsgId); err != nil {
-			return r.fail(&refusal.Error{Reason: refusal.InvalidParameter, Text: "msgId: " + err.Error()})
+		if at, err = r.admin().Locate(ctx, message.TopicTransactionStale, h.MsgId); err != nil {
+			return r.fail(err)
 		}
 		err = r.admin().ResumeTransaction(ctx, at)
 	}

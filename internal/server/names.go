@@ -2,13 +2,10 @@ package server
 
 import (
 	"context"
-	"net"
 	"net/netip"
-	"strconv"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/nameserver"
 	"github.com/metaqio/metaq/internal/protocol"
@@ -34,13 +31,14 @@ func (n *Server) openNames(dir string) (err error) {
 		return err
 	}
 	local := nameserver.Local{
-		Cluster: n.opts.Settings.Cluster, Name: n.opts.Settings.Shard, Topics: n.topics,
-		Address: func(c nameserver.Conn) string { return n.address(c.Local().Addr()) },
+		Cluster: n.opts.Settings.Cluster, Name: n.opts.Settings.Shard, Topics: n.topics, Implicit: n.implicit,
+		Address:     func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) },
+		ToolAddress: func(c nameserver.Conn) string { return n.addresses.public(c.Local().Addr()) },
 	}
 	if len(n.opts.Settings.Nameservers) > 0 {
 		n.registrar, err = nameserver.NewRegistrar(nameserver.RegistrarOptions{
 			Nameservers: n.opts.Settings.Nameservers, Broker: local, Log: n.log,
-			AddressOf: func(local netip.AddrPort) string { return n.address(local.Addr()) },
+			AddressOf: func(local netip.AddrPort) string { return n.addresses.public(local.Addr()) },
 		})
 		if err != nil {
 			return err
@@ -105,12 +103,11 @@ func (n *Server) shown(t *entry.Topic) *protocol.TopicConfig {
 	return &c
 }
 
-// address is where a client that reached this node at an address finds the broker:
-// what the operator advertises, else that address.
-func (n *Server) address(reached netip.Addr) string {
-	port := n.port(daemon.ListenerBroker)
-	if text, ok := n.opts.Settings.Advertise.Address(daemon.ListenerBroker, port); ok {
-		return text
+// implicit is topic for one that is made when it is used.
+func (n *Server) implicit(name string) *protocol.TopicConfig {
+	t, ok := n.broker.Registry.Implicit(name)
+	if !ok {
+		return nil
 	}
-	return net.JoinHostPort(reached.String(), strconv.Itoa(port))
+	return n.shown(&t)
 }

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -52,6 +51,7 @@ type Server struct {
 	changed   chan struct{}          // settings have changed
 	storing   chan struct{}          // taken by who stores the overrides
 
+	addresses *addresses
 	broker    *broker.Broker
 	door      *remotingdoor.Door
 	remote    *remoting.Server
@@ -191,11 +191,12 @@ func (n *Server) open(data string) (err error) {
 			"max_message_bytes", s.MaxMessageBytes, "largest_message", c.MaxMessageBytes)
 		b.Configure(c)
 	}
+	n.findAddresses()
 	if err := n.openNames(filepath.Join(data, "nameserver")); err != nil {
 		return err
 	}
 	n.door = remotingdoor.New(remotingdoor.Options{
-		Broker: b, NameServer: nameDoor{n.names}, StoreHost: n.storeHost,
+		Broker: b, NameServer: nameDoor{n.names}, StoreHost: func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() },
 		Settings: func() map[string]string { return n.settings().RocketMQ() }, Describe: n.describe, Set: n.set, Started: n.started, Log: n.log,
 	})
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
@@ -228,6 +229,7 @@ func (n *Server) run(ctx context.Context) error {
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
+	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil {
 		g.Add("registration", n.registrar.Run)
@@ -252,6 +254,8 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.DefaultQueues, c.Permission, c.DelayLevels = int32(s.DefaultTopicQueues), int32(s.BrokerPermission), s.DelayLevels
 	c.MaxPullBytes, c.MaxPullMessages, c.MaxWaiters = s.MaxPullBytes, s.MaxPullMessages, s.MaxWaiters
 	c.MaxTimer, c.MaxTimers, c.MaxTransactions = s.MaxDelay, s.MaxTimers, s.MaxTransactions
+	c.PopRetryPercent, c.PriorityRetryPercent = s.PopRetryPercent, s.PriorityRetryPercent
+	c.PriorityAscending, c.SeparateRetryQueues = s.PriorityAscending, s.SeparateRetryQueues
 	c.MaxPopped, c.MaxDedup, c.MaxLights = s.MaxPopped, s.MaxDedupMessages, s.MaxLightQueues
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
@@ -264,23 +268,6 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.TraceOn, c.ServerReset = s.TraceOn, s.ServerSideReset
 	c.ClientExpiry, c.LockLease = s.ClientExpiry, s.LockLease
 	return c
-}
-
-// storeHost is the broker's address as the client of a connection can reach it: what
-// the operator advertises, else the address by which the client came.
-func (n *Server) storeHost(s *remoting.Session) netip.AddrPort {
-	port := n.port(daemon.ListenerBroker)
-	if text, ok := n.opts.Settings.Advertise.Address(daemon.ListenerBroker, port); ok {
-		if addr, err := netip.ParseAddrPort(text); err == nil {
-			return addr
-		}
-		if _, p, err := net.SplitHostPort(text); err == nil { // a name: records hold addresses only
-			if p, err := strconv.Atoi(p); err == nil {
-				port = p
-			}
-		}
-	}
-	return netip.AddrPortFrom(s.Local().Addr(), uint16(port))
 }
 
 // port is where a listener listens, 0 when it is off.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/retention"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -96,6 +97,9 @@ func otherSign(key string) string {
 
 // possible tells what the value may be.
 func (a attribute) possible() string {
+	if len(a.values) == 2 {
+		return a.values[0] + " or " + a.values[1]
+	}
 	if len(a.values) > 0 {
 		return "one of " + strings.Join(a.values, ", ")
 	}
@@ -113,7 +117,11 @@ func (a attribute) allows(value string) bool {
 	return err == nil && n >= a.min && n <= a.max
 }
 
-var groupAttributes = map[string][]string{clients.AttributeProgress: {"client", "server"}, clients.AttributeRetry: {"off", "member"}}
+var groupAttributes = map[string]attribute{
+	clients.AttributeProgress:       {values: []string{"client", "server"}},
+	clients.AttributeRetry:          {values: []string{"off", "member"}},
+	popping.AttributePriorityFactor: {max: 100},
+}
 
 // changeGroupAttributes applies "+key" → value and "-key" → "" to the attributes of a group. Other keys say what all of them are to be.
 func changeGroupAttributes(old, changes map[string]string) (map[string]string, error) {
@@ -133,8 +141,8 @@ func changeGroupAttributes(old, changes map[string]string) (map[string]string, e
 			delete(out, key[1:])
 			continue
 		}
-		if values, ok := groupAttributes[name]; ok && value != values[0] && value != values[1] {
-			return nil, refusal.New(refusal.InvalidParameter, "value %q is not possible for attribute %s: it is %s or %s", value, name, values[0], values[1])
+		if a, ok := groupAttributes[name]; ok && !a.allows(value) {
+			return nil, refusal.New(refusal.InvalidParameter, "value %q is not possible for attribute %s: it is %s", value, name, a.possible())
 		}
 		out[name] = value
 	}

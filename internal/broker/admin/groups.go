@@ -68,6 +68,9 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 		retry.ReadQueues, retry.WriteQueues = max(retry.ReadQueues, g.RetryQueues), g.RetryQueues
 		commands = append(commands, &entry.PutTopic{Topic: retry, Actor: a.caller.Actor()})
 	}
+	if fresh, has := registry.RetryTopic(&g); has && !ok { // so that its first member finds the route
+		commands = append(commands, &entry.PutTopic{Topic: fresh})
+	}
 	return a.f.Store.Do(ctx, commands...)
 }
 

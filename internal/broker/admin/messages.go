@@ -15,6 +15,11 @@ func (a *Admin) Query(ctx context.Context, q *search.Query) (search.Result, erro
 	return a.f.Search.Query(ctx, q)
 }
 
+// Locate gives the position of a message by its offset id, or by its unique key in a topic.
+func (a *Admin) Locate(ctx context.Context, topic, id string) (message.Position, error) {
+	return a.f.Search.Locate(ctx, topic, id)
+}
+
 // Record reads the stored bytes of the message at a position; the reason is NoMessage when none begins there.
 func (a *Admin) Record(pos message.Position) ([]byte, error) {
 	raw, _, err := a.f.Store.RecordAt(pos)

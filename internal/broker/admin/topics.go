@@ -24,8 +24,9 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 	if message.IsLight(t.Name) {
 		return refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", t.Name, message.LightPrefix)
 	}
-	if t.ReadQueues < 0 || t.WriteQueues < 0 || t.ReadQueues > maxQueues || t.WriteQueues > maxQueues {
-		return refusal.New(refusal.InvalidParameter, "topic %s: %d read and %d write queues, 0 to %d are possible", t.Name, t.ReadQueues, t.WriteQueues, maxQueues)
+	if t.ReadQueues < 1 || t.WriteQueues < 1 || t.ReadQueues > maxQueues || t.WriteQueues > maxQueues {
+		return refusal.New(refusal.InvalidParameter, "topic %s: %d read and %d write queues (readQueueNums, writeQueueNums), 1 to %d are possible; "+
+			"perm closes a topic for reading or writing", t.Name, t.ReadQueues, t.WriteQueues, maxQueues)
 	}
 	if t.Perm < 0 || t.Perm > 7 {
 		return refusal.New(refusal.InvalidParameter, "topic %s: permission %d, 0 to 7 are possible", t.Name, t.Perm)

@@ -25,6 +25,11 @@ type Config struct {
 	MaxTimer         time.Duration // how far ahead a message may be timed
 	MaxTimers        int           // messages that wait for their time, without retries
 
+	PopRetryPercent      int  // of pops that look at the retry topics first
+	PriorityRetryPercent int  // the same for pops by priority
+	PriorityAscending    bool // the queue with the highest number is the most urgent one
+	SeparateRetryQueues  bool // a popped message keeps its queue's number in the retry topic
+
 	TransactionTimeout  time.Duration // until a producer is asked about a half message that names no immunity
 	TransactionInterval time.Duration // until it is asked again
 	TransactionChecks   int           // so often the sender is asked
@@ -67,6 +72,7 @@ func Defaults() Config {
 		DelayLevels: DefaultDelayLevels(), MaxTimer: 40 * 24 * time.Hour, MaxTimers: 100_000_000,
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15, MaxTransactions: 1_000_000,
 		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
+		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		ColdReads: 4, RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
 		StoreHost: func(local netip.AddrPort) netip.AddrPort { return local },

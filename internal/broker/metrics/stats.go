@@ -15,6 +15,7 @@ type Stats struct {
 	PullTime               stats.Histogram                // from reading a pull to its answer, without waiting for messages
 	Refused                stats.Counter                  // sends
 	RefusedFor             [refusal.Reasons]stats.Counter // requests of all kinds
+	UnnameableTags         stats.Counter                  // messages with a tag that no tag expression selects
 	Delivered              stats.Counter                  // delayed messages
 	Recalled               stats.Counter                  // of them, before their time
 	Undelivered            stats.Counter                  // of them, whose topics were gone

@@ -90,10 +90,10 @@ func (s *Service) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 	if _, ok := s.store.Topic(m.Topic); !ok {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist", m.Topic)
 	}
-	if _, ok := s.store.Group(m.Group); !ok {
-		return refusal.New(refusal.GroupNotFound, "subscription group[%s] not exist", m.Group)
-	}
 	if err := s.maySetMode(m.Group, m.Topic); err != nil {
+		return err
+	}
+	if err := s.registry.EnsureGroups(ctx, []string{m.Group}); err != nil { // the mode is set before the first member starts
 		return err
 	}
 	return s.store.Do(ctx, m)

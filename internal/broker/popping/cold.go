@@ -77,7 +77,11 @@ func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
 		if d == nil || kind != PopTopic && r.Order {
 			continue
 		}
-		for id := range min(d.Config.ReadQueues, int32(len(d.Queues.Queues))) {
+		n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues)))
+		for id := range n {
+			if q.byPriority() {
+				id = p.urgent(id, n)
+			}
 			if kind == PopTopic && r.QueueID >= 0 && r.QueueID != id {
 				continue
 			}

@@ -277,6 +277,10 @@ func (s *Service) comeBack(ctx context.Context, e *pop.Ended) (r returned, err e
 			r.send.Properties = message.AppendProperty(r.send.Properties, p.name, p.value)
 		}
 	}
+	if s.store.Config().SeparateRetryQueues {
+		r.send.QueueID = e.Queue
+		return r, s.registry.EnsureQueues(ctx, to, e.Queue+1)
+	}
 	return r, s.registry.EnsureQueue(ctx, to)
 }
 

@@ -1,6 +1,7 @@
 package popping
 
 import (
+	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -59,6 +60,9 @@ type attempt struct {
 	by     *popper
 	got    *Popped
 	cold   error // why a queue could not be looked at
+
+	ranked     bool // see priority.go
+	unfinished bool // a queue may have more for it than it took
 }
 
 // checkPop checks a request in the order of the protocol.
@@ -125,9 +129,6 @@ func (p *Pass) Pop(r *Request) (*Popped, error) {
 	return p.pop(&q)
 }
 
-// retryTurn is how often a pop looks at the retry topics first: one in so many. The others look there when the topic has not filled them.
-const retryTurn = 5
-
 func (p *Pass) pop(q *attempt) (*Popped, error) {
 	q.got = p.popped()
 	*q.got = Popped{
@@ -137,7 +138,11 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 	w := q.by
 	w.mu.Lock()
 	w.turn++
-	retryFirst := w.turn%retryTurn == 0
+	q.ranked = q.byPriority() && q.drawRanked()
+	if q.ranked && q.FromEnd && q.Only == Take && q.QueueID < 0 {
+		p.place(q)
+	}
+	retryFirst := p.retriesFirst(q)
 	if retryFirst && !q.Order {
 		p.popTopic(q, PopRetryV2)
 		p.popTopic(q, PopRetryV1)
@@ -160,10 +165,10 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 
 // full says whether the answer takes no more.
 func (q *attempt) full(p *Pass) bool {
-	return q.got.count >= max(int(q.Max), 1) || q.got.bytes >= p.tx.Config.MaxPullBytes
+	return q.got.count >= max(int(q.Max), 1) || q.got.bytes >= p.tx.Config.MaxPullBytes || q.ranked && q.unfinished
 }
 
-// popTopic takes messages of a topic until the answer is full. The queues take turns in being the first.
+// popTopic takes messages of a topic until the answer is full. The queues take turns in being the first, unless it is ranked.
 func (p *Pass) popTopic(q *attempt, kind Kind) {
 	if q.full(p) {
 		return
@@ -181,6 +186,10 @@ func (p *Pass) popTopic(q *attempt, kind Kind) {
 	case n <= 0:
 	case kind == PopTopic && q.QueueID >= 0:
 		p.popQueue(q, kind, d, q.QueueID)
+	case q.ranked:
+		for i := int32(0); i < n && !q.full(p); i++ {
+			p.popQueue(q, kind, d, p.urgent(i, n))
+		}
 	default:
 		for i, first := int32(0), rand.Int32N(n); i < n && !q.full(p); i++ {
 			p.popQueue(q, kind, d, (first+i)%n)
@@ -220,7 +229,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	}
 	start, err := p.popStart(q, kind, from, at)
 	if err != nil {
-		q.cold = err
+		q.cold, q.unfinished = err, true
 		return
 	}
 	if start >= from.End() {
@@ -237,17 +246,18 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	}
 	next, err := p.pick(q, from, c, start)
 	if err != nil {
-		q.cold = err
+		q.cold, q.unfinished = err, errors.Is(err, store.ErrCold)
 		return
 	}
 	q.got.Rest += int64(from.End() - next)
+	q.unfinished = next < from.End() && !q.held
 	n := len(q.got.offsets)
 	last := 0
 	if k := len(q.got.Parts); k > 0 {
 		last = q.got.Parts[k-1].end
 	}
 	if n == last {
-		q.got.More = q.got.More || next < from.End() && !q.held
+		q.got.More = q.got.More || q.unfinished
 		if c.flying == 0 && next > at && q.Only == Take {
 			p.tx.Forward(q.group.Name, d.Config.Name, id, next) // nothing there was for the group
 		}

@@ -23,6 +23,13 @@ func (reg *Registry) Groups() (list []entry.Group, counter, changed int64) {
 	return list, v.Counter, v.Time
 }
 
+// RetryTopic is the retry topic of a group as it is made. A group without retry queues has one too, for tools find a group's brokers by it.
+// Only groups of light queues have none.
+func RetryTopic(g *entry.Group) (t entry.Topic, has bool) {
+	queues := max(g.RetryQueues, 1)
+	return entry.Topic{Name: message.RetryTopic(g.Name), ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite}, !message.IsLight(g.Name)
+}
+
 // groupsAtOnce is how many groups are made in one entry: many, for each entry takes a sync, but no more than others can wait for.
 const groupsAtOnce = 500
 
@@ -67,9 +74,9 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string) (refused, e
 			made++
 			g, commands = reg.usedGroup(commands, name)
 		}
-		retry := message.RetryTopic(name)
-		if _, ok := reg.store.Topic(retry); !ok && g.RetryQueues > 0 {
-			commands = append(commands, &entry.PutTopic{Topic: entry.Topic{Name: retry, ReadQueues: g.RetryQueues, WriteQueues: g.RetryQueues, Perm: config.PermReadWrite}})
+		retry, has := RetryTopic(&g)
+		if _, ok := reg.store.Topic(retry.Name); has && !ok {
+			commands = append(commands, &entry.PutTopic{Topic: retry})
 		}
 	}
 	if len(commands) == 0 {
@@ -84,7 +91,7 @@ func (reg *Registry) haveGroups(names []string) bool {
 	defer reg.store.Shard.RUnlock()
 	for _, name := range names {
 		g := reg.store.GroupOf([]byte(name))
-		if g == nil || g.RetryQueues > 0 && reg.store.Topics.Get([]byte(message.RetryTopic(name))) == nil {
+		if g == nil || !message.IsLight(name) && reg.store.Topics.Get([]byte(message.RetryTopic(name))) == nil {
 			return false
 		}
 	}

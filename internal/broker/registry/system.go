@@ -3,6 +3,7 @@ package registry
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/entry"
@@ -63,8 +64,8 @@ func (reg *Registry) EnsureSystem(ctx context.Context) error {
 }
 
 func (reg *Registry) MakeSystem(ctx context.Context) error {
-	var missing []entry.Command
 	reg.store.Shard.RLock()
+	missing := reg.queueless()
 	for _, t := range systemTopics(reg.store.Config()) {
 		old := reg.store.Topics.Get([]byte(t.Name))
 		if old == nil || t.Name == message.TopicAutoCreate && !old.Equal(&t) || old.WriteQueues < t.WriteQueues {
@@ -77,8 +78,10 @@ func (reg *Registry) MakeSystem(ctx context.Context) error {
 		}
 	}
 	reg.store.Shard.RUnlock()
-	if len(missing) == 0 {
-		return nil
+	for some := range slices.Chunk(missing, groupsAtOnce) {
+		if err := reg.store.Do(ctx, some...); err != nil {
+			return err
+		}
 	}
-	return reg.store.Do(ctx, missing...)
+	return nil
 }

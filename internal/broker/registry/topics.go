@@ -72,12 +72,16 @@ func (reg *Registry) ensureTopic(ctx context.Context, t entry.Topic) error {
 	return reg.store.Do(ctx, &entry.PutTopic{Topic: t})
 }
 
-// FromTemplate makes a topic like another one for a client, if it is missing and may be made, with so many queues at most.
+// FromTemplate makes a topic like another one for a client, if it is missing and may be made, with so many queues at most;
+// without a positive number, with those of the template.
 func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted int32, client netip.AddrPort) error {
 	if _, ok := reg.store.Topic(name); ok {
 		return nil
 	}
 	template, ok := reg.store.Topic(like)
+	if like == oldTemplate && template.Perm&1 == 0 {
+		template, ok = reg.store.Topic(message.TopicAutoCreate)
+	}
 	inherits := template.Perm&1 != 0
 	if template.Name == message.TopicAutoCreate {
 		inherits = reg.store.Config().AutoCreateTopics
@@ -85,7 +89,10 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 	if !ok || !inherits {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", name)
 	}
-	queues := max(min(wanted, template.WriteQueues), 0)
+	queues := max(template.WriteQueues, 1)
+	if wanted > 0 {
+		queues = min(queues, wanted)
+	}
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
 	if _, ok := reg.store.Topic(name); ok {
@@ -103,4 +110,31 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 // EnsureQueue is EnsureTopic for a topic with one queue.
 func (reg *Registry) EnsureQueue(ctx context.Context, name string) error {
 	return reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite})
+}
+
+// EnsureQueues is EnsureQueue for a topic that needs n queues at least; one that has fewer grows.
+func (reg *Registry) EnsureQueues(ctx context.Context, name string, n int32) error {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	t, ok := reg.store.Topic(name)
+	if !ok {
+		t = entry.Topic{Name: name, Perm: config.PermReadWrite}
+	}
+	if min(t.ReadQueues, t.WriteQueues) >= n {
+		return nil
+	}
+	t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), max(t.WriteQueues, n)
+	return reg.store.Do(ctx, &entry.PutTopic{Topic: t})
+}
+
+// queueless is the commands that give queues to the topics that earlier versions made without any. REQUIRES: the state lock, shared.
+func (reg *Registry) queueless() (commands []entry.Command) {
+	n := reg.store.Config().DefaultQueues
+	for name := range reg.store.Topics.Names() {
+		if t := reg.store.Topics.Get([]byte(name)).Topic; t.ReadQueues == 0 && t.WriteQueues == 0 {
+			t.ReadQueues, t.WriteQueues = n, n
+			commands = append(commands, &entry.PutTopic{Topic: t, Actor: entry.ActorStart})
+		}
+	}
+	return commands
 }

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -29,7 +30,7 @@ type KeyKind byte
 // The kinds.
 const (
 	AnyKey    KeyKind = iota // a unique key or a word of KEYS
-	UniqueKey                // property UNIQ_KEY
+	UniqueKey                // an id, see findID
 	WordOfKeys
 	Tag // property TAGS
 )
@@ -38,8 +39,20 @@ const (
 type Query struct {
 	Topic, Key string
 	Kind       KeyKind
-	Begin, End int64 // store times in ms, both included
+	Begin, End int64 // store times in ms, both included; without a positive End there is none. A UniqueKey is found at any time
 	Max        int   // of messages, the newest ones
+}
+
+// withTimes is the query with the times that count. Clients guess those of an id from its digits or their clock, which fails for the ids of
+// other clients, in other time zones and for old messages.
+func (q Query) withTimes() *Query {
+	if q.Kind == UniqueKey {
+		q.Begin, q.End = 0, 0
+	}
+	if q.End <= 0 {
+		q.End = math.MaxInt64
+	}
+	return &q
 }
 
 // Result is what a query has found.
@@ -65,10 +78,13 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 	s.store.Shard.RUnlock()
 	defer func() { err = errors.Join(err, search.Close()) }()
 	var found []message.Position
-	if q.Kind == Tag {
+	switch q = q.withTimes(); q.Kind {
+	case Tag:
 		found, err = s.findTag(ctx, q)
-	} else {
-		found, err = s.findKey(ctx, q, search)
+	case UniqueKey:
+		found, err = s.findID(ctx, q, search)
+	default:
+		found, err = s.findKey(ctx, q, q.Topic, search)
 	}
 	if err != nil {
 		return res, err
@@ -95,16 +111,16 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 // queryBytes bounds the answer of a query; at least one message is returned.
 const queryBytes = 8 << 20
 
-// findKey gives the positions of the newest messages that have the key. It fails when
+// findKey gives the positions of the newest messages stored in a topic that have the key. It fails when
 // ctx ends before all that may have it were looked at: what is found then is not all.
-func (s *Service) findKey(ctx context.Context, q *Query, index *key.Search) (found []message.Position, err error) {
+func (s *Service) findKey(ctx context.Context, q *Query, in string, index *key.Search) (found []message.Position, err error) {
 	var ended error
-	err = index.Each(key.Topic([]byte(q.Topic)).Of([]byte(q.Key)), q.Begin, q.End, func(pos message.Position) bool {
+	err = index.Each(key.Topic([]byte(in)).Of([]byte(q.Key)), q.Begin, q.End, func(pos message.Position) bool {
 		if slices.Contains(found, pos) { // two words of a message may have one hash
 			return true
 		}
 		raw, r, err := s.store.RecordAt(pos)
-		if err == nil && q.matches(&r) {
+		if err == nil && string(r.Topic) == in && q.matches(&r) {
 			found = append(found, pos)
 		}
 		ended = s.store.Budget.Spend(ctx, len(raw))
@@ -115,7 +131,7 @@ func (s *Service) findKey(ctx context.Context, q *Query, index *key.Search) (fou
 
 // matches says whether a record is what a query asks for.
 func (q *Query) matches(r *message.Record) bool {
-	if string(r.Topic) != q.Topic || r.StoreTime < q.Begin || r.StoreTime > q.End {
+	if !q.inTopic(r) || r.StoreTime < q.Begin || r.StoreTime > q.End {
 		return false
 	}
 	has := func(property string, word func(value []byte) bool) bool {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/queue"
@@ -95,6 +96,9 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		}
 		if dst, err = message.EndRecord(dst, start, at); err != nil {
 			return badMember(members.Len(), err)
+		}
+		if tag := info.tag(props); !filter.Nameable(tag) {
+			p.noteUnnameable(r, d, tag)
 		}
 		b.Records = dst
 		b.Msgs = append(b.Msgs, shard.Msg{

@@ -23,6 +23,7 @@ type destination struct {
 	queues *queue.Topic
 	odd    bool // sends to it are checked further: see oddDestination
 	ruled  bool // it has rules
+	warned bool // the log has told of an unnameable tag in it
 	rules  rules
 	keys   key.Hash      // of its messages' keys
 	lights bool          // its messages stand in the light queues that they name

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
@@ -60,6 +61,9 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		lights = nil
 	}
 	p.also(lights, lightsAt)
+	if tag := info.tag(dst[props:]); !filter.Nameable(tag) {
+		p.noteUnnameable(r, d, tag)
+	}
 	b.Records = dst
 	b.Msgs = append(b.Msgs, shard.Msg{
 		Target: target.queues.Queues[rec.QueueID], Start: int32(start), Size: int32(len(dst) - start), Tag: tag,

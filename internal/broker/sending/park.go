@@ -1,6 +1,7 @@
 package sending
 
 import (
+	"bytes"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -62,8 +63,12 @@ func (p *Pass) parkingOf(r *Request, info *scanned) (parking, error) {
 	}
 	text := r.Properties[info.timerAt : info.timerAt+info.timerLen]
 	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil && r.internal { // it was accepted by a version that did not know the property
+		return parking{}, nil
+	}
 	if err != nil {
-		return parking{}, refusal.New(refusal.MessageIllegal, "timer property %q is not a number", text)
+		name := r.Properties[bytes.LastIndexByte(r.Properties[:info.timerAt], 2)+1 : info.timerAt-1]
+		return parking{}, refusal.New(refusal.MessageIllegal, "timer property %q is not a number (%s)", text, name)
 	}
 	due := n
 	limit := p.tx.Config.MaxTimer.Milliseconds()

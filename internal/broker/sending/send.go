@@ -17,7 +17,7 @@ type Request struct {
 	DefaultQueues int32
 	QueueID       int32 // negative: any
 	SysFlag, Flag int32
-	BornTime      int64 // ms
+	BornTime      int64 // ms; 0: now
 	Reconsumed    int32
 	// MaxReconsume overrides the group's limit when the message goes to a retry topic; negative: it does not.
 	MaxReconsume int32
@@ -82,6 +82,9 @@ func (p *Pass) Send(r *Request) (Ticket, error) {
 	}
 	if r.SysFlag&message.FlagCompressionMask > message.FlagCompressionZLIB {
 		return Ticket{}, refusal.New(refusal.MessageIllegal, "unknown compression type %d in sysFlag, known are 0 to 3", r.SysFlag&message.FlagCompressionMask>>8)
+	}
+	if r.BornTime == 0 && !r.internal {
+		r.BornTime = p.store.Now()
 	}
 	if r.Batch {
 		return p.sendBatch(r, d, queueID)

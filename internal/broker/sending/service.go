@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strconv"
 
+	"golang.org/x/time/rate"
+
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -28,11 +30,16 @@ type Service struct {
 	timers   *timer.View
 	txns     *txn.View
 	windows  *dedup.View
+
+	tagWarnings *rate.Limiter
 }
 
 // New makes the service. The views of timers and transactions are asked for their limits.
 func New(st *store.Store, reg *registry.Registry, l *clients.Locks, from *clients.Senders, m *metrics.Meters, timers *timer.View, txns *txn.View, windows *dedup.View) *Service {
-	return &Service{store: st, registry: reg, locks: l, senders: from, meters: m, timers: timers, txns: txns, windows: windows}
+	return &Service{
+		store: st, registry: reg, locks: l, senders: from, meters: m, timers: timers, txns: txns, windows: windows,
+		tagWarnings: rate.NewLimiter(rate.Every(tagWarningInterval), tagWarnings),
+	}
 }
 
 // Pass puts messages into the batches of a Tx. It never blocks.

@@ -75,7 +75,7 @@ final class AdminGroups {
         Check.equal(running.client().split("@")[0], row[5], "the address of the client");
         printed = Commands.run(rig, "consumerProgress", "-g", running.group, "-t", running.place.topic());
         Commands.row(printed, running.place.topic(), running.place.broker(), "0", "5", "5");
-        Commands.refused(rig, 17, "No topic route info", "consumerProgress", "-g", rig.unique("none"));
+        Commands.refused(rig, 206, "Not found the consumer group", "consumerProgress", "-g", rig.unique("none"));
     }
 
     private static void status(Rig rig) throws Exception {

@@ -1,0 +1,20 @@
+package registry
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/entry"
+)
+
+func TestAStoredTopicWithoutQueuesGetsThemAtTheStart(t *testing.T) {
+	draining := entry.Topic{Name: "Draining", ReadQueues: 2, Perm: 6}
+	st := storetest.Open(t, &entry.PutTopic{Topic: entry.Topic{Name: "None", Perm: 6}}, &entry.PutTopic{Topic: draining})
+	require.NoError(t, New(st).EnsureSystem(t.Context()))
+	for _, want := range []entry.Topic{{Name: "None", ReadQueues: 8, WriteQueues: 8, Perm: 6}, draining} {
+		got, _ := st.Topic(want.Name)
+		require.Equal(t, want, got)
+	}
+}

@@ -1,0 +1,58 @@
+package search
+
+import (
+	"context"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/view/key"
+	"github.com/metaqio/metaq/message"
+)
+
+// findID gives the positions of a topic's messages with a unique key; else of those that are delayed on their way to it; else of the one whose
+// offset id it is. The form of an id says nothing: some clients make keys that read as offset ids.
+func (s *Service) findID(ctx context.Context, q *Query, index *key.Search) ([]message.Position, error) {
+	for _, in := range []string{q.Topic, message.TopicTimer, message.TopicSchedule} {
+		if found, err := s.findKey(ctx, q, in, index); err != nil || len(found) > 0 {
+			return found, err
+		}
+	}
+	if _, pos, err := message.ParseOffsetID(q.Key); err == nil {
+		raw, r, err := s.store.RecordAt(pos)
+		if err == nil && q.inTopic(&r) && strings.EqualFold(string(message.AppendOffsetID(nil, r.StoreHost, pos)), q.Key) {
+			return []message.Position{pos}, s.store.Budget.Spend(ctx, len(raw))
+		}
+	}
+	return nil, nil
+}
+
+// inTopic says whether a record is in the query's topic, or was delayed for it.
+func (q *Query) inTopic(r *message.Record) bool {
+	switch string(r.Topic) {
+	case q.Topic:
+		return true
+	case message.TopicTimer, message.TopicSchedule:
+		to, _ := message.Property(r.Properties, message.PropertyRealTopic)
+		return string(to) == q.Topic
+	}
+	return false
+}
+
+// Locate gives the position that an id stands for: that of the topic's newest message with this unique key, else the one in an offset id.
+// The reason is InvalidParameter if it is neither.
+func (s *Service) Locate(ctx context.Context, topic, id string) (message.Position, error) {
+	res, err := s.Query(ctx, &Query{Topic: topic, Key: id, Kind: UniqueKey, Max: 1})
+	if err != nil {
+		return 0, err
+	}
+	if res.Count > 0 {
+		var r message.Record
+		_, err := r.Parse(res.Records)
+		return r.Position, err
+	}
+	_, pos, err := message.ParseOffsetID(id)
+	if err != nil {
+		return 0, refusal.New(refusal.InvalidParameter, "msgId %.64q is no offset message id (%v), and no unique key in topic %.255q", id, err, topic)
+	}
+	return pos, nil
+}
