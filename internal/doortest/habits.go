@@ -39,9 +39,10 @@ func (s suite) TestATopicNeverHasNoQueues(t *testing.T) {
 		c.mustSend(topic, 0, "x", "", templateQueues(n))
 		require.Len(t, r.queues(topic), 8)
 	}
-	for _, topic := range []entry.Topic{{Name: "New"}, {Name: "T", ReadQueues: 2}, {Name: "T", WriteQueues: 2}} {
+	for _, topic := range []entry.Topic{{Name: "New"}, {Name: "T"}, {Name: "New", ReadQueues: 2}, {Name: "New", WriteQueues: 2}} {
 		requireRefused(t, r.admin().PutTopic(t.Context(), topic), refusal.InvalidParameter, "readQueueNums", "writeQueueNums")
 	}
+	r.putTopic("T", 2, 0, 6) // to drain it
 }
 
 func (s suite) TestTheTemplateIsKnownByItsOldName(t *testing.T) {

@@ -24,16 +24,15 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 	if message.IsLight(t.Name) {
 		return refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", t.Name, message.LightPrefix)
 	}
-	if t.ReadQueues < 1 || t.WriteQueues < 1 || t.ReadQueues > maxQueues || t.WriteQueues > maxQueues {
-		return refusal.New(refusal.InvalidParameter, "topic %s: %d read and %d write queues (readQueueNums, writeQueueNums), 1 to %d are possible; "+
-			"perm closes a topic for reading or writing", t.Name, t.ReadQueues, t.WriteQueues, maxQueues)
-	}
 	if t.Perm < 0 || t.Perm > 7 {
 		return refusal.New(refusal.InvalidParameter, "topic %s: permission %d, 0 to 7 are possible", t.Name, t.Perm)
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	old, ok := a.f.Store.Topic(t.Name)
+	if err := checkQueues(&t, ok); err != nil {
+		return err
+	}
 	if !ok {
 		if err := a.f.Registry.CheckTopics(t.Name, 0); err != nil {
 			return err
@@ -60,6 +59,16 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 		return err
 	}
 	a.warnUnread(&t)
+	return nil
+}
+
+// checkQueues refuses a topic without queues. One that exists may lose those for writing, or those for reading: so operators drain it.
+func checkQueues(t *entry.Topic, exists bool) error {
+	fewer, more := min(t.ReadQueues, t.WriteQueues), max(t.ReadQueues, t.WriteQueues)
+	if more < 1 || more > maxQueues || fewer < 0 || fewer == 0 && !exists {
+		return refusal.New(refusal.InvalidParameter, "topic %s: %d read and %d write queues (readQueueNums, writeQueueNums), 1 to %d are possible; "+
+			"one of the two may be 0 to drain a topic that exists", t.Name, t.ReadQueues, t.WriteQueues, maxQueues)
+	}
 	return nil
 }
 

@@ -62,7 +62,7 @@ final class Preparing {
 
     private static void zeroQueues(Rig rig) throws Exception {
         Admin.Place place = Admin.Place.of(rig, 2);
-        Commands.refused(rig, 29, "writeQueueNums", "updateTopic", "-b", place.address(), "-t", place.topic(), "-r", "2", "-w", "0");
+        Commands.refused(rig, 29, "writeQueueNums", "updateTopic", "-b", place.address(), "-t", place.topic(), "-r", "0", "-w", "0");
         rig.awaitQueues(place.producer(), place.topic(), 2);
     }
 }
