@@ -53,7 +53,7 @@ HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCu
 
 # The detector needs C; by the tag Pebble does without, as in the program.
 race: ## the Go tests with the race detector (needs a C compiler)
-	@CGO_ENABLED=1 $(GO) test -race -vet=off -tags pebblegozstd -skip '$(HISTORIES)' $(TESTED)
+	@CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)' $(TESTED)
 
 interop: build ## official clients against bin/metaq (needs a JDK and Maven)
 	test/interop/run

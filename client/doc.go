@@ -40,19 +40,4 @@
 //
 // A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run. A producer has
 // one while callbacks are due, and more while these wait. A batch consumer has one more for each queue.
-//
-// # Files
-//
-//	client.go, options.go, errors.go      the client; shutdown.go
-//	heartbeat.go, inspect.go              what servers are told, and what they ask
-//	message.go, delivery.go               messages, sent and received
-//	producer.go, parcel.go, pick.go, deliver.go, gate.go, linger.go    sending; callbacks.go, flush.go, transaction.go, request.go, resend.go
-//	member.go, share.go, balance.go, lock.go    being in a group; consumer_options.go, consumer_check.go
-//	origin.go, offsets.go, commit.go      where a queue begins, and how far it is
-//	lane.go, pull.go                      one queue
-//	consumer.go, handler.go, crowd.go, orderly.go, batcher.go, retry.go    handlers; puller.go
-//	receiver.go, round.go, poll.go, lease.go, acks.go    messages that are ours for a while: asking for them, their receipts, and what is said of them
-//	apart.go                              bodies that are stored apart from their messages (see package bodies for stores)
-//	observe.go, trace.go                  telling others: observers, and RocketMQ's message traces
-//	internal/                             connections and routes (cluster), compress, namespace, progress
 package client

@@ -108,7 +108,7 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 			shown, err := filepath.Rel(root, full)
 			require.NoError(t, err)
 			report(t, checkSource(filepath.ToSlash(shown), src))
-			if !strings.HasSuffix(name, "_test.go") {
+			if !isTest(filepath.ToSlash(shown)) {
 				product = append(product, src)
 			}
 			if _, open := public[p.rel]; open && !strings.HasSuffix(name, "_test.go") {

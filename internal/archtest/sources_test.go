@@ -63,6 +63,11 @@ func checkSize(rel string, files [][]byte) []string {
 	return nil
 }
 
+// isTest says whether a file holds tests. The scenarios for doors do under other names, so that the tests of each door can import them.
+func isTest(path string) bool {
+	return strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/doortest/")
+}
+
 // checkSource holds one file against the limits of length and the banned words and calls.
 func checkSource(shown string, src []byte) (problems []string) {
 	fset := token.NewFileSet()
@@ -73,7 +78,7 @@ func checkSource(shown string, src []byte) (problems []string) {
 	if ast.IsGenerated(f) {
 		return nil
 	}
-	test := strings.HasSuffix(shown, "_test.go")
+	test := isTest(shown)
 	fileLimit, funcLimit := maxFile, maxFunc
 	if test {
 		fileLimit, funcLimit = maxTestFile, maxTestFunc
