@@ -1,0 +1,92 @@
+package cluster_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remoting"
+)
+
+// TestFoldersOfLaterFormatsOpenWhole looks at all that testdata/README.md lists.
+func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
+	t.Parallel()
+	first := newNode(t)
+	unpack(t, "../../internal/server/testdata/34f9de6/stopped.tar.zst", first.path("data"))
+	first.start()
+	for format := 2; format <= daemon.FormatVersion; format++ {
+		g := unpackFormat(t, format)
+		if len(g) == 1 {
+			g[0].start()
+			g[0].awaitReady()
+		} else {
+			g.start()
+		}
+		for _, n := range g {
+			if len(g) > 1 {
+				n.lead()
+			}
+			n.awaitLock("owner", "other")
+			require.Equal(t, first.contents(), n.contents(), "format %d", format)
+			if format >= 3 {
+				n.awaitAnswer("54321", "cluster", "config")
+				a := n.call(protocol.ReqQueryTopicsByConsumer, nil, "group", "last")
+				require.NotContains(t, string(a.Body), "orders")
+			}
+		}
+	}
+}
+
+// unpackFormat gives nodes with the folders of a format.
+func unpackFormat(t *testing.T, format int) (g group) {
+	prefix := fmt.Sprintf("testdata/format%d-", format)
+	archives, _ := filepath.Glob(prefix + "*.tar.zst")
+	require.NotEmpty(t, archives, "a new data format needs a folder that its first commit has written")
+	for _, archive := range archives {
+		n := newNode(t)
+		n.address = strings.TrimSuffix(strings.TrimPrefix(archive, prefix), ".tar.zst") + ":21911"
+		unpack(t, archive, n.path("data"))
+		stored, err := daemon.ReadNode(n.path("data"))
+		require.NoError(t, err)
+		require.Equal(t, format, stored.Format)
+		g = append(g, n)
+	}
+	return g
+}
+
+// awaitLock requires that one client holds the lock of the stored queue, and another one does not get it.
+func (n *node) awaitLock(holder, other string) {
+	for _, id := range []string{other, holder} {
+		lock := protocol.LockBatchRequest{ClientId: id, ConsumerGroup: "billing", MqSet: []protocol.MessageQueue{{BrokerName: "broker-a", Topic: "orders"}}}
+		a := n.call(protocol.ReqLockBatchMq, protocol.AppendJSON(nil, &lock))
+		require.Equal(n.t, id == holder, bytes.Contains(a.Body, []byte("orders")), id)
+	}
+}
+
+// call repeats a request until it succeeds.
+func (n *node) call(code int32, body []byte, fields ...string) (a *protocol.Command) {
+	eventually(n.t, func() error {
+		c, err := remoting.Dial(n.t.Context(), n.address, remoting.ClientOptions{})
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: body}
+		for field := range slices.Chunk(fields, 2) {
+			request.Ext.Set(field[0], field[1])
+		}
+		if a, err = c.Call(n.t.Context(), request); err == nil && a.Code != protocol.RespSuccess {
+			return errors.New(a.Remark)
+		}
+		return err
+	})
+	return a
+}

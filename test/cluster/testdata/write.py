@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""Usage: write.py PROGRAM FORMAT. Has a program write the folders of a data format: see README.md."""
+
+import json
+import socket
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+FIRST = HERE / "../../../internal/server/testdata/34f9de6/stopped.tar.zst"
+PORT = 21911
+FLAGS = ["--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1", "--set=retention-time=3650d"]
+
+
+def lock_queue(host: str) -> None:
+    """Locks queue 0 of orders for the client owner of group billing (LOCK_BATCH_MQ)."""
+    header = json.dumps({"code": 41, "flag": 0, "language": "JAVA", "opaque": 1, "version": 513}).encode()
+    queue = {"brokerName": "broker-a", "topic": "orders", "queueId": 0}
+    body = json.dumps({"clientId": "owner", "consumerGroup": "billing", "mqSet": [queue]}).encode()
+    with socket.create_connection((host, PORT)) as conn:
+        conn.sendall(struct.pack(">II", 4 + len(header) + len(body), len(header)) + header + body)
+        assert b"orders" in conn.recv(4096)
+
+
+def write(program: str, number: int, folder: Path) -> None:
+    """Raises the folder of format 1, and packs what each node leaves."""
+    hosts = [f"127.251.{number}.{i + 1}" for i in range(3 if number >= 4 else 1)]
+    join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
+    (folder / hosts[0]).mkdir()
+    subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
+    servers = [subprocess.Popen([program, "server", "--data", folder / host, "--bind", host, f"--broker-port={PORT}", *FLAGS, *join]) for host in hosts]
+    try:
+        time.sleep(15)  # until all nodes vote
+        lock_queue(hosts[0])
+        if number >= 3:
+            for command in ("cluster config maxMessageSize=54321", "offset delete --group last --topic orders --yes"):
+                subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
+    finally:
+        for i, server in enumerate(servers):
+            (server.kill if i == 1 else server.terminate)()
+            server.wait()
+    for host in hosts:
+        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"format{number}-{host}.tar.zst", "-C", folder / host, "."], check=True)
+
+
+with tempfile.TemporaryDirectory() as temporary:
+    write(sys.argv[1], int(sys.argv[2]), Path(temporary))
