@@ -72,7 +72,7 @@ func (k *keeping) drop() {
 // tend delivers what is due.
 func (k *keeping) tend() { require.NoError(k.t, k.b.delays.Tend(k.t.Context())) }
 
-// architecture §3: segments go although delayed and half messages lie in them; those are delivered and committed all the
+// Segments go although delayed and half messages lie in them; those are delivered and committed all the
 // same, once, after power cuts at any time, and nothing is left of them then.
 func TestRetentionKeepsWhatIsNeeded(t *testing.T) {
 	for seed := range uint64(5) {

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// remoting.md §4.6: members one by one, one after the other; the answer names them all.
+// Members one by one, one after the other; the answer names them all.
 func (s suite) TestC026C035ABatchIsStoredMemberByMember(t *testing.T) {
 	_, c := s.start(t, options{queues: 2})
 	c.mustSend("T", 1, "before", "")
@@ -48,7 +48,7 @@ func (s suite) TestC026C035ABatchIsStoredMemberByMember(t *testing.T) {
 	require.Equal(t, message.QueueOffset(2), found[0].QueueOffset)
 }
 
-// remoting.md §6.3: a batch makes its topic like any send.
+// A batch makes its topic like any send.
 func (s suite) TestABatchMakesItsTopic(t *testing.T) {
 	_, c := s.start(t, options{})
 	a := c.stored("New", 0, batch(batchMember{0, "a", ""}, batchMember{0, "b", ""}), props("UNIQ_KEY", "KB"), asBatch)
@@ -57,7 +57,7 @@ func (s suite) TestABatchMakesItsTopic(t *testing.T) {
 	require.Equal(t, []string{"a", "b"}, bodies(c.read("New", 0, 0)))
 }
 
-// remoting.md §4.6, C022, C030, C302: all of a batch or nothing of it.
+// C022, C030, C302: all of a batch or nothing of it.
 func (s suite) TestC022C030C302ABadBatchIsRefusedWhole(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, shard: func(o *shard.Options) { o.RingBytes, o.SegmentBytes = 64<<20, 64<<20 }})
 	good := batch(batchMember{0, "good", ""})
@@ -112,7 +112,7 @@ func (s suite) TestC302ABatchOfTheLargestNumberOfMembersIsStored(t *testing.T) {
 	require.Len(t, c.read("T", 0, message.MaxBatch-1), 2)
 }
 
-// semantics §26: the whole of a batch is limited like a body.
+// The whole of a batch is limited like a body.
 func (s suite) TestABatchIsLimitedAsABodyIs(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.MaxMessageBytes = 1000 }})
 	member := batchMember{0, strings.Repeat("x", 478), ""} // 500 bytes

@@ -31,7 +31,7 @@ func (c *client) readAll(topic string, queue int) (found []string, offsets []int
 	}
 }
 
-// semantics §29: the newest message of each key stays, at its offset, and a message without a body deletes its key.
+// The newest message of each key stays, at its offset, and a message without a body deletes its key.
 func (s suite) TestACompactedTopicKeepsTheNewestOfEachKey(t *testing.T) {
 	r, c := s.start(t, options{
 		stopped: true,

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// remoting.md §6.4; the properties are those of vector java-delay/15.
+// The properties are those of vector java-delay/15.
 func (s suite) TestAMessageIsDelayedByLevel(t *testing.T) {
 	r, c := s.start(t, options{queues: 2, config: quickLevels})
 	began := time.Now().UnixMilli()
@@ -41,7 +41,7 @@ func (s suite) TestAMessageIsDelayedByLevel(t *testing.T) {
 	require.Zero(t, r.b.Info().Timers)
 }
 
-// semantics §23: levels beyond the largest count as it; 0 and less are none; what is no level is refused.
+// Levels beyond the largest count as it; 0 and less are none; what is no level is refused.
 func (s suite) TestC089LevelsAreBounded(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.DelayLevels = []time.Duration{10 * time.Millisecond, 20 * time.Millisecond} }})
 	for i, level := range []string{"0", "-3"} {
@@ -56,7 +56,7 @@ func (s suite) TestC089LevelsAreBounded(t *testing.T) {
 	}
 }
 
-// remoting.md §6.4; the properties are those of vector java-delay/14.
+// The properties are those of vector java-delay/14.
 func (s suite) TestAMessageIsTimed(t *testing.T) {
 	r, c := s.start(t, options{queues: 4, stopped: true})
 	now := int64(epoch)
@@ -97,7 +97,7 @@ func (s suite) TestAMessageIsTimed(t *testing.T) {
 	require.Zero(t, r.b.Info().Timers)
 }
 
-// semantics §23 and §24: a level beats a timer, whose properties go; one that was timed before is not timed again.
+// A level beats a timer, whose properties go; one that was timed before is not timed again.
 func (s suite) TestALevelBeatsATimer(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: quickLevels})
 	c.mustSend("T", 0, "x", props("DELAY", "1", "TIMER_DELAY_SEC", "3600", "TIMER_DELAY_MS", "5", "TIMER_DELIVER_MS", "7"))
@@ -110,7 +110,7 @@ func (s suite) TestALevelBeatsATimer(t *testing.T) {
 	require.Len(t, c.read("T", 0, 0), 2)
 }
 
-// semantics §24; C072, C073: times that are past, too far, or no times at all.
+// C072, C073: times that are past, too far, or no times at all.
 func (s suite) TestC072C073TimesHaveLimits(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true, config: func(c *broker.Config) { c.MaxTimer = 30 * 24 * time.Hour }})
 	now := int64(epoch)
@@ -161,7 +161,7 @@ func (s suite) TestC072C073TimesHaveLimits(t *testing.T) {
 	}
 }
 
-// architecture §3, C088, C216: delays are in the log, so they outlive restarts, and each ends once.
+// C088, C216: delays are in the log, so they outlive restarts, and each ends once.
 func (s suite) TestC088C216DelaysOutliveARestart(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true})
 	now := time.UnixMilli(epoch)
@@ -232,14 +232,14 @@ func (s suite) TestADelayedMessageWakesTheWaitingPull(t *testing.T) {
 	require.Equal(t, []string{"later"}, bodies(a.records))
 }
 
-// remoting.md §6.2: a batch is not delayed (clients refuse to make such).
+// A batch is not delayed (clients refuse to make such).
 func (s suite) TestMembersOfABatchAreNotDelayed(t *testing.T) {
 	_, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, batch(batchMember{0, "a", props("DELAY", "3")}), props("DELAY", "3"), asBatch)
 	require.Len(t, c.read("T", 0, 0), 1)
 }
 
-// semantics §23: the delays of levels may change while the broker runs. What waits already is delivered when it was to be.
+// The delays of levels may change while the broker runs. What waits already is delivered when it was to be.
 func (s suite) TestDelayLevelsMayChange(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true, config: func(c *broker.Config) { c.DelayLevels = []time.Duration{time.Hour, 50 * time.Millisecond} }})
 	c.mustSend("T", 0, "hour", props("DELAY", "1"))

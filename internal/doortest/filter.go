@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-// semantics §13: filters by tag, exactly: a hash that two tags share lets nothing wrong through.
+// Filters by tag, exactly: a hash that two tags share lets nothing wrong through.
 func (s suite) TestAPullIsFilteredByTag(t *testing.T) {
 	_, c := s.start(t, options{queues: 1})
 	for _, tag := range []string{"Aa", "BB", "", "标签", "c", "Aa"} {
@@ -38,7 +38,7 @@ func (s suite) TestAPullIsFilteredByTag(t *testing.T) {
 	requirePulled(t, c.pull("G", "T", 0, 4, byTags("BB")), pulling.NoMatchedMessage, 6, 0, 6)
 }
 
-// C109: SQL92 works without a switch; semantics §14: what matches comes, and nothing else.
+// C109: SQL92 works without a switch: what matches comes, and nothing else.
 func (s suite) TestC109APullIsFilteredBySQL(t *testing.T) {
 	_, c := s.start(t, options{queues: 1})
 	for i, p := range []string{
@@ -63,7 +63,7 @@ func (s suite) TestC109APullIsFilteredBySQL(t *testing.T) {
 	requirePulled(t, c.pull("G", "T", 0, 0, bySQL("TAGS = 'TagA'")), pulling.Found, 7, 0, 7)
 }
 
-// semantics §11, §14, C108: a bad expression is refused with the place, in each of the three ways in which it may come.
+// C108: a bad expression is refused with the place, in each of the three ways in which it may come.
 func (s suite) TestC108ABadConditionIsRefusedWithThePlace(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "x", props("a", "1"))
@@ -109,7 +109,7 @@ func (s suite) TestC112PropertiesAreComparedByWhatTheyStandBeside(t *testing.T) 
 	}
 }
 
-// remoting.md §6.5, Hold; C043: only what matches wakes who waits, and that at once.
+// C043: only what matches wakes who waits, and that at once.
 func (s suite) TestC043APullBySQLWaitsForWhatItWants(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	producer := r.client()
@@ -234,7 +234,7 @@ func (s suite) TestARareConditionStarvesNobody(t *testing.T) {
 	}
 }
 
-// remoting.md §6.5: what is not in memory is filtered like what is.
+// What is not in memory is filtered like what is.
 func (s suite) TestAColdPullBySQLIsAnsweredLikeAHotOne(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, broker: coldIndex, config: func(c *broker.Config) { c.MaxScan = 100 }})
 	const n = 1000

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// remoting.md §6.8, C055: who holds what.
+// C055: who holds what.
 func (s suite) TestC055ALockBelongsToOneClient(t *testing.T) {
 	_, c := s.start(t, options{})
 	require.Equal(t, []int32{0, 1}, c.lock("G", "c1", "T", 0, 1))
@@ -31,7 +31,7 @@ func (s suite) TestC055ALockBelongsToOneClient(t *testing.T) {
 	require.Empty(t, c.lock("G", "c1", "T"))
 }
 
-// remoting.md §6.8: a lock that is not renewed ends.
+// A lock that is not renewed ends.
 func (s suite) TestALockEndsWithItsLease(t *testing.T) {
 	var clock aheadClock
 	_, c := s.start(t, options{broker: clock.set, config: func(c *broker.Config) { c.LockLease = time.Hour }})
@@ -82,7 +82,7 @@ func (s suite) TestC052C056ALockFencesOtherMembers(t *testing.T) {
 	now.requireCommitted("G", "T", 0, 4)
 }
 
-// remoting.md §1.7: old clients commit through a connection that has not said whose it is.
+// Old clients commit through a connection that has not said whose it is.
 func (s suite) TestALockDoesNotFenceTheOwnersOtherConnection(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	vip := r.client()
@@ -93,7 +93,7 @@ func (s suite) TestALockDoesNotFenceTheOwnersOtherConnection(t *testing.T) {
 	c.requireCommitted("G", "T", 0, 2)
 }
 
-// remoting.md §6.8: whose lease is over has lost the lock, also while nobody else wants it: it may have hung, and not know.
+// Whose lease is over has lost the lock, also while nobody else wants it: it may have hung, and not know.
 func (s suite) TestALostLockIsLostUntilItIsTakenAgain(t *testing.T) {
 	var clock aheadClock
 	r, old := s.start(t, options{queues: 1, broker: clock.set})

@@ -19,7 +19,7 @@ func (r *rig) untilWaiting(n int64) {
 	eventually(r.t, func() bool { return r.b.Info().Waiting == n }, fmt.Sprint(n, " waiting pulls"))
 }
 
-// remoting.md §6.5, Hold; C043: what arrives wakes who waits for it, at once; nobody else is woken.
+// C043: what arrives wakes who waits for it, at once; nobody else is woken.
 func (s suite) TestC043AnArrivalWakesTheWaitingPull(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	r.makeGroup("G", nil)
@@ -57,7 +57,7 @@ func (s suite) TestC043NoArrivalIsMissedWhileAPullParks(t *testing.T) {
 	}
 }
 
-// remoting.md §6.5: many who wait for one queue are all woken.
+// Many who wait for one queue are all woken.
 func (s suite) TestAllWhoWaitForAQueueAreWoken(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	var waits []<-chan pulled
@@ -74,7 +74,7 @@ func (s suite) TestAllWhoWaitForAQueueAreWoken(t *testing.T) {
 	require.Zero(t, r.b.Info().Waiting)
 }
 
-// remoting.md §6.5: answered with nothing when the time is over.
+// Answered with nothing when the time is over.
 func (s suite) TestAWaitingPullEndsWithItsTime(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	c.mustSend("T", 0, "x", "")
@@ -89,7 +89,7 @@ func (s suite) TestAWaitingPullEndsWithItsTime(t *testing.T) {
 	require.Zero(t, r.b.Info().Waiting)
 }
 
-// remoting.md §6.5: only a pull that may find something later waits.
+// Only a pull that may find something later waits.
 func (s suite) TestOnlyAPullAtTheEndWaits(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	c.mustSend("T", 0, "x", props("TAGS", "TagA"))
@@ -104,7 +104,7 @@ func (s suite) TestOnlyAPullAtTheEndWaits(t *testing.T) {
 	require.Zero(t, r.b.Info().Waiting)
 }
 
-// remoting.md §6.5: a filtered consumer is not woken by what it does not want; it learns in the end where to go on.
+// A filtered consumer is not woken by what it does not want; it learns in the end where to go on.
 func (s suite) TestAFilteredPullWaitsForWhatItWants(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.makeGroup("G", nil)
@@ -126,7 +126,7 @@ func (s suite) TestAFilteredPullWaitsForWhatItWants(t *testing.T) {
 	requirePulled(t, wait(t, waits), pulling.NoMatchedMessage, 7, 0, 7)
 }
 
-// architecture §7: what waits is bounded, and that is said with the setting's name.
+// What waits is bounded, and that is said with the setting's name.
 func (s suite) TestThereIsALimitToWaitingPulls(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.MaxWaiters = 2 }})
 	r.makeGroup("G", nil)
@@ -168,7 +168,7 @@ func (s suite) TestAWaitingPullIsToldThatItsTopicIsDeleted(t *testing.T) {
 	requirePulled(t, wait(t, waits), pulling.Found, 1, 0, 1)
 }
 
-// semantics §44: a reset reaches the pulls that wait, at once.
+// A reset reaches the pulls that wait, at once.
 func (s suite) TestAWaitingPullIsToldOfAReset(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.makeGroup("G", nil)
@@ -182,7 +182,7 @@ func (s suite) TestAWaitingPullIsToldOfAReset(t *testing.T) {
 	requireStatus(t, c.pull("G", "T", 0, 1), pulling.Found) // once is enough
 }
 
-// remoting.md §6.5: a pull for a group that has to be made first waits like any other.
+// A pull for a group that has to be made first waits like any other.
 func (s suite) TestAPullThatMakesItsGroupWaits(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	waits := c.pullLater("New", "T", 0, 0, committing(0))

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/entry"
 )
 
-// remoting.md §6.6: the retry topic has as many queues as the group says.
+// The retry topic has as many queues as the group says.
 func (s suite) TestC067TheRetryTopicFollowsTheGroup(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.makeGroup("Three", func(g *entry.Group) { g.RetryQueues = 3 })
@@ -31,7 +31,7 @@ func (s suite) TestC067TheRetryTopicFollowsTheGroup(t *testing.T) {
 	require.Equal(t, int32(5), retry.ReadQueues)
 }
 
-// remoting.md §6.6: who comes, who goes, and who changes its subscription is told to all members.
+// Who comes, who goes, and who changes its subscription is told to all members.
 func (s suite) TestMembersAreToldOfChanges(t *testing.T) {
 	r, one := s.start(t, options{})
 	two := r.client()
@@ -62,7 +62,7 @@ func (s suite) TestMembersAreToldOfChanges(t *testing.T) {
 	require.Empty(t, one.notices)
 }
 
-// remoting.md §6.6: broadcast consumers and groups that do not want it are not told.
+// Broadcast consumers and groups that do not want it are not told.
 func (s suite) TestSomeAreNotToldOfChanges(t *testing.T) {
 	r, one := s.start(t, options{})
 	two := r.client()
@@ -82,7 +82,7 @@ func (s suite) TestSomeAreNotToldOfChanges(t *testing.T) {
 	require.Len(t, r.b.Clients.Members("Broad"), 2)
 }
 
-// remoting.md §6.6: the newest version of a subscription wins; topics that are not named any more are gone.
+// The newest version of a subscription wins; topics that are not named any more are gone.
 func (s suite) TestTheNewestSubscriptionWins(t *testing.T) {
 	r, c := s.start(t, options{})
 	of := func(topic string) *clients.Subscription {
@@ -96,7 +96,7 @@ func (s suite) TestTheNewestSubscriptionWins(t *testing.T) {
 	require.Equal(t, "TagB", of("T").Expression)
 }
 
-// remoting.md §3: a group that may not be made is no reason to refuse the others of the same client.
+// A group that may not be made is no reason to refuse the others of the same client.
 func (s suite) TestAHeartbeatGoesOnWithoutAGroupThatMayNotBe(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.AutoCreateGroups = false }})
 	r.makeGroup("Known", nil)
@@ -107,7 +107,7 @@ func (s suite) TestAHeartbeatGoesOnWithoutAGroupThatMayNotBe(t *testing.T) {
 	requireRefused(t, c.pull("Unknown", "T", 0, 0, asMember(0)).err, refusal.GroupNotFound)
 }
 
-// remoting.md §6.6: silence for the time of expiry ends a membership; the next heartbeat begins it again.
+// Silence for the time of expiry ends a membership; the next heartbeat begins it again.
 func (s suite) TestASilentClientExpires(t *testing.T) {
 	r, c := s.start(t, options{config: func(c *broker.Config) { c.ClientExpiry = time.Hour }})
 	other := r.client()
@@ -123,7 +123,7 @@ func (s suite) TestASilentClientExpires(t *testing.T) {
 	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 }
 
-// remoting.md §1.7: old clients have two connections; the id counts once.
+// Old clients have two connections; the id counts once.
 func (s suite) TestAClientWithTwoConnectionsIsOneMember(t *testing.T) {
 	r, one := s.start(t, options{})
 	two := r.client()
@@ -135,7 +135,7 @@ func (s suite) TestAClientWithTwoConnectionsIsOneMember(t *testing.T) {
 	require.Equal(t, []string{"c1"}, r.b.Clients.MemberIDs("G"))
 }
 
-// remoting.md §2.3: unregistering takes out of the groups it names, and nobody but the client itself may ask.
+// Unregistering takes out of the groups it names, and nobody but the client itself may ask.
 func (s suite) TestAClientLeavesTheGroupsItNames(t *testing.T) {
 	r, c := s.start(t, options{})
 	stranger := r.client()

@@ -13,7 +13,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-// remoting.md §6.7.
 func (s suite) TestAnOffsetIsKept(t *testing.T) {
 	r, c := s.start(t, options{queues: 3})
 	c.fill("T", 2, 9, "x")
@@ -27,7 +26,7 @@ func (s suite) TestAnOffsetIsKept(t *testing.T) {
 	r.restart().requireCommitted("G", "T", 2, 7)
 }
 
-// remoting.md §6.7: what is refused.
+// What is refused.
 func (s suite) TestACommitIsChecked(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	for _, group := range []string{"New", "Known"} {
@@ -44,7 +43,7 @@ func (s suite) TestACommitIsChecked(t *testing.T) {
 	require.Empty(t, r.admin().Offsets())
 }
 
-// architecture §1, C146, C213: an offset never goes back because of what comes late.
+// C146, C213: an offset never goes back because of what comes late.
 func (s suite) TestC146C213AnOffsetNeverGoesBackByItself(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.fill("T", 0, 9, "x")
@@ -81,7 +80,7 @@ func (s suite) TestTheClientThatCommittedLastMayTakeItsOffsetBack(t *testing.T) 
 	}
 }
 
-// semantics §44, old tool style: tools write offsets while consumers are stopped.
+// Tools write offsets while consumers are stopped.
 func (s suite) TestAToolTakesAnOffsetBackWhileNobodyConsumes(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.fill("T", 0, 9, "x")
@@ -95,7 +94,7 @@ func (s suite) TestAToolTakesAnOffsetBackWhileNobodyConsumes(t *testing.T) {
 	r.restart().requireCommitted("G", "T", 0, 2)
 }
 
-// remoting.md §6.7, quirk 2: a new group begins at 0 in a young queue.
+// A new group begins at 0 in a young queue.
 func (s suite) TestANewGroupBeginsAtTheStartOfAYoungQueue(t *testing.T) {
 	r, c := s.start(t, options{queues: 2, broker: func(o *broker.Options) { o.YoungBytes = 200_000 }})
 	require.Zero(t, c.begin("G", "T", 0), "in an empty queue it begins with what comes")
@@ -114,7 +113,7 @@ func (s suite) TestANewGroupBeginsAtTheStartOfAYoungQueue(t *testing.T) {
 	requireRefused(t, c.begin("G", "T", 0).err, refusal.NoOffset) // it is not young any more
 }
 
-// remoting.md §2.9, semantics §44: a reset, and what it does to the group's next requests.
+// A reset, and what it does to the group's next requests.
 func (s suite) TestC305AResetBindsTheGroup(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.join("c1", "G", "T")

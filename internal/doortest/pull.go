@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/entry"
 )
 
-// remoting.md §6.5: what a pull finds by the bounds of the queue.
+// What a pull finds by the bounds of the queue.
 func (s suite) TestAPullIsAnsweredByTheBoundsOfTheQueue(t *testing.T) {
 	_, c := s.start(t, options{queues: 2})
 	for i := range 3 {
@@ -55,7 +55,7 @@ func (s suite) TestAPullIsAnsweredByTheBoundsOfTheQueue(t *testing.T) {
 	}
 }
 
-// remoting.md §6.5 rows 1 to 9: what is checked, in that order, before anything is looked up.
+// What is checked, in that order, before anything is looked up.
 func (s suite) TestAPullIsCheckedInOrder(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.putTopic("T", 2, 4, 6)
@@ -78,7 +78,7 @@ func (s suite) TestAPullIsCheckedInOrder(t *testing.T) {
 	requireRefused(t, c.pull("New", "Nothing", 0, 0).err, refusal.NoPermission, "broker-a")
 }
 
-// remoting.md §6.1: a pull makes the group that it is for.
+// A pull makes the group that it is for.
 func (s suite) TestAPullMakesItsGroup(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "x", "")
@@ -88,7 +88,7 @@ func (s suite) TestAPullMakesItsGroup(t *testing.T) {
 	require.Equal(t, int32(16), g.RetryMaxTimes)
 }
 
-// remoting.md §6.5: limits of an answer; one message at least.
+// Limits of an answer; one message at least.
 func (s suite) TestAnAnswerHasLimits(t *testing.T) {
 	r, c := s.start(t, options{queues: 2, config: func(c *broker.Config) { c.MaxPullMessages, c.MaxPullBytes = 40, 4000 }})
 	big := strings.Repeat("x", 1500)
@@ -104,7 +104,7 @@ func (s suite) TestAnAnswerHasLimits(t *testing.T) {
 	require.Len(t, c.pull("G", "T", 1, 0, atMost(1000)).records, 40)
 }
 
-// remoting.md §6.5: when nothing matches, the scan is bounded and goes on where it ended.
+// When nothing matches, the scan is bounded and goes on where it ended.
 func (s suite) TestAScanThatFindsNothingIsBounded(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.MaxScan = 100 }})
 	for i := range 250 {
@@ -124,7 +124,7 @@ func (s suite) TestAScanThatFindsNothingIsBounded(t *testing.T) {
 	requirePulled(t, c.pull("G", "T", 0, 0, more), pulling.NoMatchedMessage, 240, 0, 250)
 }
 
-// remoting.md §6.5 rows 10 to 14: a pull that brings no subscription is filtered by the client's heartbeat.
+// A pull that brings no subscription is filtered by the client's heartbeat.
 func (s suite) TestAPullWithoutSubscriptionIsFilteredByTheHeartbeat(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.makeTopic("Other", 1)
@@ -174,7 +174,7 @@ func (s suite) TestC040EachMemberIsServedByItsOwnSubscription(t *testing.T) {
 	require.Equal(t, []string{"b"}, pull(two, "T2"))
 }
 
-// remoting.md §6.5 row 11: a group that may not broadcast.
+// A group that may not broadcast.
 func (s suite) TestABroadcastGroupThatMayNotIsRefused(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.makeGroup("G", func(g *entry.Group) { g.BroadcastEnable = false })
@@ -186,7 +186,7 @@ func (s suite) TestABroadcastGroupThatMayNotIsRefused(t *testing.T) {
 	requireStatus(t, c.pull("G", "T", 0, 0, asMember(1)), pulling.NoMessageInQueue)
 }
 
-// remoting.md §6.5, Commit: with the first look, whatever that finds.
+// With the first look, whatever that finds.
 func (s suite) TestAPullCommitsWhatWasConsumed(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	r.makeGroup("G", nil)
@@ -234,7 +234,7 @@ func (r *rig) untilCold(c *client, topic string) {
 	}, "the index has left the memory")
 }
 
-// remoting.md §6.5: what is not in memory is answered like what is.
+// What is not in memory is answered like what is.
 func (s suite) TestAColdPullIsAnsweredLikeAHotOne(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, broker: coldIndex, config: func(c *broker.Config) { c.MaxScan = 100 }})
 	const n = 1000
@@ -289,7 +289,7 @@ func (s suite) TestAColdPullIsAnsweredLikeAHotOne(t *testing.T) {
 	require.Positive(t, r.progress().LastConsumed)
 }
 
-// architecture §7: cold reads are limited, and answered all the same.
+// Cold reads are limited, and answered all the same.
 func (s suite) TestManyColdPullsAreAnswered(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, broker: coldIndex, config: func(c *broker.Config) { c.ColdReads = 1 }})
 	c.fill("T", 0, 200, strings.Repeat("x", 300))

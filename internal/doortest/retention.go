@@ -50,7 +50,7 @@ func (s suite) TestATopicKeepsItsMessagesForAsLongAsItSays(t *testing.T) {
 	require.Equal(t, []string{"next"}, bodies(c.read("T", 0, 50)))
 }
 
-// semantics §9.2, §10; C153, C154, C142: retention takes the oldest segments; readers are told where to go on.
+// C153, C154, C142: retention takes the oldest segments; readers are told where to go on.
 func (s suite) TestC142C153C154RetentionMovesTheStartOfQueues(t *testing.T) {
 	const segment = 128 << 10
 	r, c := s.start(t, options{

@@ -23,7 +23,7 @@ func quickLevels(c *broker.Config) {
 	}
 }
 
-// remoting.md §6.9; the properties are those of vector java-retry/18.
+// The properties are those of vector java-retry/18.
 func (s suite) TestAMessageThatIsSentBackComesAgain(t *testing.T) {
 	_, c := s.start(t, options{queues: 2, config: quickLevels})
 	c.join("c1", "G", "T")
@@ -52,7 +52,7 @@ func (s suite) TestAMessageThatIsSentBackComesAgain(t *testing.T) {
 	require.Equal(t, want, properties(third), "topic and id are those of the first attempt")
 }
 
-// remoting.md §6.9, semantics §16.2: levels.
+// Levels.
 func (s suite) TestASendBackSaysWhenOrNever(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: quickLevels})
 	r.makeGroup("G", nil)
@@ -71,7 +71,7 @@ func (s suite) TestASendBackSaysWhenOrNever(t *testing.T) {
 	require.Equal(t, "GIVEN_UP", properties(dead)["DLQ_REASON"])
 }
 
-// remoting.md §6.9, quirk 11, C063, C069: the limit of attempts, and dead letters.
+// C063, C069: the limit of attempts, and dead letters.
 func (s suite) TestC063C069TooManyAttemptsMakeADeadLetter(t *testing.T) {
 	for _, test := range []struct {
 		name         string
@@ -123,7 +123,7 @@ func (s suite) TestC063C069TooManyAttemptsMakeADeadLetter(t *testing.T) {
 	}
 }
 
-// remoting.md §6.9: checks, in this order.
+// Checks, in this order.
 func (s suite) TestASendBackIsChecked(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: quickLevels})
 	c.mustSend("T", 0, "x", "")
@@ -166,7 +166,7 @@ func (s suite) TestC067RetryCopiesGoWhereTheyAreConsumed(t *testing.T) {
 	}
 }
 
-// remoting.md §6.2 rows 6, 9, 10; C062, C068: what a consumer sends to its retry topic itself.
+// C062, C068: what a consumer sends to its retry topic itself.
 func (s suite) TestC062C068ASendToARetryTopicIsCounted(t *testing.T) {
 	for _, test := range []struct {
 		name         string
@@ -204,7 +204,7 @@ func (s suite) TestC062C068ASendToARetryTopicIsCounted(t *testing.T) {
 	}
 }
 
-// remoting.md §6.2 row 10: a group that consumes in order sends only what it gives up.
+// A group that consumes in order sends only what it gives up.
 func (s suite) TestASendToTheRetryTopicOfAnOrderedGroupIsADeadLetter(t *testing.T) {
 	r, c := s.start(t, options{config: quickLevels})
 	r.makeGroup("G", nil)
@@ -218,7 +218,7 @@ func (s suite) TestASendToTheRetryTopicOfAnOrderedGroupIsADeadLetter(t *testing.
 	require.Equal(t, "again", string(c.await("%RETRY%G", 0, 0).Body))
 }
 
-// remoting.md §6.2 row 9: the group of a retry topic must be there, or may be made.
+// The group of a retry topic must be there, or may be made.
 func (s suite) TestARetryTopicNeedsItsGroup(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.makeGroup("G", nil)
@@ -233,13 +233,13 @@ func (s suite) TestARetryTopicNeedsItsGroup(t *testing.T) {
 	require.False(t, r.hasTopic("%RETRY%Unknown"))
 }
 
-// semantics §1: dead letters can be sent to like to any topic, once they are there.
+// Dead letters can be sent to like to any topic, once they are there.
 func (s suite) TestDeadLetterTopicsAreNotMadeByStrangers(t *testing.T) {
 	_, c := s.start(t, options{})
 	c.mustSend("%DLQ%G", 0, "x", "") // the template makes it, as it does for any name
 }
 
-// semantics §38: a namespace is a part of the names, all the way.
+// A namespace is a part of the names, all the way.
 func (s suite) TestC065C237NamespacesArePartsOfNames(t *testing.T) {
 	r, c := s.start(t, options{config: quickLevels})
 	const topic, group = "MQ_INST_1_abc%T", "MQ_INST_1_abc%G"

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// remoting.md §6.2 notes, §4.1: what the broker keeps and adds.
+// What the broker keeps and adds.
 func (s suite) TestC210ARecordHasWhatTheProducerAndTheBrokerSay(t *testing.T) {
 	_, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "h\u00e9llo \x00\xff", props("KEYS", "kéy \u4f60", "TAGS", "TagA", "POP_CK", "forged"), userFlag(7), sysFlag(0x301), retried(2))
@@ -41,7 +41,7 @@ func (s suite) TestC210ARecordHasWhatTheProducerAndTheBrokerSay(t *testing.T) {
 	}, p, "a pop receipt is not the producer's to give")
 }
 
-// remoting.md §6.2 rows 3 to 8; §6.1: who may send where.
+// Who may send where.
 func (s suite) TestASendIsCheckedInOrder(t *testing.T) {
 	r, c := s.start(t, options{queues: 2})
 	r.putTopic("Narrow", 1, 4, 6)
@@ -87,7 +87,7 @@ func (s suite) TestASendIsCheckedInOrder(t *testing.T) {
 	}
 }
 
-// remoting.md §6.2 row 8: any queue that may be written to.
+// Any queue that may be written to.
 func (s suite) TestANegativeQueueMeansAnyOfThoseToWriteTo(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.putTopic("T", 4, 2, 6)
@@ -101,7 +101,7 @@ func (s suite) TestANegativeQueueMeansAnyOfThoseToWriteTo(t *testing.T) {
 	require.Zero(t, c.stored("T", -1, "x", "").Queue)
 }
 
-// remoting.md §6.2 row 3, semantics §2.4: a broker without write permission refuses order topics only.
+// A broker without write permission refuses order topics only.
 func (s suite) TestABrokerThatMayNotBeWrittenToRefusesOrderTopicsOnly(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.makeTopic("Plain", 1)
@@ -114,7 +114,7 @@ func (s suite) TestABrokerThatMayNotBeWrittenToRefusesOrderTopicsOnly(t *testing
 	c.mustSend("Ordered", 0, "x", "")
 }
 
-// semantics §1; quirks 13 and 14: the limits of body and properties, to the byte.
+// The limits of body and properties, to the byte.
 func (s suite) TestBodyAndPropertiesHaveLimits(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.MaxMessageBytes = 1000 }})
 	c.mustSend("T", 0, strings.Repeat("x", 1000), "")
@@ -139,7 +139,7 @@ func (s suite) TestTheUsualLimitOfABodyIsFourMebibytes(t *testing.T) {
 	require.Equal(t, body, string(rs[0].Body))
 }
 
-// semantics §1: the broker itself has nothing against an empty body.
+// The broker itself has nothing against an empty body.
 func (s suite) TestAnEmptyBodyIsStored(t *testing.T) {
 	_, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "", props("KEYS", "k"))
@@ -148,7 +148,7 @@ func (s suite) TestAnEmptyBodyIsStored(t *testing.T) {
 	require.Empty(t, rs[0].Body)
 }
 
-// remoting.md §4.3, §14.4 (20, 21), C301, C304: flags that are not the producer's.
+// C301, C304: flags that are not the producer's.
 func (s suite) TestC301C304FlagsThatAClientMayNotSetAreMaskedOrRefused(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	send := func(flag int32) sent {
@@ -171,7 +171,7 @@ func (s suite) TestC301C304FlagsThatAClientMayNotSetAreMaskedOrRefused(t *testin
 	require.Equal(t, want, bodies(r.restart().read("T", 0, 0)), "also after a restart")
 }
 
-// semantics §28 and C012: what producers put into the broker's own properties does not lead anywhere.
+// C012: what producers put into the broker's own properties does not lead anywhere.
 func (s suite) TestC012C086ForgedPropertiesLeadNowhere(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.makeTopic("Victim", 1)
@@ -216,7 +216,7 @@ func (s suite) TestC012ThePropertiesStringIsKeptAsItCame(t *testing.T) {
 	}
 }
 
-// remoting.md §6.3: a topic made by the first send.
+// A topic made by the first send.
 func (s suite) TestATopicIsMadeByTheFirstSend(t *testing.T) {
 	for _, test := range []struct {
 		name   string
@@ -249,7 +249,7 @@ func (s suite) TestATopicIsMadeByTheFirstSend(t *testing.T) {
 	}
 }
 
-// remoting.md §6.3: fewer queues than the one that is asked for.
+// Fewer queues than the one that is asked for.
 func (s suite) TestATopicIsMadeEvenIfTheMessageDoesNotFitIt(t *testing.T) {
 	_, c := s.start(t, options{})
 	requireRefused(t, c.send("New", 5, "x", "", templateQueues(2)).err, refusal.InvalidQueue)
@@ -268,7 +268,7 @@ func (s suite) TestAutomaticCreationCanBeSwitched(t *testing.T) {
 	c.mustSend("New", 0, "x", "")
 }
 
-// remoting.md §6.3: the second of two creators gets what the first one made.
+// The second of two creators gets what the first one made.
 func (s suite) TestManySendersMakeATopicOnce(t *testing.T) {
 	r, _ := s.start(t, options{})
 	_, before, _ := r.b.Registry.Topics()
@@ -285,7 +285,7 @@ func (s suite) TestManySendersMakeATopicOnce(t *testing.T) {
 	require.Len(t, r.client().read("New", 0, 0), 8)
 }
 
-// remoting.md §6.2 and architecture: a full disk makes the broker unavailable to producers, and consumers go on.
+// A full disk makes the broker unavailable to producers, and consumers go on.
 func (s suite) TestC199C200SendsAreRefusedWhileTheDiskIsTooFull(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.RetentionPeriod = 5 * time.Millisecond }})
 	c.mustSend("T", 0, "before", "")
@@ -300,7 +300,7 @@ func (s suite) TestC199C200SendsAreRefusedWhileTheDiskIsTooFull(t *testing.T) {
 	eventually(t, func() bool { return !refused() }, "sends are accepted again by themselves")
 }
 
-// semantics §27: the queue is the priority's, whatever the client chose; in a message of another type the priority is dropped.
+// The queue is the priority's, whatever the client chose; in a message of another type the priority is dropped.
 func (s suite) TestThePriorityOfAMessageIsItsQueue(t *testing.T) {
 	_, c := s.start(t, options{queues: 4})
 	for priority, queue := range map[string]int32{"0": 0, "2": 2, "3": 3, "9": 3, "2147483647": 3, "-1": 1, "high": 1, "99999999999": 1} {
@@ -317,7 +317,7 @@ func (s suite) TestThePriorityOfAMessageIsItsQueue(t *testing.T) {
 	require.Contains(t, string(got.Properties), "A\x01b")
 }
 
-// semantics §2.1: RocketMQ's broker takes any type; it is the proxy that compares, and here the broker if it is told to.
+// RocketMQ's broker takes any type; it is the proxy that compares, and here the broker if it is told to.
 func (s suite) TestMessageTypesAreCompared(t *testing.T) {
 	r, c := s.start(t, options{})
 	types := map[string]string{

@@ -38,7 +38,7 @@ func (r *rig) transaction(at message.Position) transactions.Transaction {
 	return list[0]
 }
 
-// remoting.md §6.10; the properties are those of vectors java-tx/3 and java-tx/12.
+// The properties are those of vectors java-tx/3 and java-tx/12.
 func (s suite) TestATransactionIsCommitted(t *testing.T) {
 	r, c := s.start(t, options{queues: 4})
 	waits := r.client().pullLater("G", "T", 3, 0)
@@ -75,7 +75,7 @@ func (s suite) TestATransactionIsCommitted(t *testing.T) {
 	require.Zero(t, r.b.Gauges().Transactions)
 }
 
-// semantics §22: rollback, unknown.
+// Rollback, unknown.
 func (s suite) TestATransactionIsRolledBackOrUndecided(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	a, b, d := c.half("T", 0, "a", "A"), c.half("T", 0, "b", "B"), c.half("T", 0, "d", "D")
@@ -106,7 +106,7 @@ func (s suite) TestC100C303TheFirstDecisionCounts(t *testing.T) {
 	require.Equal(t, []string{"once"}, bodies(c.read("T", 0, 0)))
 }
 
-// remoting.md §6.10 (2): what does not fit is refused, and the transaction stays open.
+// What does not fit is refused, and the transaction stays open.
 func (s suite) TestDecisionsThatDoNotFitAreRefused(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "ordinary", "")
@@ -125,7 +125,7 @@ func (s suite) TestDecisionsThatDoNotFitAreRefused(t *testing.T) {
 	require.Equal(t, []string{"ordinary", "x"}, bodies(c.read("T", 0, 0)))
 }
 
-// semantics §22: after the immunity that the message names only the answer to a check decides.
+// After the immunity that the message names only the answer to a check decides.
 func (s suite) TestLateDecisionsNeedACheck(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	none := c.half("T", 0, "none", "A", "CHECK_IMMUNITY_TIME_IN_SECONDS", "0")
@@ -152,7 +152,7 @@ func (s suite) TestHalfMessagesThatCannotBeAreRefused(t *testing.T) {
 	requireRefused(t, c.send("Missing", 0, "", halfProps("K"), template("None")).err, refusal.TopicNotFound)
 	r.configure(func(c *broker.Config) { c.RejectTransactions = true })
 	requireRefused(t, send(halfProps("K"), sysFlag(4)).err, refusal.NoPermission, "rejectTransactionMessage")
-	// remoting.md §6.2, row 12: a retried message that was part of one is not half any more.
+	// A retried message that was part of one is not half any more.
 	r.makeGroup("G", nil)
 	again := send(halfProps("K", "DELAY", "1"), retried(1))
 	require.NoError(t, again.err)
@@ -261,7 +261,7 @@ func (s suite) TestChecksSurviveARestart(t *testing.T) {
 	require.Equal(t, []string{"x"}, bodies(c.read("T", 0, 0)))
 }
 
-// semantics §22: what is older than messages are kept is given up, also when nobody was ever asked.
+// What is older than messages are kept is given up, also when nobody was ever asked.
 func (s suite) TestWhatIsTooOldIsGivenUp(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	h := c.half("T", 0, "x", "K")

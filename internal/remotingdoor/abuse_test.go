@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// remoting.md §1.6: an unknown code.
+// An unknown code.
 func TestAnUnknownCodeIsAnswered(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		for _, code := range []int32{0, 1, 9, 999, 30000} {
@@ -29,7 +29,7 @@ func TestAnUnknownCodeIsAnswered(t *testing.T) {
 	})
 }
 
-// remoting.md §1.6, §3: codes that are known but not served are said so, too (docs/compat.md).
+// Codes that are known but not served are said so, too (docs/compat.md).
 func TestWhatIsNotServedIsSaidSo(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -99,7 +99,7 @@ var odd = []string{
 	strings.Repeat("x", 128), strings.Repeat("y", 70_000), "{\"a\":1}", "'; drop", "T\x01U", "T\x02U",
 }
 
-// remoting.md §1.6, §14.4 (19): every request is answered, whatever is missing or odd in it, and the broker goes on.
+// Every request is answered, whatever is missing or odd in it, and the broker goes on.
 func TestOddHeadersAreAnswered(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -130,7 +130,7 @@ func TestOddHeadersAreAnswered(t *testing.T) {
 	})
 }
 
-// remoting.md §1.9: bodies of any kind are answered.
+// Bodies of any kind are answered.
 func TestOddBodiesAreAnswered(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -146,7 +146,7 @@ func TestOddBodiesAreAnswered(t *testing.T) {
 	require.NoError(t, r.b.Shard().Failure())
 }
 
-// remoting.md §4: invalid UTF-8 in bodies and properties is data; in names it is refused.
+// Invalid UTF-8 in bodies and properties is data; in names it is refused.
 func TestBytesThatAreNoTextAreKept(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -165,7 +165,7 @@ func TestBytesThatAreNoTextAreKept(t *testing.T) {
 	require.Equal(t, int32(0), c.send("T", 0, "x", "UNIQ_KEY\x01\"quote\\ \x02").Code)
 }
 
-// remoting.md §2.1.1: names in JSON may be escaped, and numbers bare (§14.2).
+// Names in JSON may be escaped, and numbers bare.
 func TestHeadersOfOtherWritersAreRead(t *testing.T) {
 	r := start(t, rigOptions{})
 	r.client(t).makeTopic("T", 1)
@@ -251,7 +251,7 @@ func TestC002FramesOfConnectionsAreNotMixed(t *testing.T) {
 	}
 }
 
-// remoting.md §1.6: deferred answers come with the opaque of their request, in whatever order.
+// Deferred answers come with the opaque of their request, in whatever order.
 func TestManyRequestsOfOneConnectionAreUnderWayAtOnce(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 4)

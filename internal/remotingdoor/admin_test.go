@@ -47,7 +47,7 @@ func says(body string) func(*protocol.Command) *protocol.Command {
 	}
 }
 
-// remoting.md §2.4, code 307: asked of the member, answered in its own words.
+// Asked of the member, answered in its own words.
 func TestAMemberTellsWhatItIsDoing(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -95,7 +95,7 @@ func TestMembersThatAreTooOldAreNotAsked(t *testing.T) {
 	}
 }
 
-// remoting.md §2.4, code 309: the stored record goes to the member, with the names and flags that it wants.
+// The stored record goes to the member, with the names and flags that it wants.
 func TestAMessageIsConsumedDirectly(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -117,7 +117,7 @@ func TestAMessageIsConsumedDirectly(t *testing.T) {
 	})
 }
 
-// remoting.md §2.9, code 223.
+// Code 223.
 func TestMembersTellTheirOffsets(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -140,7 +140,7 @@ func TestMembersTellTheirOffsets(t *testing.T) {
 	require.Equal(t, int32(1), c.call(protocol.ReqInvokeBrokerToGetConsumerStatus, ext{"group": "G", "topic": "T", "clientAddr": "bad"}, nil).Code)
 }
 
-// semantics §44: the way of resets before brokers did them (useServerSideResetOffset=false).
+// The way of resets before brokers did them (useServerSideResetOffset=false).
 func TestMembersResetTheirOffsetsWhenTheServerDoesNot(t *testing.T) {
 	r := start(t, rigOptions{config: func(c *broker.Config) { c.ServerReset = false }})
 	c := r.client(t)
@@ -174,7 +174,7 @@ func TestMembersResetTheirOffsetsWhenTheServerDoesNot(t *testing.T) {
 	c.requireCommitted("G", "T", 0, 2)
 }
 
-// remoting.md §2.8, code 315.
+// Code 315.
 func TestWhatPassedIsTold(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		ask := func(name, key string) *protocol.Command {
@@ -217,7 +217,7 @@ func TestWhatPassedIsTold(t *testing.T) {
 	})
 }
 
-// remoting.md §2.8, code 317.
+// Code 317.
 func TestTheProgressOfAllGroupsIsTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -246,7 +246,7 @@ func TestTheProgressOfAllGroupsIsTold(t *testing.T) {
 	require.Contains(t, ordered.ConsumeStatsList[0]["G"][0].OffsetTable, queueOf("Ordered", 0))
 }
 
-// remoting.md §2.8, codes 328 and 345.
+// Codes 328 and 345.
 func TestProducersAndSubscriptionsAreTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -272,7 +272,7 @@ func TestProducersAndSubscriptionsAreTold(t *testing.T) {
 	require.Nil(t, ask("Nobody", "T").SubscriptionData)
 }
 
-// remoting.md §2.8, codes 303 and 321.
+// Codes 303 and 321.
 func TestTimesAndIndexOfQueuesAreTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -317,7 +317,7 @@ func TestTimesAndIndexOfQueuesAreTold(t *testing.T) {
 	}
 }
 
-// semantics §44, code 308.
+// Code 308.
 func TestCorrectionsAreTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -342,7 +342,7 @@ func TestCorrectionsAreTold(t *testing.T) {
 	require.Equal(t, int32(17), c.call(protocol.ReqQueryCorrectionOffset, ext{"compareGroup": "A", "topic": "Nothing"}, nil).Code)
 }
 
-// semantics §44, code 314.
+// Code 314.
 func TestOffsetsAreCloned(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -376,7 +376,7 @@ func TestOffsetsAreCloned(t *testing.T) {
 	require.Equal(t, int32(29), clone(ext{"srcGroup": "A", "destGroup": "b a d"}).Code)
 }
 
-// remoting.md §6.5 no. 12, code 353.
+// Code 353.
 func TestAGroupIsForbiddenATopic(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -409,7 +409,7 @@ func TestAGroupIsForbiddenATopic(t *testing.T) {
 	})
 }
 
-// remoting.md §2.10, codes 306, 316, 329: what they ask for happens by itself, too.
+// What they ask for happens by itself, too.
 func TestCleaningUpSucceeds(t *testing.T) {
 	c := start(t, rigOptions{}).client(t)
 	c.makeTopic("T", 1)
@@ -441,7 +441,7 @@ func TestRelayedBodiesAreNotTouched(t *testing.T) {
 	require.Equal(t, strconv.Itoa(len(big)), strconv.Itoa(len(a.Body)))
 }
 
-// remoting.md §12.2: what clusterList makes hours of, and the longest times, which are those of something that was.
+// What clusterList makes hours of, and the longest times, which are those of something that was.
 func TestRuntimeInfoTellsTimesThatWere(t *testing.T) {
 	before := time.Now()
 	r := start(t, rigOptions{})

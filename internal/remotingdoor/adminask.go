@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Requests that tools send to the broker for one of its clients (remoting.md §2.4). They wait for that client, so they
+// Requests that tools send to the broker for one of its clients. They wait for that client, so they
 // have goroutines of their own, like replies.
 
 // relay serves a request away from the pass and from the pool.

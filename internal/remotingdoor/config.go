@@ -50,7 +50,7 @@ func updateConfig(ctx context.Context, r *request) *protocol.Command {
 	return r.ok()
 }
 
-// GET_BROKER_RUNTIME_INFO (28): what tools show of a broker; remoting.md §12.2.
+// GET_BROKER_RUNTIME_INFO (28): what tools show of a broker.
 func runtimeInfo(_ context.Context, r *request) *protocol.Command {
 	return r.json(protocol.AppendJSON(nil, &protocol.KVTable{Table: r.d.runtime()}))
 }

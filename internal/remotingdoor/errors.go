@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// codes turns the broker's reasons into response codes (remoting.md §3.1).
+// codes turns the broker's reasons into response codes.
 var codes = [...]int32{
 	refusal.Internal:          protocol.RespSystemError,
 	refusal.InvalidName:       protocol.RespInvalidParameter,

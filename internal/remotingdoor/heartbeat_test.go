@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// remoting.md §6.6: version 1 of the heartbeat.
+// Version 1 of the heartbeat.
 func TestAHeartbeatMakesAMember(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		a := c.beat(heartbeat("c1@1", consumer("G", subscription("T", "TagA", 7))))
@@ -34,7 +34,7 @@ func TestAHeartbeatMakesAMember(t *testing.T) {
 	})
 }
 
-// remoting.md §6.6: version 2 leaves out subscriptions that the broker has.
+// Version 2 leaves out subscriptions that the broker has.
 func TestAHeartbeatOfVersionTwoKeepsSubscriptions(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -64,7 +64,7 @@ func TestAHeartbeatOfVersionTwoKeepsSubscriptions(t *testing.T) {
 	})
 }
 
-// remoting.md §6.6, §14.2, §14.3: what C++ and old Go clients write is understood.
+// What C++ and old Go clients write is understood.
 func TestHeartbeatsAreReadLeniently(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// remoting.md §6.7, codes 30, 31 and 32.
+// Codes 30, 31 and 32.
 func TestTheBoundsOfAQueueAreTold(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		c.makeTopic("T", 2)
@@ -54,7 +54,7 @@ func TestC159QuestionsMakeNothing(t *testing.T) {
 	require.False(t, ok)
 }
 
-// remoting.md §6.7, code 29; C140, C141.
+// Code 29; C140, C141.
 func TestC140C141AnOffsetIsFoundByTime(t *testing.T) {
 	clock := new(settableClock)
 	r := start(t, rigOptions{shard: func(o *shard.Options) { o.Now = clock.now }})
@@ -95,7 +95,7 @@ func resetFields(group, topic string, queue int, offset, timestamp int64) ext {
 	return ext{"group": group, "topic": topic, "queueId": queue, "offset": offset, "timestamp": timestamp, "isForce": true}
 }
 
-// remoting.md §2.9: where a reset goes.
+// Where a reset goes.
 func TestAResetGoesWhereItIsTold(t *testing.T) {
 	clock := new(settableClock)
 	r := start(t, rigOptions{shard: func(o *shard.Options) { o.Now = clock.now }})
@@ -148,7 +148,7 @@ func TestAResetGoesWhereItIsTold(t *testing.T) {
 	}
 }
 
-// remoting.md §14.2: a C++ tool gets the list form.
+// A C++ tool gets the list form.
 func TestAResetOfACPPToolIsAnsweredInItsForm(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -176,7 +176,7 @@ func TestC160OffsetsGoWithTheirGroupWhenAsked(t *testing.T) {
 	}
 }
 
-// remoting.md §2.9, code 43.
+// Code 43.
 func TestAllOffsetsAreTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)

@@ -29,7 +29,7 @@ func requirePulled(t testing.TB, a *protocol.Command, code int32, remark string,
 	}
 }
 
-// remoting.md §4.1, §6.13: code 33 gives the stored bytes, as a pull does.
+// Code 33 gives the stored bytes, as a pull does.
 func TestAMessageIsFoundByItsPosition(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -51,7 +51,7 @@ func TestAMessageIsFoundByItsPosition(t *testing.T) {
 	})
 }
 
-// remoting.md §1.6: a one-way pull is not answered.
+// A one-way pull is not answered.
 func TestAOnewayPullIsNotAnswered(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// remoting.md §2.8, code 208: what members have pulled and not committed is on its way.
+// What members have pulled and not committed is on its way.
 func TestC144WhatIsOnItsWayIsTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c, tool := r.client(t), r.client(t)

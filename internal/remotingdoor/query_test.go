@@ -38,7 +38,6 @@ func (c *client) bodies(topic, key string, most int, more ext) (found []string) 
 	return found
 }
 
-// remoting.md §6.13, semantics.md §32.
 func TestMessagesAreFoundByTheirKeys(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 2)

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A receipt (POP_CK, extraInfo) is what clients make of the answer to a pop, remoting.md §7.2:
+// A receipt (POP_CK, extraInfo) is what clients make of the answer to a pop:
 //
 //	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
 //

@@ -60,7 +60,7 @@ func propertiesOf(c *protocol.Command) map[string]string {
 	return m
 }
 
-// remoting.md §6.11: the client that asked gets the reply, then it is stored, and the answer says where.
+// The client that asked gets the reply, then it is stored, and the answer says where.
 func TestC032AReplyReachesWhoAsked(t *testing.T) {
 	for _, code := range []int32{protocol.ReqSendReplyMessage, protocol.ReqSendReplyMessageV2} {
 		everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
@@ -132,7 +132,7 @@ func TestARecordedReplyIsPushedLikeByApache(t *testing.T) {
 	require.Equal(t, wp, gp)
 }
 
-// remoting.md §6.11, C032: who replies is told when nobody could be given the reply; it is stored all the same.
+// C032: who replies is told when nobody could be given the reply; it is stored all the same.
 func TestC032AReplyThatNobodyTakesIsAnError(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -196,7 +196,7 @@ func TestASilentRequesterStopsNobody(t *testing.T) {
 	}
 }
 
-// remoting.md §1.7: of several connections of a client, the one that was heard of last.
+// Of several connections of a client, the one that was heard of last.
 func TestAReplyGoesToTheNewestConnection(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -245,7 +245,7 @@ func TestRepliesNeedNotBeStored(t *testing.T) {
 	require.Equal(t, []string{"y"}, bodies(c.read(replyTopic, 0, 0)))
 }
 
-// remoting.md §6.11: a reply is checked like a send; nobody is given one that is refused.
+// A reply is checked like a send; nobody is given one that is refused.
 func TestAReplyIsCheckedLikeASend(t *testing.T) {
 	const largest = 6000 // the last two of the replies below may be on their way together
 	r := start(t, rigOptions{config: func(c *broker.Config) { c.MaxMessageBytes = largest }})

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// remoting.md §6.2, §4.8: the answer says where the message is.
+// The answer says where the message is.
 func TestASendIsAnsweredWithTheMessagesPlace(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		c.makeTopic("T", 4)
@@ -40,7 +40,7 @@ func TestASendIsAnsweredWithTheMessagesPlace(t *testing.T) {
 	})
 }
 
-// remoting.md §2.1.1: short names, and the version 2 code.
+// Short names, and the version 2 code.
 func TestShortNamesMeanTheSame(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		a := c.ok(protocol.ReqSendMessageV2, ext{
@@ -54,7 +54,7 @@ func TestShortNamesMeanTheSame(t *testing.T) {
 	})
 }
 
-// remoting.md §1.6: one-way requests are never answered, whatever happens to them.
+// One-way requests are never answered, whatever happens to them.
 func TestOnewaySendsAreNotAnswered(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 1)
@@ -70,7 +70,7 @@ func TestOnewaySendsAreNotAnswered(t *testing.T) {
 	})
 }
 
-// remoting.md §4.1, C009: IPv6 addresses are stored in the longer form.
+// C009: IPv6 addresses are stored in the longer form.
 func TestC009AddressesOfVersionSixAreStoredWhole(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -88,7 +88,7 @@ func TestC009AddressesOfVersionSixAreStoredWhole(t *testing.T) {
 	require.Len(t, hex.EncodeToString(message.AppendOffsetID(nil, six, 1)), 112)
 }
 
-// remoting.md §4.6: the header tells a batch, not the code.
+// The header tells a batch, not the code.
 func TestABatchIsKnownByItsHeader(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -102,7 +102,7 @@ func TestABatchIsKnownByItsHeader(t *testing.T) {
 	require.Equal(t, body, rs[0].Body)
 }
 
-// architecture §2: what one client sends must not make what others send in the same pass fail.
+// What one client sends must not make what others send in the same pass fail.
 func TestBigBodiesInOnePassDoNotHinderEachOther(t *testing.T) {
 	const ring = 4 << 20 // frames have up to an eighth of it
 	r := start(t, rigOptions{shard: func(o *shard.Options) { o.RingBytes, o.SegmentBytes = ring, ring }})

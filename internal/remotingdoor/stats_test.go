@@ -25,7 +25,7 @@ func queueOf(topic string, id int32) protocol.MessageQueue {
 	return protocol.MessageQueue{BrokerName: "broker-a", Topic: topic, QueueId: id}
 }
 
-// remoting.md §2.8, code 202.
+// Code 202.
 func TestTheStateOfATopicIsTold(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, _ *rig, c *client) {
 		c.putTopic("T", 2, 3, 6)
@@ -42,7 +42,7 @@ func TestTheStateOfATopicIsTold(t *testing.T) {
 	})
 }
 
-// remoting.md §2.8, code 208.
+// Code 208.
 func TestTheProgressOfAGroupIsTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -72,7 +72,7 @@ func TestTheProgressOfAGroupIsTold(t *testing.T) {
 	require.Empty(t, parse[protocol.ConsumeStats](t, c.call(protocol.ReqGetConsumeStats, ext{"consumerGroup": "Nobody"}, nil)).OffsetTable)
 }
 
-// remoting.md §2.8, codes 203 and 204.
+// Codes 203 and 204.
 func TestConnectionsAreTold(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		a := c.call(protocol.ReqGetConsumerConnectionList, ext{"consumerGroup": "G"}, nil)
@@ -102,7 +102,7 @@ func TestConnectionsAreTold(t *testing.T) {
 	})
 }
 
-// remoting.md §2.8, codes 300 and 343.
+// Codes 300 and 343.
 func TestWhoConsumesWhatIsTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -125,7 +125,7 @@ func TestWhoConsumesWhatIsTold(t *testing.T) {
 	require.Equal(t, storeHost.String(), topics("G").BrokerAddr)
 }
 
-// remoting.md §12.2, quirk 7: the keys that clusterList and the exporter read, all of them numbers where they parse numbers.
+// The keys that clusterList and the exporter read, all of them numbers where they parse numbers.
 func TestRuntimeInfoHasTheKeysThatToolsParse(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -167,7 +167,7 @@ func TestRuntimeInfoHasTheKeysThatToolsParse(t *testing.T) {
 	require.Regexp(t, `^\d+ B$`, table["remainHowManyDataToFlush"])
 }
 
-// remoting.md §2.10, code 26.
+// Code 26.
 func TestSettingsAreTold(t *testing.T) {
 	r := start(t, rigOptions{settings: map[string]string{"brokerName": "broker-a", "fileReservedTime": "72"}})
 	c := r.client(t)
@@ -178,7 +178,7 @@ func TestSettingsAreTold(t *testing.T) {
 	require.Positive(t, version.Timestamp)
 }
 
-// remoting.md §2.10, code 25.
+// Code 25.
 func TestSettingsAreChangedAllOrNone(t *testing.T) {
 	calls := make(chan map[string]string, 10)
 	set := func(_ context.Context, changes map[string]string, by *broker.Caller) error {

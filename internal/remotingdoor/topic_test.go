@@ -17,7 +17,7 @@ func (c *client) topicConfig(name string) string {
 	return string(c.ok(protocol.ReqGetTopicConfig, ext{"topic": name, "lo": true}, nil).Body)
 }
 
-// remoting.md §2.7, code 17 and 351.
+// Code 17 and 351.
 func TestATopicIsMadeAndChanged(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		a := c.call(protocol.ReqGetTopicConfig, ext{"topic": "T"}, nil)
@@ -39,7 +39,7 @@ func TestATopicIsMadeAndChanged(t *testing.T) {
 	})
 }
 
-// remoting.md §2.7, C155: names and numbers are checked when a topic is made.
+// C155: names and numbers are checked when a topic is made.
 func TestC155ABadTopicIsRefused(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -92,7 +92,7 @@ func TestC155ABadTopicIsRefused(t *testing.T) {
 	}
 }
 
-// remoting.md §2.7, code 18.
+// Code 18.
 func TestManyTopicsAreMadeAtOnce(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -110,7 +110,7 @@ func TestManyTopicsAreMadeAtOnce(t *testing.T) {
 	require.Equal(t, int32(1), c.call(protocol.ReqUpdateAndCreateTopicList, nil, []byte("{")).Code)
 }
 
-// remoting.md §2.7, code 215; C156, C158, C212.
+// Code 215; C156, C158, C212.
 func TestC158C212ATopicIsDeleted(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -142,7 +142,7 @@ func TestC158C212ATopicIsDeleted(t *testing.T) {
 	require.Equal(t, []string{"new"}, bodies(c.read("T", 1, 0)))
 }
 
-// remoting.md §2.7, code 21: the whole table, or pages of it.
+// The whole table, or pages of it.
 func TestTheTableOfTopicsIsTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -182,7 +182,7 @@ func TestTheTableOfTopicsIsTold(t *testing.T) {
 	}
 }
 
-// remoting.md §2.8, code 305.
+// Code 305.
 func TestSystemTopicsAreTold(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -198,7 +198,7 @@ func TestSystemTopicsAreTold(t *testing.T) {
 	require.NotContains(t, list.TopicList, "T")
 }
 
-// semantics §2.5, C232: numbers may go down; what is in the queues stays, and comes back with them.
+// C232: numbers may go down; what is in the queues stays, and comes back with them.
 func TestC232QueuesComeBackWithWhatIsInThem(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -214,7 +214,7 @@ func TestC232QueuesComeBackWithWhatIsInThem(t *testing.T) {
 	require.Equal(t, int64(0), c.mustSend("T", 15, "z", ""))
 }
 
-// remoting.md §2.7, codes 200, 225, 201 and 352.
+// Codes 200, 225, 201 and 352.
 func TestAGroupIsMadeAndChanged(t *testing.T) {
 	everyWay(t, rigOptions{}, func(t *testing.T, r *rig, c *client) {
 		body := `{"attributes":{"priority.factor":"5"},"brokerId":3,"consumeBroadcastEnable":false,"consumeEnable":false,"consumeFromMinEnable":false,"consumeMessageOrderly":true,"consumeTimeoutMinute":7,"groupName":"G","groupRetryPolicy":{"exponentialRetryPolicy":{"initial":5000,"max":7200000,"multiplier":2},"type":"EXPONENTIAL"},"groupSysFlag":4,"notifyConsumerIdsChangedEnable":false,"retryMaxTimes":5,"retryQueueNums":2,"whichBrokerWhenConsumeSlowly":9}`
@@ -260,7 +260,7 @@ func TestABadGroupIsRefused(t *testing.T) {
 	require.True(t, g.ConsumeEnable, "what an old tool does not say is on")
 }
 
-// remoting.md §2.7: asking for a group makes it, when that is allowed.
+// Asking for a group makes it, when that is allowed.
 func TestAskingForAGroupMakesIt(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)
@@ -271,7 +271,7 @@ func TestAskingForAGroupMakesIt(t *testing.T) {
 	require.Equal(t, int32(0), c.call(protocol.ReqGetSubscriptiongroupConfig, ext{"group": "CID_RMQ_SYS_x"}, nil).Code)
 }
 
-// remoting.md §2.7, code 207.
+// Code 207.
 func TestAGroupIsDeleted(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)

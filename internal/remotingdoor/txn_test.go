@@ -78,7 +78,7 @@ func quickChecks(c *broker.Config) {
 	c.TransactionTimeout, c.TransactionInterval = time.Millisecond, 10*time.Millisecond
 }
 
-// remoting.md §6.10 (4); the form is that of vectors java-tx/17 and go-tx/8.
+// The form is that of vectors java-tx/17 and go-tx/8.
 func TestProducersAreAsked(t *testing.T) {
 	everyWay(t, rigOptions{config: quickChecks}, func(t *testing.T, r *rig, c *client) {
 		c.makeTopic("T", 2)
@@ -119,7 +119,7 @@ func TestProducersAreAsked(t *testing.T) {
 	})
 }
 
-// C096: what is compressed passes through, with its flags, whatever happens to the half message. semantics §22: resume.
+// C096: what is compressed passes through, with its flags, whatever happens to the half message.
 func TestC096CompressedMessagesPassThrough(t *testing.T) {
 	r := start(t, rigOptions{config: func(c *broker.Config) {
 		quickChecks(c)

@@ -13,7 +13,7 @@ import (
 
 func minuteLocks() *Locks { return newLocks(func() time.Duration { return time.Minute }, time.Now) }
 
-// remoting.md §6.8: leases, to the moment.
+// Leases, to the moment.
 func TestLocksEndWithTheirLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := minuteLocks()
