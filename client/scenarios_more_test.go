@@ -177,9 +177,19 @@ func shareAll(t *testing.T, addr string, opts ...client.ConsumerOption) {
 	}
 	slices.Sort(sent)
 	send(t, p, topic, sent[:10]...)
-	opts = append(opts, client.Subscribe(topic, ""), client.FromFirst())
+	opts = append(opts, client.Subscribe(topic, ""), client.FromFirst(), client.CommitEvery(20*time.Millisecond))
 	a, one := consume(t, connect(t, addr), group, opts...)
 	require.Equal(t, sent[:10], one.take(t, 10))
+	operator, err := connect(t, addr).Admin(within(t))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { // what is not committed comes again after a slow hand-over
+		offsets, _ := operator.Offsets(t.Context(), group, topic)
+		var sum int64
+		for _, o := range offsets {
+			sum += o.Committed
+		}
+		return sum == 10
+	}, limit, 10*time.Millisecond)
 	b, two := consume(t, connect(t, addr), group, opts...)
 	own := func(k *client.Consumer) int {
 		return len(slices.DeleteFunc(k.Queues(), func(q client.Queue) bool { return q.Topic != topic }))

@@ -108,7 +108,6 @@ func TestScenarios(t *testing.T) {
 		t.Run(s.name, func(t *testing.T) {
 			addr := os.Getenv("METAQ_TEST_SERVERS")
 			if addr == "" {
-				t.Parallel() // most of them wait for the clock
 				addr = metaqtest.Start(t, metaqtest.Setting("transaction-timeout", "1s"), metaqtest.Setting("transaction-check-interval", "1s")).Addr()
 			}
 			s.run(t, addr)
