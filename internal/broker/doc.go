@@ -5,4 +5,5 @@
 // methods of [Broker] with the same names, which take a context and return the answer.
 //
 // Batches, long polling, reads from the disk, topics and groups that have to be made first, and counting all happen behind this API.
+// Of several replicas only the one that leads serves: see [Broker.Leader].
 package broker

@@ -9,8 +9,8 @@
 // change, so a route is never older than that answer. Its address is the one by which the asking client reached this process,
 // found anew for each request.
 //
-// The KV configuration (order of ordered topics, and what administrators put there) and settings changed by an administrator are the only
-// things on the disk: one small file, written anew for each change. The table itself lives in memory; brokers bring it back.
+// The KV configuration (order of ordered topics, and what administrators put there) is in one small file, written anew for each change; a
+// cluster keeps it in the broker's log. The table itself lives in memory; brokers bring it back.
 //
 // A Registrar registers a local broker with other name servers: at the start, after each change, and every 30 s; and takes it off at the end.
 //

@@ -4,8 +4,7 @@
 // everything back. [Run] is all three. Nothing here is global: any number of nodes can live in one process. The program (cmd/metaq) adds
 // the command line and signals, the public packages metaq and metaqtest a surface for other programs and their tests.
 //
-// server.go has the node and what its settings mean for the broker, names.go what the name server is told of the broker, http.go the door for HTTP,
-// ready.go the file that says that it serves, stop.go how connections end.
+// With the setting join, Open waits until the node belongs to a cluster. Settings that were changed over the network are read from the log.
 //
 // Goroutines: those of the parts, while Run runs. Files: those of the parts, below the data folder, and the ready file.
 package server
