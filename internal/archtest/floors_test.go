@@ -35,6 +35,7 @@ var floors = []room{
 	{path: "internal/eventloop", floor: 1},
 	{path: "internal/filter/sql", floor: 1},
 	{path: "internal/waiters", floor: 1},
+	{path: "internal/sample", floor: 1},
 	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/doctor"},
 
 	{path: "internal/remoting", floor: 2},

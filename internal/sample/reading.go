@@ -1,0 +1,169 @@
+package sample
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Recent is for how long an event, such as a step of the clock, stays in the readings.
+const Recent = 15 * time.Minute
+
+// Reading is what one replica says of its shard. Only that of the leader has topics and groups.
+type Reading struct {
+	At time.Time
+	Replica
+	Topics []Topic
+	Groups []Group
+}
+
+// Replica is the health of a shard on one node.
+type Replica struct {
+	Node, Shard string
+	Leads       bool
+
+	DiskSize, DiskFree int64   // bytes; 0 if not known
+	DiskUse            float64 // 0 to 1
+	DiskFull           string  // why the disk takes no messages; empty while it does
+	LogBytes           int64
+	Applied            int64         // position in the log
+	Behind             int64         // bytes that the leader had applied a sample ago, and this replica has not yet
+	Sync               time.Duration // that the slowest 1 % of the syncs since the last reading took at least
+	Hangs              string        // how the disk does not answer; empty while it does
+	DamagedBytes       int64
+	Unreadable         int64         // records and commands
+	ClockStep          time.Duration // the largest recent one; negative: backwards
+
+	Timers, Transactions         int64
+	TimerOverdue, TransactionAge time.Duration
+	TransactionGroup             string // the producer group of the oldest
+
+	InRate, OutRate, InByteRate, OutByteRate float64
+	RefusedRate                              float64 // of sends
+	Refusal                                  string  // of the last one
+}
+
+// Topic is what a topic holds and gets.
+type Topic struct {
+	Name    string
+	Type    string // its attribute message.type
+	Queues  int
+	Stored  int64 // messages, now
+	In      int64 // messages, ever
+	InBytes int64 // since the process began
+
+	InRate, InByteRate, OutRate float64
+}
+
+// Group is how a consumer group gets on. Its lag is that of the subscriptions that are not dropped.
+type Group struct {
+	Name          string
+	Deleted       bool // only its offsets are left; a Sample has no such group
+	Members       int
+	Lag, InFlight int64
+	LagAge        time.Duration
+	Retries       int64 // messages that ever came into its retry topics
+
+	OutRate, RetryRate float64
+
+	DeadLetters int64 // stored now
+	Died        int64 // dead letters, ever
+	LastDead    *DeadLetter
+	Jump        *Jump
+	Conflicts   []string // how the members differ
+	Topics      []Subscription
+}
+
+// Subscription is how a group gets on in one topic.
+type Subscription struct {
+	Topic     string
+	Committed bool // the group has offsets there
+	Dropped   bool // the group does not go by these offsets: its members subscribe other topics, or broadcast
+
+	Lag      int64 // messages that are not acknowledged
+	InFlight int64 // those of them that were delivered
+	Popped   int64 // those of them that lie before the group's offsets
+	Lost     int64 // deleted before the group consumed them
+
+	LagAge, ReadyAge time.Duration // of the oldest message that is not acknowledged, and not delivered
+
+	Out, OutBytes int64 // delivered since the process began
+	OutRate       float64
+}
+
+// DeadLetter is the newest dead letter of a group.
+type DeadLetter struct {
+	Stored                          int64 // ms since 1970
+	Age                             time.Duration
+	Burst                           int64 // how many came within Recent before it, itself included
+	Topic, Reason, Attempts, Client string
+}
+
+// Jump is the largest recent move of a group's offset that was neither consumption nor an administrator's reset.
+type Jump struct {
+	Topic    string
+	Messages int64
+	Cause    string
+}
+
+func (t Topic) name() string        { return t.Name }
+func (g Group) name() string        { return g.Name }
+func (s Subscription) name() string { return s.Topic }
+
+type named interface{ name() string }
+
+// find looks a name up in a sorted list; nil if it is not there.
+func find[T named](list []T, name string) *T {
+	i, ok := slices.BinarySearchFunc(list, name, func(x T, name string) int { return strings.Compare(x.name(), name) })
+	if !ok {
+		return nil
+	}
+	return &list[i]
+}
+
+// Group finds a group; nil if there is none.
+func (r *Reading) Group(name string) *Group { return find(r.Groups, name) }
+
+// pairs calls f with each element of a sorted list and its namesake in another, or else the zero value.
+func pairs[T named](list, others []T, f func(x, other *T)) {
+	var none T
+	for i := range list {
+		name := list[i].name()
+		for len(others) > 0 && others[0].name() < name {
+			others = others[1:]
+		}
+		if len(others) > 0 && others[0].name() == name {
+			f(&list[i], &others[0])
+		} else {
+			f(&list[i], &none)
+		}
+	}
+}
+
+// Rate is how fast a counter grew; 0 if it began anew.
+func Rate(now, before int64, over time.Duration) float64 {
+	if now <= before || over <= 0 {
+		return 0
+	}
+	return float64(now-before) / over.Seconds()
+}
+
+// SetRates sets the rates of topics and groups from an earlier reading of the same leader.
+func (r *Reading) SetRates(before *Reading) {
+	over := r.At.Sub(before.At)
+	pairs(r.Topics, before.Topics, func(t, was *Topic) {
+		t.InRate, t.InByteRate = Rate(t.In, was.In, over), Rate(t.InBytes, was.InBytes, over)
+	})
+	pairs(r.Groups, before.Groups, func(g, was *Group) {
+		g.RetryRate = Rate(g.Retries, was.Retries, over)
+		pairs(g.Topics, was.Topics, func(s, was *Subscription) {
+			if s.OutRate = Rate(s.Out, was.Out, over); s.OutRate == 0 {
+				return
+			}
+			g.OutRate += s.OutRate
+			if t := find(r.Topics, s.Topic); t != nil {
+				t.OutRate += s.OutRate
+			}
+		})
+	})
+}

@@ -1,0 +1,173 @@
+package sample
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// Sample is the whole cluster at one moment.
+type Sample struct {
+	At       time.Time
+	Topics   []Topic
+	Groups   []Group
+	Replicas []Replica // by shard and node
+	Totals   Totals
+	Missing  []string          // shards whose leader did not answer: their part of each number is missing
+	Down     map[string]string // nodes that did not answer, and why
+}
+
+// Totals are sums over all shards.
+type Totals struct {
+	InRate, OutRate, InByteRate, OutByteRate                      float64
+	Lag, DeadLetters, Timers, Transactions, Connections, LogBytes int64
+	DiskUse                                                       float64 // of the fullest disk, 0 to 1
+}
+
+// Node is what a node answers when it is asked for its readings.
+type Node struct {
+	Name        string
+	Error       string // why it did not answer
+	Connections int64
+	Readings    []*Reading
+}
+
+// Topic finds a topic; nil if there is none, or s is nil.
+func (s *Sample) Topic(name string) *Topic {
+	if s == nil {
+		return nil
+	}
+	return find(s.Topics, name)
+}
+
+// Group finds a group; nil if there is none, or s is nil.
+func (s *Sample) Group(name string) *Group {
+	if s == nil {
+		return nil
+	}
+	return find(s.Groups, name)
+}
+
+// Merge sums what the nodes say of the named shards. The sample before tells which replicas are behind.
+func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample {
+	s := &Sample{At: at, Missing: slices.Sorted(slices.Values(shards)), Down: map[string]string{}}
+	reached := map[string]int64{}
+	for _, r := range before.Replicas {
+		reached[r.Shard] = max(reached[r.Shard], r.Applied)
+	}
+	for _, n := range nodes {
+		if n.Error != "" {
+			s.Down[n.Name] = n.Error
+		}
+		s.Totals.Connections += n.Connections
+		for _, reading := range n.Readings {
+			r := reading.Replica
+			i := slices.Index(s.Missing, r.Shard)
+			r.Node, r.Behind = n.Name, max(reached[r.Shard]-r.Applied, 0)
+			if r.Leads = r.Leads && i >= 0; r.Leads { // while the lead moves, two may claim it
+				s.Missing = slices.Delete(s.Missing, i, i+1)
+				s.add(reading)
+			}
+			s.Replicas, s.Totals.DiskUse = append(s.Replicas, r), max(s.Totals.DiskUse, r.DiskUse)
+		}
+	}
+	slices.SortFunc(s.Replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Node, b.Node)) })
+	if deleted := func(g Group) bool { return g.Deleted }; slices.ContainsFunc(s.Groups, deleted) {
+		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), deleted)
+	}
+	for i := range s.Groups {
+		s.Totals.Lag += s.Groups[i].Lag
+		s.Totals.DeadLetters += s.Groups[i].DeadLetters
+	}
+	return s
+}
+
+func (s *Sample) add(r *Reading) {
+	s.Topics, s.Groups = union(s.Topics, r.Topics, (*Topic).add), union(s.Groups, r.Groups, (*Group).add)
+	t := &s.Totals
+	t.InRate += r.InRate
+	t.OutRate += r.OutRate
+	t.InByteRate += r.InByteRate
+	t.OutByteRate += r.OutByteRate
+	t.Timers += r.Timers
+	t.Transactions += r.Transactions
+	t.LogBytes += r.LogBytes
+}
+
+// union merges two sorted lists, and changes neither.
+func union[T named](a, b []T, add func(sum, x *T)) []T {
+	if len(a) == 0 {
+		return b
+	}
+	all := make([]T, 0, max(len(a), len(b)))
+	for len(a) > 0 && len(b) > 0 {
+		switch cmp.Compare(a[0].name(), b[0].name()) {
+		case -1:
+			all, a = append(all, a[0]), a[1:]
+		case 1:
+			all, b = append(all, b[0]), b[1:]
+		default:
+			all = append(all, a[0])
+			add(&all[len(all)-1], &b[0])
+			a, b = a[1:], b[1:]
+		}
+	}
+	return append(append(all, a...), b...)
+}
+
+func (t *Topic) add(o *Topic) {
+	t.Queues += o.Queues
+	t.Stored += o.Stored
+	t.In += o.In
+	t.InBytes += o.InBytes
+	t.InRate += o.InRate
+	t.InByteRate += o.InByteRate
+	t.OutRate += o.OutRate
+}
+
+func (g *Group) add(o *Group) {
+	g.Members = max(g.Members, o.Members) // a member connects to every shard
+	g.Deleted, g.LagAge = g.Deleted && o.Deleted, max(g.LagAge, o.LagAge)
+	g.Lag += o.Lag
+	g.InFlight += o.InFlight
+	g.Retries += o.Retries
+	g.OutRate += o.OutRate
+	g.RetryRate += o.RetryRate
+	g.DeadLetters += o.DeadLetters
+	g.Died += o.Died
+	g.LastDead = newer(g.LastDead, o.LastDead)
+	if g.Jump == nil || o.Jump != nil && o.Jump.Messages > g.Jump.Messages {
+		g.Jump = o.Jump
+	}
+	if len(o.Conflicts) > len(g.Conflicts) {
+		g.Conflicts = o.Conflicts
+	}
+	g.Topics = union(g.Topics, o.Topics, (*Subscription).Add)
+}
+
+func newer(a, b *DeadLetter) *DeadLetter {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	if a.Stored < b.Stored {
+		a, b = b, a
+	}
+	both := *a
+	if a.Stored-b.Stored < Recent.Milliseconds() {
+		both.Burst += b.Burst
+	}
+	return &both
+}
+
+// Add adds the numbers of another subscription; of two ages it keeps the greater.
+func (s *Subscription) Add(o *Subscription) {
+	s.Committed, s.Dropped = s.Committed || o.Committed, s.Dropped && o.Dropped
+	s.LagAge, s.ReadyAge = max(s.LagAge, o.LagAge), max(s.ReadyAge, o.ReadyAge)
+	s.Lag += o.Lag
+	s.InFlight += o.InFlight
+	s.Popped += o.Popped
+	s.Lost += o.Lost
+	s.Out += o.Out
+	s.OutBytes += o.OutBytes
+	s.OutRate += o.OutRate
+}
