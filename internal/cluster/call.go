@@ -35,29 +35,37 @@ type answer struct {
 }
 
 // Operator administers a cluster through any of its nodes.
-type Operator struct{ Address, Secret string }
+type Operator struct {
+	Address, Secret string
+	Dial            DialFunc // default a net.Dialer's
+}
+
+// at is how this node reaches the one at an address.
+func (n *Node) at(address string) Operator {
+	return Operator{Address: address, Secret: n.opts.Secret, Dial: n.opts.Dial}
+}
 
 // Status is the cluster as that node sees it.
 func (o Operator) Status(ctx context.Context) (s Status, err error) {
-	err = call(ctx, o.Address, o.Secret, request{Op: opStatus}, &s)
+	err = o.call(ctx, request{Op: opStatus}, &s)
 	return s, err
 }
 
 // MoveLeader returns when the node at an address leads; "" means any other one. It says what was done or, in a dry run, would be.
 func (o Operator) MoveLeader(ctx context.Context, to string, dryRun bool) (outcome string, err error) {
-	err = call(ctx, o.Address, o.Secret, request{Op: opMoveLeader, Node: to, DryRun: dryRun}, &outcome)
+	err = o.call(ctx, request{Op: opMoveLeader, Node: to, DryRun: dryRun}, &outcome)
 	return outcome, err
 }
 
 // Remove returns when the node at an address is no member any more. It says what was done or, in a dry run, would be.
 func (o Operator) Remove(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
-	err = call(ctx, o.Address, o.Secret, request{Op: opRemove, Node: node, DryRun: dryRun}, &outcome)
+	err = o.call(ctx, request{Op: opRemove, Node: node, DryRun: dryRun}, &outcome)
 	return outcome, err
 }
 
 // call sends a request on a connection of its own.
-func call(ctx context.Context, address, secret string, r request, result any) error {
-	c, err := open(ctx, address, secret, hello{Purpose: purposeCall})
+func (o Operator) call(ctx context.Context, r request, result any) error {
+	c, err := o.open(ctx, hello{Purpose: purposeCall})
 	if err != nil {
 		return err
 	}
@@ -115,6 +123,6 @@ func (n *Node) forward(ctx context.Context, r request) (outcome string, err erro
 		return "", errNoLeader
 	}
 	r.Forwarded = true
-	err = call(ctx, leader.Address, n.opts.Secret, r, &outcome)
+	err = n.at(leader.Address).call(ctx, r, &outcome)
 	return outcome, err
 }

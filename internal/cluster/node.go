@@ -20,6 +20,7 @@ type Options struct {
 	Advertise string   // see Member
 	Version   string   // of the program
 	Shared    Shared
+	Dial      DialFunc // default a net.Dialer's
 
 	Record  Record             // as it was saved last; zero in a new folder
 	Save    func(Record) error // durably and atomically

@@ -98,7 +98,7 @@ func (n *Node) apply(ctx context.Context, leader *sighting) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
-	if err := call(ctx, leader.address, n.opts.Secret, request{Op: opAdmit, Node: own.Self.Address}, new(string)); err != nil {
+	if err := n.at(leader.address).call(ctx, request{Op: opAdmit, Node: own.Self.Address}, new(string)); err != nil {
 		n.opts.Throttled.Info("waiting to be admitted", "reason", err)
 	}
 }

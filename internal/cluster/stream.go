@@ -34,23 +34,29 @@ func (n *Node) Dial(ctx context.Context, to uint64, purpose string) (net.Conn, e
 		return nil, fmt.Errorf("the address of node %d is not known yet", to)
 	}
 	r := n.record.Load()
-	c, err := open(ctx, m.Address, n.opts.Secret, hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.opts.Shared})
+	c, err := n.at(m.Address).open(ctx, hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.opts.Shared})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", m.Address, err)
 	}
 	return c, nil
 }
 
-func open(ctx context.Context, address, secret string, h hello) (net.Conn, error) {
+// DialFunc makes a connection, as [net.Dialer.DialContext] does.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+func (o Operator) open(ctx context.Context, h hello) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
-	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
+	}
+	c, err := o.Dial(ctx, "tcp", o.Address)
 	if err != nil {
 		return nil, err
 	}
 	verdict := ""
 	err = within(ctx, c, func() error {
-		if err := greet(c, secret); err != nil {
+		if err := greet(c, o.Secret); err != nil {
 			return err
 		}
 		return exchange(c, h, &verdict)

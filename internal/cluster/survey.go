@@ -104,7 +104,7 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 		asking.Go(func() {
 			s, begun := &found[i], time.Now()
 			s.address = address
-			if s.err = call(ctx, address, n.opts.Secret, request{Op: opState}, &s.state); s.err == nil {
+			if s.err = n.at(address).call(ctx, request{Op: opState}, &s.state); s.err == nil {
 				s.skew = skew(begun, s.Clock, time.Now())
 			} else if e, ok := errors.AsType[*net.OpError](s.err); ok {
 				s.err = fmt.Errorf("no answer: %w", e.Err) // without the local port, so that it is the same each time

@@ -70,7 +70,7 @@ func TestStreamsAreOnlyForNodesOfTheCluster(t *testing.T) {
 	} {
 		h := hello{Purpose: "who", Cluster: a.state().Cluster, From: a.Self(), To: b.Self().ID, Shared: a.opts.Shared}
 		change(&h)
-		_, err := open(t.Context(), b.address, "", h)
+		_, err := Operator{Address: b.address}.open(t.Context(), h)
 		require.ErrorContains(t, err, want)
 	}
 	require.NoError(t, b.Close())

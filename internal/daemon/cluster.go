@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // ClusterFormat is the format of a data folder that belongs to a cluster.
@@ -23,12 +25,17 @@ const clusterName = "node+cluster"
 // The length of a cluster secret, in bytes.
 const minSecret, maxSecret = 16, 4096
 
-// ReadCluster decodes what the folder knows of its cluster into v, which stays as it is if there is nothing.
-func (d *DataDir) ReadCluster(v any) error {
-	path := filepath.Join(d.Path, clusterName)
-	b, err := os.ReadFile(path)
+// ReadCluster decodes what a data folder knows of its cluster into v, which stays as it is if there is nothing.
+func ReadCluster(disk vfs.FS, folder string, v any) error {
+	path := filepath.Join(folder, clusterName)
+	f, err := disk.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	}
+	var b []byte
+	if err == nil {
+		defer f.Close()
+		b, err = io.ReadAll(f)
 	}
 	if err != nil {
 		return fmt.Errorf("read cluster file: %w", err)
@@ -40,10 +47,10 @@ func (d *DataDir) ReadCluster(v any) error {
 }
 
 // WriteCluster replaces what ReadCluster reads.
-func (d *DataDir) WriteCluster(v any) error {
+func WriteCluster(disk vfs.FS, folder string, v any) error {
 	b, err := json.Marshal(v)
 	if err == nil {
-		err = replaceFile(d.fs, filepath.Join(d.Path, clusterName), append(b, '\n'))
+		err = replaceFile(disk, filepath.Join(folder, clusterName), append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("write cluster file: %w", err)

@@ -18,7 +18,7 @@ type Listening struct {
 type ListenerSet []Listening
 
 // Listen opens every listener that is not off. When one cannot be opened, none is, and the error says which, why and what to do.
-func Listen(s Settings) (ListenerSet, error) {
+func Listen(s Settings, listen func(network, address string) (net.Listener, error)) (ListenerSet, error) {
 	var set ListenerSet
 	for _, name := range Listeners {
 		port := s.Port(name)
@@ -26,7 +26,7 @@ func Listen(s Settings) (ListenerSet, error) {
 			continue
 		}
 		addr := net.JoinHostPort(s.Bind, strconv.Itoa(port))
-		ln, err := net.Listen("tcp", addr)
+		ln, err := listen("tcp", addr)
 		if err != nil {
 			return nil, errors.Join(listenError(name, addr, err), set.Close())
 		}

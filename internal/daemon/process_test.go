@@ -162,7 +162,7 @@ func TestReadyFile(t *testing.T) {
 func TestListenOpensAllOrNone(t *testing.T) {
 	s := Defaults()
 	s.NameserverPort, s.BrokerPort, s.VIPPort, s.GRPCPort, s.HTTPPort = 0, 0, 0, Off, 0
-	set, err := Listen(s)
+	set, err := Listen(s, net.Listen)
 	require.NoError(t, err)
 	require.Len(t, set.Addresses(), 4)
 	require.NotContains(t, set.Addresses(), "grpc")
@@ -172,13 +172,13 @@ func TestListenOpensAllOrNone(t *testing.T) {
 	taken := s
 	taken.HTTPPort, err = strconv.Atoi(port)
 	require.NoError(t, err)
-	_, err = Listen(taken)
+	_, err = Listen(taken, net.Listen)
 	require.ErrorContains(t, err, "http address 127.0.0.1:"+port+" is in use: stop the program that has it, or choose another port with --http-port")
 	require.NoError(t, set.Close())
 	require.NoError(t, set.Close())
 
 	s.Bind = "192.0.2.1"
-	_, err = Listen(s)
+	_, err = Listen(s, net.Listen)
 	require.ErrorContains(t, err, "is not an address of this machine: correct --bind")
 }
 

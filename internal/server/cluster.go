@@ -26,13 +26,17 @@ const acceptPause = 50 * time.Millisecond
 
 var errEmbedded = errors.New("join: an embedded server cannot be a node of a cluster; run `metaq server --join`")
 
+// deadlineListener is a listener whose Accept can be interrupted.
+type deadlineListener interface {
+	net.Listener
+	SetDeadline(time.Time) error
+}
+
 // openAll opens the parts, in a cluster once that has formed.
 func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	s := n.opts.Settings
-	if n.data != nil {
-		if err := n.data.ReadCluster(&n.place); err != nil {
-			return err
-		}
+	if err := daemon.ReadCluster(n.opts.Disk, folder, &n.place); err != nil {
+		return err
 	}
 	if len(s.Join) == 0 {
 		if n.place.Cluster != "" {
@@ -41,8 +45,8 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 		}
 		return n.open(folder)
 	}
-	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(*net.TCPListener)
-	if !ok || n.data == nil {
+	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(deadlineListener)
+	if !ok {
 		return errEmbedded
 	}
 	if n.cluster, err = n.newNode(folder); err != nil {
@@ -77,7 +81,8 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	}
 	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
 	return cluster.New(cluster.Options{
-		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place, Save: n.savePlace, HasData: len(files) > 0,
+		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place, HasData: len(files) > 0,
+		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
 			"program's data format": strconv.Itoa(daemon.FormatVersion),
@@ -87,17 +92,21 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 }
 
 // savePlace shuts older programs out before the folder belongs to a cluster: they would run it alone.
-func (n *Server) savePlace(r cluster.Record) error {
-	if r.Cluster != "" {
+func (n *Server) savePlace(folder string, r cluster.Record) error {
+	if n.data == nil {
+		if err := n.opts.Disk.MkdirAll(folder, 0o750); err != nil {
+			return fmt.Errorf("make data folder: %w", err)
+		}
+	} else if r.Cluster != "" {
 		if err := n.data.Raise(daemon.ClusterFormat); err != nil {
 			return err
 		}
 	}
-	return n.data.WriteCluster(r)
+	return daemon.WriteCluster(n.opts.Disk, folder, r)
 }
 
 // acceptNodes serves other nodes until stop is called, and turns clients away: there is no broker yet.
-func (n *Server) acceptNodes(ln *net.TCPListener) (stop func()) {
+func (n *Server) acceptNodes(ln deadlineListener) (stop func()) {
 	stopped := make(chan struct{})
 	var accepting sync.WaitGroup
 	accepting.Go(func() {

@@ -36,6 +36,9 @@ type Options struct {
 	// Listener takes the place of all ports of the settings; Close closes it. Its address has to be one of TCP.
 	Listener net.Listener
 	NoLoop   bool // as in remoting.Options
+	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
+	Listen func(network, address string) (net.Listener, error)
+	Dial   cluster.DialFunc // reaches other nodes: default a net.Dialer's
 	// Now is the clock of all that the broker does later, as in broker.Options.
 	Now func() time.Time
 	Log *slog.Logger // default: nothing is logged
@@ -96,6 +99,9 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	if o.Listen == nil {
+		o.Listen = net.Listen
+	}
 	if o.Reload == nil {
 		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
@@ -107,7 +113,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	}()
 	if o.Listener != nil {
 		n.listeners = daemon.ListenerSet{{Name: daemon.ListenerBroker, Listener: o.Listener}}
-	} else if n.listeners, err = daemon.Listen(o.Settings); err != nil {
+	} else if n.listeners, err = daemon.Listen(o.Settings, o.Listen); err != nil {
 		return nil, err
 	}
 	n.closers = append(n.closers, n.listeners.Close)
