@@ -9,14 +9,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/bench"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
 func newBench() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "bench",
-		GroupID: groupCheck,
+		GroupID: cli.GroupCheck,
 		Short:   "Benchmark MetaQ or any other RocketMQ-compatible server",
 		Long: "Loads a server with sends, with pulls, or with both, and measures rates and latencies.\n\n" +
 			"Each message carries a checksum and a number, so that whatever consumes it sees what was lost, doubled or damaged.\n" +
@@ -55,7 +56,7 @@ func (f *benchFlags) header() (protocol.Encoding, error) {
 	case "binary":
 		return protocol.Binary, nil
 	}
-	return 0, usagef("header %q: it is json or binary", f.encoding)
+	return 0, cli.Usagef("header %q: it is json or binary", f.encoding)
 }
 
 // freshQueues is how many queues a topic gets that is made for a load and for which no number is given.
@@ -140,8 +141,8 @@ func (f *benchFlags) starts(ctx context.Context, c *admin.Client, t bench.Target
 
 // showProgress gives what shows a run's progress on a terminal, and what takes it away again.
 func showProgress(cmd *cobra.Command, what string) (show func(bench.Progress), clear func()) {
-	line := newStatusLine(cmd)
-	if !line.live() {
+	line := cli.NewStatusLine(cmd)
+	if !line.Live() {
 		return nil, func() {}
 	}
 	return func(p bench.Progress) {
@@ -150,10 +151,10 @@ func showProgress(cmd *cobra.Command, what string) (show func(bench.Progress), c
 			phase = "  (warm-up)"
 		}
 		if p.Errors > 0 {
-			phase += fmt.Sprintf("  %s errors", thousands(float64(p.Errors)))
+			phase += fmt.Sprintf("  %s errors", cli.Thousands(float64(p.Errors)))
 		}
-		line.set("%s %3.0fs  %s msg/s  %.1f MB/s%s", what, p.Elapsed.Seconds(), thousands(p.Rate), p.Bytes/1e6, phase)
-	}, line.clear
+		line.Set("%s %3.0fs  %s msg/s  %.1f MB/s%s", what, p.Elapsed.Seconds(), cli.Thousands(p.Rate), p.Bytes/1e6, phase)
+	}, line.Clear
 }
 
 // loads are the two halves of a run that tell of problems.
@@ -167,7 +168,7 @@ type loads struct {
 func (l loads) problems() (list []string) {
 	count := func(n int64, what string) {
 		if n > 0 {
-			list = append(list, thousands(float64(n))+" "+what)
+			list = append(list, cli.Thousands(float64(n))+" "+what)
 		}
 	}
 	if p := l.produce; p != nil {
@@ -203,15 +204,15 @@ func (l loads) verdict(cmd *cobra.Command) error {
 		return nil
 	}
 	for _, p := range problems {
-		done(cmd, "problem: %s", p)
+		cli.Done(cmd, "problem: %s", p)
 	}
 	if l.produce != nil && l.produce.Remark != "" {
-		done(cmd, "the server said: %s", l.produce.Remark)
+		cli.Done(cmd, "the server said: %s", l.produce.Remark)
 	}
 	if l.consume != nil && l.consume.Remark != "" {
-		done(cmd, "the server said: %s", l.consume.Remark)
+		cli.Done(cmd, "the server said: %s", l.consume.Remark)
 	}
-	return &reportedError{what: "the load met problems"}
+	return &cli.ReportedError{What: "the load met problems"}
 }
 
 // latencyCells are the cells of a latency, in a readable unit.

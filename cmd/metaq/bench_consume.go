@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/bench"
 )
 
@@ -20,9 +21,9 @@ func newBenchConsume() *cobra.Command {
 			"It takes no part in the balancing of a group, and commits only if told to. Messages that no load generator made are counted, not checked.",
 		Example: "  metaq bench consume --to-end\n  metaq bench consume --from latest --duration 30s --connections 4\n" +
 			"  metaq bench consume --to-end --pull 1000 --header binary --output json\n  metaq bench consume --to-end --pop",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, common := addRemoteFlags(cmd), outputFlag(cmd), addBenchFlags(cmd)
+	server, output, common := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addBenchFlags(cmd)
 	var o bench.ConsumeOptions
 	flags := cmd.Flags()
 	flags.IntVarP(&o.Connections, "connections", "c", 1, "connections that pull; the queues are dealt out to them")
@@ -50,16 +51,16 @@ func newBenchConsume() *cobra.Command {
 		}
 		if o.Pop {
 			if *from != "earliest" || o.Commit {
-				return usagef("--pop begins with the earliest message, and commits by acknowledging")
+				return cli.Usagef("--pop begins with the earliest message, and commits by acknowledging")
 			}
 			if own = !flags.Changed("group"); own {
 				o.Group = popGroup()
 			}
 		}
 		if err := o.Check(); err != nil {
-			return &usageError{err}
+			return cli.Usagef("%w", err)
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			r, err := c.Route(ctx, common.topic)
 			if err != nil {
 				return err
@@ -78,7 +79,7 @@ func newBenchConsume() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return errors.Join(printResult(cmd, *output, result, consumeGrid(result)), loads{consume: result}.verdict(cmd))
+			return errors.Join(cli.Print(cmd, *output, result, consumeGrid(result)), loads{consume: result}.verdict(cmd))
 		})
 	}
 	return cmd
@@ -97,10 +98,10 @@ func dropGroup(ctx context.Context, c *admin.Client, name string) error {
 	return nil
 }
 
-func consumeGrid(r *bench.ConsumeResult) grid {
-	g := grid{Header: append([]any{"RECEIVED", "SECONDS", "MSG/S", "MB/S", "A PULL"}, latencyHeader...)}
-	g.add(append([]any{
-		thousands(float64(r.Received)), seconds(r.Seconds), thousands(r.Rate), megabytes(r.MB), fmt.Sprintf("%.1f", r.PerPull),
+func consumeGrid(r *bench.ConsumeResult) cli.Grid {
+	g := cli.Grid{Header: append([]any{"RECEIVED", "SECONDS", "MSG/S", "MB/S", "A PULL"}, latencyHeader...)}
+	g.Add(append([]any{
+		cli.Thousands(float64(r.Received)), seconds(r.Seconds), cli.Thousands(r.Rate), megabytes(r.MB), fmt.Sprintf("%.1f", r.PerPull),
 	}, latencyCells(r.Latency)...)...)
 	return g
 }

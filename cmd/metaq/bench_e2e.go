@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/bench"
 )
 
@@ -17,9 +18,9 @@ func newBenchE2E() *cobra.Command {
 		Long: "Sends by a fixed schedule, consumes at the same time from the ends of the queues, and waits until everything that was\n" +
 			"acknowledged has arrived. The latency counts from when a message was due, whatever became of those before it.",
 		Example: "  metaq bench e2e --rate 1000 --duration 30s\n  metaq bench e2e --rate 50000 --connections 4 --consumers 4 --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output, common := addRemoteFlags(cmd), outputFlag(cmd), addBenchFlags(cmd)
+	server, output, common := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addBenchFlags(cmd)
 	load := addProduceFlags(cmd, 1000)
 	var consume bench.ConsumeOptions
 	cmd.Flags().IntVar(&consume.Connections, "consumers", 1, "connections that pull")
@@ -33,9 +34,9 @@ func newBenchE2E() *cobra.Command {
 		}
 		o.Consume.Encoding = o.Produce.Encoding
 		if err := o.Consume.Check(); err != nil {
-			return &usageError{err}
+			return cli.Usagef("%w", err)
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := common.aim(ctx, c, &o); err != nil {
 				return err
 			}
@@ -47,7 +48,7 @@ func newBenchE2E() *cobra.Command {
 				return err
 			}
 			l := loads{produce: result.Produce, consume: result.Consume, lost: result.Lost}
-			return errors.Join(printResult(cmd, *output, result, e2eGrid(result)), l.verdict(cmd))
+			return errors.Join(cli.Print(cmd, *output, result, e2eGrid(result)), l.verdict(cmd))
 		})
 	}
 	return cmd
@@ -64,15 +65,15 @@ func (f *benchFlags) aim(ctx context.Context, c *admin.Client, o *bench.E2EOptio
 	return err
 }
 
-func e2eGrid(r *bench.E2EResult) grid {
-	g := grid{Header: append([]any{"WHAT", "MESSAGES", "MSG/S"}, latencyHeader...)}
+func e2eGrid(r *bench.E2EResult) cli.Grid {
+	g := cli.Grid{Header: append([]any{"WHAT", "MESSAGES", "MSG/S"}, latencyHeader...)}
 	row := func(what string, n int64, rate float64, l *bench.Latency) {
-		g.add(append([]any{what, thousands(float64(n)), thousands(rate)}, latencyCells(l)...)...)
+		g.Add(append([]any{what, cli.Thousands(float64(n)), cli.Thousands(rate)}, latencyCells(l)...)...)
 	}
 	row("end to end", r.Consume.Received, r.Consume.Rate, r.Consume.Latency)
 	row("acknowledged", r.Produce.Acked, r.Produce.Rate, r.Produce.Latency)
 	if r.Produce.Lateness != nil {
-		g.add(append([]any{"sent late by", "", ""}, latencyCells(r.Produce.Lateness)...)...)
+		g.Add(append([]any{"sent late by", "", ""}, latencyCells(r.Produce.Lateness)...)...)
 	}
 	return g
 }

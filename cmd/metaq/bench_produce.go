@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/bench"
 )
 
@@ -43,7 +44,7 @@ func (f *produceFlags) options(cmd *cobra.Command, of *benchFlags) (bench.Produc
 		o.Duration = 0
 	}
 	if err := o.Check(); err != nil {
-		return o, &usageError{err}
+		return o, cli.Usagef("%w", err)
 	}
 	return o, nil
 }
@@ -60,16 +61,16 @@ func newBenchProduce() *cobra.Command {
 			"  metaq bench produce --rate 20000 --connections 4 --duration 30s --output json\n" +
 			"  metaq bench produce --connections 4 --batch 32 --size 1024\n" +
 			"  metaq bench produce --connections 64 --transaction\n  metaq bench produce --connections 64 --delay 10s",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, common := addRemoteFlags(cmd), outputFlag(cmd), addBenchFlags(cmd)
+	server, output, common := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addBenchFlags(cmd)
 	load := addProduceFlags(cmd, 0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		o, err := load.options(cmd, common)
 		if err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			r, err := common.route(ctx, c)
 			if err != nil {
 				return err
@@ -82,17 +83,17 @@ func newBenchProduce() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return errors.Join(printResult(cmd, *output, result, produceGrid(result)), loads{produce: result}.verdict(cmd))
+			return errors.Join(cli.Print(cmd, *output, result, produceGrid(result)), loads{produce: result}.verdict(cmd))
 		})
 	}
 	return cmd
 }
 
-func produceGrid(r *bench.ProduceResult) grid {
-	g := grid{Header: append([]any{"SENT", "SECONDS", "MSG/S", "MB/S"}, latencyHeader...)}
-	g.add(append([]any{thousands(float64(r.Acked)), seconds(r.Seconds), thousands(r.Rate), megabytes(r.MB)}, latencyCells(r.Latency)...)...)
+func produceGrid(r *bench.ProduceResult) cli.Grid {
+	g := cli.Grid{Header: append([]any{"SENT", "SECONDS", "MSG/S", "MB/S"}, latencyHeader...)}
+	g.Add(append([]any{cli.Thousands(float64(r.Acked)), seconds(r.Seconds), cli.Thousands(r.Rate), megabytes(r.MB)}, latencyCells(r.Latency)...)...)
 	if r.Lateness != nil {
-		g.add(append([]any{"", "", "", "late by"}, latencyCells(r.Lateness)...)...)
+		g.Add(append([]any{"", "", "", "late by"}, latencyCells(r.Lateness)...)...)
 	}
 	return g
 }

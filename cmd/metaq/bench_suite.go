@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/bench"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -65,9 +66,9 @@ func newBenchSuite() *cobra.Command {
 			"and stops and removes it again. With --server, another server is measured; its topics metaq-suite-… are made for it and deleted.\n\n" +
 			"Client and server share the machine, so compare tables only with others of the same machine and hour.",
 		Example: "  metaq bench suite\n  metaq bench suite --durability async --duration 10s\n  metaq bench suite --server 127.0.0.1:9876 --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	flags := cmd.Flags()
 	address := flags.StringP("server", "s", "", "`ADDRESS` of the name server or broker to be measured, instead of a server of its own")
 	encoding := flags.String("header", "json", "encoding of headers: json or binary")
@@ -80,7 +81,7 @@ func newBenchSuite() *cobra.Command {
 			return err
 		}
 		if *duration <= 0 || *durability != "sync" && *durability != "async" {
-			return usagef("--duration must be positive, --durability sync or async")
+			return cli.Usagef("--duration must be positive, --durability sync or async")
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
@@ -98,7 +99,7 @@ func newBenchSuite() *cobra.Command {
 }
 
 // measure runs all loads and prints the table.
-func (s *suite) measure(ctx context.Context, address string, output format) (err error) {
+func (s *suite) measure(ctx context.Context, address string, output cli.Format) (err error) {
 	if s.c, err = admin.Connect(ctx, address, admin.Options{}); err != nil {
 		return err
 	}
@@ -117,24 +118,24 @@ func (s *suite) measure(ctx context.Context, address string, output format) (err
 	if err := s.cleanUp(); err != nil {
 		return err
 	}
-	g := grid{Header: append([]any{"LOAD", "MSG/S", "MB/S"}, append(latencyHeader, "SERVER CPU A MSG")...)}
+	g := cli.Grid{Header: append([]any{"LOAD", "MSG/S", "MB/S"}, append(latencyHeader, "SERVER CPU A MSG")...)}
 	failed := false
 	for _, r := range rows {
 		cpu := "-"
 		if r.CPU > 0 {
 			cpu = fmt.Sprintf("%.2f µs", r.CPU)
 		}
-		g.add(append([]any{r.Run, thousands(r.Rate), megabytes(r.MB)}, append(latencyCells(r.Latency), cpu)...)...)
+		g.Add(append([]any{r.Run, cli.Thousands(r.Rate), megabytes(r.MB)}, append(latencyCells(r.Latency), cpu)...)...)
 	}
-	err = printResult(s.cmd, output, rows, g)
+	err = cli.Print(s.cmd, output, rows, g)
 	for _, r := range rows {
 		for _, p := range r.Problems {
-			done(s.cmd, "problem: %s: %s", r.Run, p)
+			cli.Done(s.cmd, "problem: %s: %s", r.Run, p)
 			failed = true
 		}
 	}
 	if failed {
-		return errors.Join(err, &reportedError{what: "a load met problems"})
+		return errors.Join(err, &cli.ReportedError{What: "a load met problems"})
 	}
 	return err
 }

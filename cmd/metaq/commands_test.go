@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -90,7 +91,7 @@ func TestServerThatIsNotThere(t *testing.T) {
 	require.Equal(t, exitFailed, code)
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, "is a server running there?")
-	t.Setenv(serverVariable, "127.0.0.1:2")
+	t.Setenv(cli.ServerVariable, "127.0.0.1:2")
 	_, _, stderr = metaq("topic", "list")
 	require.Contains(t, stderr, "127.0.0.1:2")
 }
@@ -140,7 +141,7 @@ func TestParsePlace(t *testing.T) {
 		"2026-11-30T11:00:00Z": ms(now.Add(-time.Hour)), "2026-11-30 11:00": ms(now.Add(-time.Hour)), "2026-11-30T11:00:00.5": ms(now.Add(-time.Hour)) + 500,
 		"2026-11-29": ms(now.Add(-36 * time.Hour)), "90m": ms(now.Add(-90 * time.Minute)), "2d": ms(now.Add(-48 * time.Hour)), "1796082327709": 1796082327709,
 	} {
-		got, err := parseMoment(text, now)
+		got, err := cli.ParseMoment(text, now)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 		_, err = parsePlace(text, now)
@@ -173,9 +174,9 @@ func TestSmallTexts(t *testing.T) {
 		require.Equal(t, want, micros(us))
 	}
 	for n, want := range map[float64]string{0: "0", 999: "999", 1000: "1,000", 1234567.8: "1,234,568", -1000: "-1,000"} {
-		require.Equal(t, want, thousands(n))
+		require.Equal(t, want, cli.Thousands(n))
 	}
-	require.Equal(t, "["+strings.Repeat("█", 15)+strings.Repeat("░", 15)+"]", bar(0.5))
+	require.Equal(t, "["+strings.Repeat("█", 15)+strings.Repeat("░", 15)+"]", cli.Bar(0.5))
 	for perm, want := range map[int32]string{0: "-", 2: "w", 4: "r", 6: "rw", 7: "rw"} {
 		require.Equal(t, want, permText(perm))
 		got, err := parsePerm(want)

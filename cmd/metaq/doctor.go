@@ -4,21 +4,22 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/doctor"
 )
 
 func newDoctor() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "doctor [DIR]",
-		GroupID: groupCheck,
+		GroupID: cli.GroupCheck,
 		Short:   "Check machine, configuration and data, and say what to do",
 		Long: "Checks the machine (open files, disk, clock, kernel), the configuration (the same flags as `metaq server`) and the data folder.\n" +
 			"It changes nothing. The exit code is 1 when a check failed; warnings are no failure.",
 		Example: "  metaq doctor\n  metaq doctor /var/lib/metaq --config /etc/metaq/broker.conf\n  metaq doctor --output json",
-		Args:    arguments(cobra.MaximumNArgs(1)),
+		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}
 	flags := addSettingsFlags(cmd)
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dir := ""
 		if len(args) == 1 {
@@ -30,7 +31,7 @@ func newDoctor() *cobra.Command {
 		}
 		for _, f := range list {
 			if f.State == doctor.Fail {
-				return &reportedError{"a check failed"}
+				return &cli.ReportedError{"a check failed"}
 			}
 		}
 		return nil
@@ -38,15 +39,15 @@ func newDoctor() *cobra.Command {
 	return cmd
 }
 
-func printFindings(cmd *cobra.Command, f format, list []doctor.Finding) error {
+func printFindings(cmd *cobra.Command, f cli.Format, list []doctor.Finding) error {
 	w := cmd.OutOrStdout()
 	paint := map[doctor.State]text.Color{doctor.OK: text.FgGreen, doctor.Warn: text.FgYellow, doctor.Fail: text.FgRed}
-	g := grid{Header: []any{"", "check", "found"}}
+	g := cli.Grid{Header: []any{"", "check", "found"}}
 	for _, l := range list {
-		g.add(colour(w, paint[l.State], string(l.State)), l.Check, l.Found)
+		g.Add(cli.Colour(w, paint[l.State], string(l.State)), l.Check, l.Found)
 		if l.Do != "" {
-			g.add("", "", "→ "+l.Do)
+			g.Add("", "", "→ "+l.Do)
 		}
 	}
-	return printResult(cmd, f, list, g)
+	return cli.Print(cmd, f, list, g)
 }

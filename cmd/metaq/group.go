@@ -1,11 +1,15 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+)
 
 func newGroup() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "group",
-		GroupID: groupAdmin,
+		GroupID: cli.GroupAdmin,
 		Short:   "List, show, create, update and delete consumer groups; see members and lag",
 		Example: "  metaq group list\n  metaq group progress billing\n  metaq group members billing",
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -39,7 +40,7 @@ func addGroupFlags(cmd *cobra.Command) *groupFlags {
 // apply changes what was given.
 func (f *groupFlags) apply(c *admin.GroupConfig) error {
 	if f.config.RetryQueues < 0 || f.config.RetryMaxTimes < -1 || f.config.TimeoutMinutes < 1 {
-		return usagef("--retry-queues must not be negative, --retry-max not below -1 and --consume-timeout at least 1")
+		return cli.Usagef("--retry-queues must not be negative, --retry-max not below -1 and --consume-timeout at least 1")
 	}
 	for name, set := range map[string]func(){
 		"consume":         func() { c.ConsumeEnable = f.config.ConsumeEnable },
@@ -65,20 +66,20 @@ func newGroupCreate() *cobra.Command {
 		Use:     "create GROUP",
 		Short:   "Create a consumer group",
 		Example: "  metaq group create billing --retry-max 5\n  metaq group create audit --orderly\n  metaq group create caches --attribute broadcast.progress=server",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := addRemoteFlags(cmd), addGroupFlags(cmd)
+	server, flags := cli.RemoteFlags(cmd), addGroupFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if err := message.ValidGroup(name); err != nil {
-			return &usageError{err}
+			return cli.Usagef("%w", err)
 		}
 		config := admin.DefaultGroup()
 		config.Broker = flags.broker
 		if err := flags.apply(&config); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			switch g, err := c.Group(ctx, name); {
 			case err == nil && (flags.broker == "" || len(onBroker(g, flags.broker)) > 0):
 				return fmt.Errorf("group %s exists already; `metaq group update` changes it", name)
@@ -88,7 +89,7 @@ func newGroupCreate() *cobra.Command {
 			if err := c.PutGroup(ctx, name, config); err != nil {
 				return err
 			}
-			done(cmd, "group %s created", name)
+			cli.Done(cmd, "group %s created", name)
 			return nil
 		})
 	}

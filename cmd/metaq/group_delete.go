@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -17,9 +18,9 @@ func newGroupDelete() *cobra.Command {
 		Long: "Deletes a consumer group and its offsets. Stop its members first: if the broker creates groups automatically, they create it again,\n" +
 			"with the settings that it had.",
 		Example: "  metaq group delete billing --yes\n  metaq group delete billing --keep-offsets --yes",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, yes := addRemoteFlags(cmd), yesFlag(cmd)
+	server, yes := cli.RemoteFlags(cmd), cli.YesFlag(cmd)
 	keep := cmd.Flags().Bool("keep-offsets", false, "keep how far it has consumed: a group of that name goes on from there")
 	topics := cmd.Flags().Bool("topics", false, "also delete its retry and dead-letter topics, with their messages")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -31,20 +32,20 @@ func newGroupDelete() *cobra.Command {
 		if *topics {
 			what += ", and delete its retries and dead letters"
 		}
-		if err := canConfirm(cmd, *yes, what); err != nil {
+		if err := cli.CanConfirm(cmd, *yes, what); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := warnOfMembers(ctx, cmd, c, group); err != nil {
 				return err
 			}
-			if err := confirm(cmd, *yes, what); err != nil {
+			if err := cli.Confirm(cmd, *yes, what); err != nil {
 				return err
 			}
 			if err := c.DeleteGroup(ctx, group, !*keep); err != nil {
 				return err
 			}
-			done(cmd, "group %s deleted%s", group, offsets)
+			cli.Done(cmd, "group %s deleted%s", group, offsets)
 			return settleTopics(ctx, cmd, c, group, *topics)
 		})
 	}
@@ -69,7 +70,7 @@ func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, gro
 	case auto.Source == "": // Apache RocketMQ
 		next = again + "default settings. To delete it for good, stop them first"
 	}
-	done(cmd, "warning: group %s has %s, such as %s. %s.", group, counted(len(m.Members), "connected member"), m.Members[0].ClientID, next)
+	cli.Done(cmd, "warning: group %s has %s, such as %s. %s.", group, cli.Counted(len(m.Members), "connected member"), m.Members[0].ClientID, next)
 	return nil
 }
 
@@ -83,12 +84,12 @@ func settleTopics(ctx context.Context, cmd *cobra.Command, c *admin.Client, grou
 		switch {
 		case t.Name != message.RetryTopic(group) && t.Name != message.DLQTopic(group) && !strings.HasPrefix(t.Name, message.PopRetryTopicV2(group, "")):
 		case !remove:
-			done(cmd, "topic %s stays; `metaq topic delete` deletes it", t.Name)
+			cli.Done(cmd, "topic %s stays; `metaq topic delete` deletes it", t.Name)
 		default:
 			if err := c.DeleteTopic(ctx, t.Name); err != nil {
 				return err
 			}
-			done(cmd, "topic %s deleted", t.Name)
+			cli.Done(cmd, "topic %s deleted", t.Name)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupMembers() *cobra.Command {
@@ -15,32 +16,32 @@ func newGroupMembers() *cobra.Command {
 		Use:     "members GROUP",
 		Short:   "List the members of a group and their subscriptions",
 		Example: "  metaq group members billing",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			m, err := c.Members(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			g := grid{Header: []any{"CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS"}}
+			g := cli.Grid{Header: []any{"CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS"}}
 			for _, member := range m.Members {
-				g.add(member.ClientID, member.Addr, member.Language, clientVersion(member.Version), strings.Join(member.Brokers, " "))
+				g.Add(member.ClientID, member.Addr, member.Language, clientVersion(member.Version), strings.Join(member.Brokers, " "))
 			}
-			if err := printResult(cmd, *output, m, g); err != nil || *output != formatTable {
+			if err := cli.Print(cmd, *output, m, g); err != nil || *output != cli.FormatTable {
 				return err
 			}
 			if len(m.Members) == 0 {
-				done(cmd, "nobody is connected")
+				cli.Done(cmd, "nobody is connected")
 				return nil
 			}
-			s := grid{Header: []any{"SUBSCRIPTION", "EXPRESSION", "TYPE"}}
+			s := cli.Grid{Header: []any{"SUBSCRIPTION", "EXPRESSION", "TYPE"}}
 			for _, topic := range m.Subscriptions {
-				s.add(topic.Topic, topic.Expression, topic.Type)
+				s.Add(topic.Topic, topic.Expression, topic.Type)
 			}
 			fmt.Fprintln(cmd.OutOrStdout())
-			if err := printResult(cmd, *output, nil, s); err != nil {
+			if err := cli.Print(cmd, *output, nil, s); err != nil {
 				return err
 			}
 			for _, conflict := range m.Conflicts {

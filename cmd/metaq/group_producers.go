@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupProducers() *cobra.Command {
@@ -15,11 +16,11 @@ func newGroupProducers() *cobra.Command {
 		Use:     "producers [GROUP]",
 		Short:   "Show which producers are connected, of one producer group or all",
 		Example: "  metaq group producers\n  metaq group producers checkout --output json",
-		Args:    arguments(cobra.MaximumNArgs(1)),
+		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			list, err := c.Producers(ctx)
 			if err != nil {
 				return err
@@ -27,11 +28,11 @@ func newGroupProducers() *cobra.Command {
 			if len(args) == 1 {
 				list = slices.DeleteFunc(list, func(p admin.Producer) bool { return p.Group != args[0] })
 			}
-			g := grid{Header: []any{"GROUP", "CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS", "SEEN"}}
+			g := cli.Grid{Header: []any{"GROUP", "CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS", "SEEN"}}
 			for _, p := range list {
-				g.add(p.Group, p.ClientID, p.Addr, p.Language, clientVersion(p.Version), strings.Join(p.Brokers, " "), moment(p.Seen))
+				g.Add(p.Group, p.ClientID, p.Addr, p.Language, clientVersion(p.Version), strings.Join(p.Brokers, " "), cli.Moment(p.Seen))
 			}
-			return printResult(cmd, *output, list, g)
+			return cli.Print(cmd, *output, list, g)
 		})
 	}
 	return cmd

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupProgress() *cobra.Command {
@@ -14,11 +15,11 @@ func newGroupProgress() *cobra.Command {
 		Use:     "progress GROUP",
 		Short:   "Show the offset and lag of a group in each queue",
 		Example: "  metaq group progress billing\n  metaq group progress billing --output json | jq 'map(.lag) | add'",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			progress, err := c.Progress(ctx, args[0])
 			if err != nil {
 				return err
@@ -26,16 +27,16 @@ func newGroupProgress() *cobra.Command {
 			if len(progress) == 0 {
 				return fmt.Errorf("group %s has consumed nothing yet, or %w", args[0], admin.ErrNotThere)
 			}
-			g := grid{Header: []any{"TOPIC", "BROKER", "QUEUE", "COMMITTED", "MAX", "LAG", "LOST", "IN FLIGHT", "LAST CONSUMED"}}
+			g := cli.Grid{Header: []any{"TOPIC", "BROKER", "QUEUE", "COMMITTED", "MAX", "LAG", "LOST", "IN FLIGHT", "LAST CONSUMED"}}
 			lag, lost, inFlight := int64(0), int64(0), int64(0)
 			for _, q := range progress {
-				g.add(q.Topic, q.Broker, q.ID, q.Committed, q.Max, q.Lag, q.Lost, q.InFlight, moment(q.Last))
+				g.Add(q.Topic, q.Broker, q.ID, q.Committed, q.Max, q.Lag, q.Lost, q.InFlight, cli.Moment(q.Last))
 				lag += q.Lag
 				lost += q.Lost
 				inFlight += q.InFlight
 			}
-			g.add("total", "", "", "", "", lag, lost, inFlight, "")
-			return printResult(cmd, *output, progress, g)
+			g.Add("total", "", "", "", "", lag, lost, inFlight, "")
+			return cli.Print(cmd, *output, progress, g)
 		})
 	}
 	return cmd

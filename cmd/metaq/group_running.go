@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupRunning() *cobra.Command {
@@ -14,13 +15,13 @@ func newGroupRunning() *cobra.Command {
 		Use:     "running GROUP",
 		Short:   "Ask the members of a consumer group what they are doing",
 		Example: "  metaq group running billing\n  metaq group running billing --client 10.0.0.1@4711 --stacks",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	client := cmd.Flags().String("client", "", "only the member with that client `ID`")
 	stacks := cmd.Flags().Bool("stacks", false, "with what their threads do")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			ids := []string{*client}
 			if *client == "" {
 				m, err := c.Members(ctx, args[0])
@@ -36,7 +37,7 @@ func newGroupRunning() *cobra.Command {
 				return fmt.Errorf("nobody of group %s is connected", args[0])
 			}
 			list := []admin.Running{}
-			g := grid{Header: []any{"CLIENT", "TOPIC", "BROKER", "QUEUE", "COMMITTED", "CACHED", "LAST PULLED", "LAST CONSUMED"}}
+			g := cli.Grid{Header: []any{"CLIENT", "TOPIC", "BROKER", "QUEUE", "COMMITTED", "CACHED", "LAST PULLED", "LAST CONSUMED"}}
 			for _, id := range ids {
 				r, err := c.Running(ctx, args[0], id, *stacks)
 				if err != nil {
@@ -44,10 +45,10 @@ func newGroupRunning() *cobra.Command {
 				}
 				list = append(list, r)
 				for _, q := range r.Queues {
-					g.add(id, q.Topic, q.Broker, q.ID, q.Committed, q.Cached, moment(q.LastPulled), moment(q.LastConsumed))
+					g.Add(id, q.Topic, q.Broker, q.ID, q.Committed, q.Cached, cli.Moment(q.LastPulled), cli.Moment(q.LastConsumed))
 				}
 			}
-			if err := printResult(cmd, *output, list, g); err != nil || *output != formatTable {
+			if err := cli.Print(cmd, *output, list, g); err != nil || *output != cli.FormatTable {
 				return err
 			}
 			for _, r := range list {

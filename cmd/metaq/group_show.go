@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupShow() *cobra.Command {
@@ -13,11 +14,11 @@ func newGroupShow() *cobra.Command {
 		Use:     "show GROUP",
 		Short:   "Show how a consumer group is configured",
 		Example: "  metaq group show billing",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			g, err := c.Group(ctx, args[0])
 			if err != nil {
 				return err
@@ -27,7 +28,7 @@ func newGroupShow() *cobra.Command {
 			for i := range shown.Rows {
 				shown.Rows[i] = append(shown.Rows[i], attributesText(g.Brokers[i].Attributes))
 			}
-			return printResult(cmd, *output, g, shown)
+			return cli.Print(cmd, *output, g, shown)
 		})
 	}
 	return cmd

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // fails runs a command that must fail, and gives what it says.
@@ -122,7 +123,7 @@ func TestNamesrvAddrNamesTheServerUnlessSomethingElseDoes(t *testing.T) {
 	s, other := startScript(t), startScript(t)
 	t.Setenv("NAMESRV_ADDR", s.addr+";"+other.addr)
 	for ours, want := range map[string]string{"": s.addr, other.addr: other.addr} {
-		t.Setenv(serverVariable, ours)
+		t.Setenv(cli.ServerVariable, ours)
 		_, stdout, stderr := metaq("cluster", "show")
 		require.Contains(t, stdout, want, stderr)
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newGroupUpdate() *cobra.Command {
@@ -14,14 +15,14 @@ func newGroupUpdate() *cobra.Command {
 		Use:     "update GROUP",
 		Short:   "Change the given options of a consumer group",
 		Example: "  metaq group update billing --retry-max 3\n  metaq group update billing --consume=false",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := addRemoteFlags(cmd), addGroupFlags(cmd)
+	server, flags := cli.RemoteFlags(cmd), addGroupFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.apply(&admin.GroupConfig{}); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			g, err := c.Group(ctx, args[0])
 			if err != nil {
 				return err
@@ -38,7 +39,7 @@ func newGroupUpdate() *cobra.Command {
 					return err
 				}
 			}
-			done(cmd, "group %s updated", g.Name)
+			cli.Done(cmd, "group %s updated", g.Name)
 			return nil
 		})
 	}

@@ -4,12 +4,14 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newLog() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "log",
-		GroupID: groupCheck,
+		GroupID: cli.GroupCheck,
 		Short:   "Check, show and repair the log on the disk",
 		Example: "  metaq log verify ./data\n  metaq log show ./data --topic orders --limit 10\n  metaq log repair ./data --dry-run",
 	})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
@@ -21,7 +22,7 @@ type shownChange struct {
 }
 
 // showChanges prints what administrators changed.
-func (f *showFlags) showChanges(cmd *cobra.Command, output format, dirs []string) error {
+func (f *showFlags) showChanges(cmd *cobra.Command, output cli.Format, dirs []string) error {
 	list := []shownChange{}
 	for _, dir := range dirs {
 		err := commitlog.Walk(dir, nil, message.Position(f.from), func(_ string, frame commitlog.Frame) error {
@@ -46,15 +47,15 @@ func (f *showFlags) showChanges(cmd *cobra.Command, output format, dirs []string
 			return err
 		}
 	}
-	g := grid{Header: []any{"TIME", "WHO", "CHANGE", "WHAT"}}
+	g := cli.Grid{Header: []any{"TIME", "WHO", "CHANGE", "WHAT"}}
 	for _, c := range list {
 		what, err := describe(c.Fields)
 		if err != nil {
 			return err
 		}
-		g.add(moment(c.Time), c.Actor, c.Command, what)
+		g.Add(cli.Moment(c.Time), c.Actor, c.Command, what)
 	}
-	return printResult(cmd, output, list, g)
+	return cli.Print(cmd, output, list, g)
 }
 
 // describe is a command on one line, without who gave it.

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -15,9 +16,9 @@ func newLogRepair() *cobra.Command {
 			"closes the gaps: everything before and behind them stays as it is and where it is. What the damaged parts held is copied beside the log first.\n" +
 			"Where a single byte is wrong it is put back, and nothing is lost. No server may use the folder. --dry-run only shows what would be done.",
 		Example: "  metaq log repair ./data --dry-run\n  metaq log repair /var/lib/metaq --yes",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	output, yes := outputFlag(cmd), yesFlag(cmd)
+	output, yes := cli.OutputFlag(cmd), cli.YesFlag(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only show what is damaged, and what would be lost")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dirs, err := doctor.Logs(args[0])
@@ -25,7 +26,7 @@ func newLogRepair() *cobra.Command {
 			return err
 		}
 		what := "close the gaps of the log in " + args[0]
-		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
+		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
 		var logs []*doctor.Repair
@@ -34,9 +35,9 @@ func newLogRepair() *cobra.Command {
 			if err := doctor.NotInUse(dir); err != nil {
 				return err
 			}
-			line := newStatusLine(cmd)
+			line := cli.NewStatusLine(cmd)
 			l, err := planRepair(line, dir)
-			line.clear()
+			line.Clear()
 			if err != nil {
 				return err
 			}
@@ -46,12 +47,12 @@ func newLogRepair() *cobra.Command {
 		if !damaged || *dryRun {
 			return printRepair(cmd, *output, logs)
 		}
-		if *output == formatTable { // JSON is one value, at the end
+		if *output == cli.FormatTable { // JSON is one value, at the end
 			if err := printRepair(cmd, *output, logs); err != nil {
 				return err
 			}
 		}
-		if err := confirm(cmd, *yes, what); err != nil {
+		if err := cli.Confirm(cmd, *yes, what); err != nil {
 			return err
 		}
 		for _, l := range logs {
@@ -59,10 +60,10 @@ func newLogRepair() *cobra.Command {
 				return err
 			}
 			if len(l.Copies) > 0 {
-				done(cmd, "%s is whole again; what was there before is in %s", l.Dir, l.Copies)
+				cli.Done(cmd, "%s is whole again; what was there before is in %s", l.Dir, l.Copies)
 			}
 		}
-		if *output == formatJSON {
+		if *output == cli.FormatJSON {
 			return printRepair(cmd, *output, logs)
 		}
 		return nil
@@ -71,26 +72,26 @@ func newLogRepair() *cobra.Command {
 }
 
 // planRepair is doctor.PlanRepair with a bar on a terminal.
-func planRepair(line *statusLine, dir string) (*doctor.Repair, error) {
-	line.set("%s is read", dir)
+func planRepair(line *cli.StatusLine, dir string) (*doctor.Repair, error) {
+	line.Set("%s is read", dir)
 	progress := everySoOften()
-	return doctor.PlanRepair(dir, func(done float64) { progress(func() { line.set("%s messages %s", dir, bar(done)) }) })
+	return doctor.PlanRepair(dir, func(done float64) { progress(func() { line.Set("%s messages %s", dir, cli.Bar(done)) }) })
 }
 
-func printRepair(cmd *cobra.Command, output format, logs []*doctor.Repair) error {
-	g := grid{Header: []any{"FILE", "FROM", "TO", "ENTRIES LOST", "MESSAGES LOST", "MESSAGES SAVED"}}
+func printRepair(cmd *cobra.Command, output cli.Format, logs []*doctor.Repair) error {
+	g := cli.Grid{Header: []any{"FILE", "FROM", "TO", "ENTRIES LOST", "MESSAGES LOST", "MESSAGES SAVED"}}
 	for _, l := range logs {
 		for _, one := range l.Gaps {
 			messages := "none: it can be put back"
 			if one.Entries > 0 {
 				messages = shard.DescribeLost(one.Lost)
 			}
-			g.add(one.File, one.From, one.To, one.Entries, messages, one.Saved)
+			g.Add(one.File, one.From, one.To, one.Entries, messages, one.Saved)
 		}
 	}
-	if len(g.Rows) == 0 && output == formatTable {
-		done(cmd, "nothing is damaged, so there is nothing to repair; if a server does not start, see what metaq doctor says")
+	if len(g.Rows) == 0 && output == cli.FormatTable {
+		cli.Done(cmd, "nothing is damaged, so there is nothing to repair; if a server does not start, see what metaq doctor says")
 		return nil
 	}
-	return printResult(cmd, output, logs, g)
+	return cli.Print(cmd, output, logs, g)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/message"
@@ -31,9 +32,9 @@ func newLogShow() *cobra.Command {
 		Long: "Prints the frames of the logs below DIR (a data folder, that of a shard, or a log), and what is in them: records and commands.\n" +
 			"With --output json each frame is one line. What is damaged is passed over: see `metaq log verify`. A server may run.",
 		Example: "  metaq log show ./data --limit 20\n  metaq log show ./data --topic orders --from 1048576 --output json",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	f := &showFlags{}
 	cmd.Flags().StringVarP(&f.topic, "topic", "t", "", "only what concerns that `TOPIC`")
 	cmd.Flags().Int64Var(&f.from, "from", 0, "`POSITION` to begin with")
@@ -41,7 +42,7 @@ func newLogShow() *cobra.Command {
 	cmd.Flags().IntVarP(&f.limit, "limit", "l", 0, "end after so many records and commands (a frame without counts as one); 0: never")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.from < 0 || f.limit < 0 {
-			return usagef("--from and --limit must not be negative")
+			return cli.Usagef("--from and --limit must not be negative")
 		}
 		dirs, err := doctor.Logs(args[0])
 		if err != nil {
@@ -68,7 +69,7 @@ func newLogShow() *cobra.Command {
 var errEnough = errors.New("enough")
 
 // show prints a log. left counts down to the end.
-func (f *showFlags) show(w io.Writer, output format, dir string, left *int) error {
+func (f *showFlags) show(w io.Writer, output cli.Format, dir string, left *int) error {
 	return commitlog.Walk(dir, nil, message.Position(f.from), func(_ string, frame commitlog.Frame) error {
 		s := f.frame(frame, *left)
 		if f.topic != "" && len(s.Items) == 0 {
@@ -129,8 +130,8 @@ type shownItem struct {
 	Fields  any           `json:"fields,omitempty"`  // of the command
 }
 
-func (s *shownFrame) print(w io.Writer, output format) error {
-	if output == formatJSON {
+func (s *shownFrame) print(w io.Writer, output cli.Format) error {
+	if output == cli.FormatJSON {
 		b, err := json.Marshal(s)
 		if err != nil {
 			return err

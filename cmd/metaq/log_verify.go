@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/doctor"
 	"github.com/metaqio/metaq/internal/shard"
@@ -46,9 +47,9 @@ func newLogVerify() *cobra.Command {
 			"--contents also the records and commands in it. It changes nothing and needs no lock, so a server may run.\n" +
 			"The exit code is 1 when something is damaged. Bytes behind the end of the log are no damage: the next start removes them.",
 		Example: "  metaq log verify ./data\n  metaq log verify /var/lib/metaq/broker-a --contents --output json",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	contents := cmd.Flags().Bool("contents", false, "also read each record and command, and check the bodies' own checksums")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dirs, err := doctor.Logs(args[0])
@@ -70,13 +71,13 @@ func newLogVerify() *cobra.Command {
 
 // verifyLog checks one log, with a bar on a terminal.
 func verifyLog(cmd *cobra.Command, dir string, contents bool) (verifiedLog, error) {
-	line := newStatusLine(cmd)
-	defer line.clear()
+	line := cli.NewStatusLine(cmd)
+	defer line.Clear()
 	start, progress := time.Now(), everySoOften()
 	report, err := commitlog.Verify(dir, nil, func(done, total int64) {
 		progress(func() {
-			line.set("%s %s %3.0f %%  %s MB/s", dir, bar(float64(done)/float64(max(total, 1))), 100*float64(done)/float64(max(total, 1)),
-				thousands(float64(done)/1e6/max(time.Since(start).Seconds(), 1e-3)))
+			line.Set("%s %s %3.0f %%  %s MB/s", dir, cli.Bar(float64(done)/float64(max(total, 1))), 100*float64(done)/float64(max(total, 1)),
+				cli.Thousands(float64(done)/1e6/max(time.Since(start).Seconds(), 1e-3)))
 		})
 	})
 	if err != nil {
@@ -112,14 +113,14 @@ func verifyLog(cmd *cobra.Command, dir string, contents bool) (verifiedLog, erro
 const maxContentProblems = 1000
 
 // verifyContents reads what is in the good frames, if that is wanted.
-func (l *verifiedLog) verifyContents(wanted bool, line *statusLine) error {
+func (l *verifiedLog) verifyContents(wanted bool, line *cli.StatusLine) error {
 	if !wanted {
 		return nil
 	}
 	progress := everySoOften()
 	return commitlog.Walk(l.Dir, nil, message.Position(l.Start), func(file string, f commitlog.Frame) error {
 		progress(func() {
-			line.set("%s contents %s", l.Dir, bar(float64(int64(f.Position)-l.Start)/float64(max(l.Tail-l.Start, 1))))
+			line.Set("%s contents %s", l.Dir, cli.Bar(float64(int64(f.Position)-l.Start)/float64(max(l.Tail-l.Start, 1))))
 		})
 		_, err := readFrame(f, func(item logItem) error {
 			if item.record != nil {
@@ -136,19 +137,19 @@ func (l *verifiedLog) verifyContents(wanted bool, line *statusLine) error {
 	})
 }
 
-func printVerified(cmd *cobra.Command, output format, logs []verifiedLog) error {
-	g := grid{Header: []any{"LOG", "SEGMENTS", "FRAMES", "RECORDS", "FROM", "TO", "UNFINISHED", "PROBLEMS"}}
+func printVerified(cmd *cobra.Command, output cli.Format, logs []verifiedLog) error {
+	g := cli.Grid{Header: []any{"LOG", "SEGMENTS", "FRAMES", "RECORDS", "FROM", "TO", "UNFINISHED", "PROBLEMS"}}
 	damaged := 0
 	for _, l := range logs {
 		frames := 0
 		for _, n := range l.Frames {
 			frames += n
 		}
-		g.add(l.Dir, l.Segments, frames, l.Records, l.Start, l.Tail, l.Unfinished, l.Count)
+		g.Add(l.Dir, l.Segments, frames, l.Records, l.Start, l.Tail, l.Unfinished, l.Count)
 		damaged += l.Count
 	}
-	err := printResult(cmd, output, logs, g)
-	if output == formatTable {
+	err := cli.Print(cmd, output, logs, g)
+	if output == cli.FormatTable {
 		for _, l := range logs {
 			for _, p := range l.Problems {
 				fmt.Fprintf(cmd.OutOrStdout(), "%s at position %d: %s\n", p.File, p.Position, p.Why)

@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // Exit codes. Scripts rely on them.
@@ -27,26 +29,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 	if err == nil {
 		return exitDone
 	}
-	if _, quiet := errors.AsType[*reportedError](err); !quiet {
+	if _, quiet := errors.AsType[*cli.ReportedError](err); !quiet {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			fmt.Fprintf(stderr, "metaq: %s\n", line)
 		}
 	}
-	if _, usage := errors.AsType[*usageError](err); usage {
+	if _, usage := errors.AsType[*cli.UsageError](err); usage {
 		return exitUsage
 	}
 	return exitFailed
 }
-
-// A usageError is a mistake in the command line.
-type usageError struct{ err error }
-
-func (e *usageError) Error() string { return e.err.Error() }
-func (e *usageError) Unwrap() error { return e.err }
-
-func usagef(format string, args ...any) error { return &usageError{fmt.Errorf(format, args...)} }
-
-// A reportedError ends a command with exit code 1 after it has printed why.
-type reportedError struct{ what string }
-
-func (e *reportedError) Error() string { return e.what }

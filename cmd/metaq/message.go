@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newMessage() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "message",
-		GroupID: groupAdmin,
+		GroupID: cli.GroupAdmin,
 		Short:   "Send, get, follow and trace messages",
 		Example: "  metaq message send --topic orders --body hello\n  metaq message get --topic orders\n  metaq message tail --topic orders",
 	})
@@ -74,11 +75,11 @@ func bodyText(m *admin.Message, limit int) string {
 }
 
 // messageGrid has a row for each message.
-func messageGrid(messages []admin.Message) grid {
-	g := grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "STORED", "TAG", "KEYS", "SIZE", "BODY"}}
+func messageGrid(messages []admin.Message) cli.Grid {
+	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "STORED", "TAG", "KEYS", "SIZE", "BODY"}}
 	for i := range messages {
 		m := &messages[i]
-		g.add(m.Broker, m.Queue.ID, m.Offset, moment(m.Stored), m.Tag, m.Keys, len(m.Body), bodyText(m, 60))
+		g.Add(m.Broker, m.Queue.ID, m.Offset, cli.Moment(m.Stored), m.Tag, m.Keys, len(m.Body), bodyText(m, 60))
 	}
 	return g
 }

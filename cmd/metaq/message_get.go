@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // getFlags say which messages are wanted.
@@ -31,9 +32,9 @@ func newMessageGet() *cobra.Command {
 		Example: "  metaq message get --topic orders\n" +
 			"  metaq message get --topic orders --queue 3 --from 1200 --count 5 --output json\n" +
 			"  metaq message get 7F00000100002A9F0000000000003F29 --raw > body",
-		Args: arguments(cobra.MaximumNArgs(1)),
+		Args: cli.Args(cobra.MaximumNArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	f := &getFlags{}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
@@ -46,16 +47,16 @@ func newMessageGet() *cobra.Command {
 	flags.StringVar(&f.end, "terminator", "", "with --raw, `TEXT` to print after each body; by default a line break if there are several, else nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if f.topic == "" && len(args) == 0 {
-			return usagef("an id or --topic is needed")
+			return cli.Usagef("an id or --topic is needed")
 		}
 		if f.count < 1 || f.count > 100_000 {
-			return usagef("--count must be 1 to 100000")
+			return cli.Usagef("--count must be 1 to 100000")
 		}
 		place, err := parsePlace(cmp.Or(f.from, "latest"), time.Now())
 		if err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			if len(args) == 1 {
 				m, err := c.ByID(ctx, f.topic, args[0])
 				if err != nil {
@@ -167,22 +168,22 @@ func (f *getFlags) between(ctx context.Context, c *admin.Client, q admin.Queue, 
 	return found, nil
 }
 
-func (f *getFlags) print(cmd *cobra.Command, output format, found []admin.Message, single bool) error {
+func (f *getFlags) print(cmd *cobra.Command, output cli.Format, found []admin.Message, single bool) error {
 	switch {
 	case f.raw:
 		return f.printRaw(cmd, found)
-	case output == formatTable && single:
-		return printResult(cmd, output, nil, messageDetails(&found[0]))
-	case len(found) == 0 && output == formatTable:
-		done(cmd, "no messages")
+	case output == cli.FormatTable && single:
+		return cli.Print(cmd, output, nil, messageDetails(&found[0]))
+	case len(found) == 0 && output == cli.FormatTable:
+		cli.Done(cmd, "no messages")
 		return nil
 	}
-	return printResult(cmd, output, shown(found), messageGrid(found))
+	return cli.Print(cmd, output, shown(found), messageGrid(found))
 }
 
 func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
 	if len(found) == 0 {
-		done(cmd, "no messages")
+		cli.Done(cmd, "no messages")
 	}
 	end := f.end
 	if len(found) > 1 && !cmd.Flags().Changed("terminator") {
@@ -190,7 +191,7 @@ func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
 	}
 	for _, m := range found {
 		if m.Packed != "" {
-			done(cmd, "warning: message %s is printed as it is stored: its compression (%s) cannot be undone", m.OffsetID, m.Packed)
+			cli.Done(cmd, "warning: message %s is printed as it is stored: its compression (%s) cannot be undone", m.OffsetID, m.Packed)
 		}
 		if _, err := cmd.OutOrStdout().Write(append(m.Body, end...)); err != nil {
 			return err
@@ -200,24 +201,24 @@ func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
 }
 
 // messageDetails has a row for everything that is known of a message.
-func messageDetails(m *admin.Message) grid {
-	g := grid{Header: []any{"FIELD", "VALUE"}}
-	g.add("topic", m.Topic)
-	g.add("broker", m.Broker)
-	g.add("queue", m.Queue.ID)
-	g.add("offset", m.Offset)
-	g.add("id", m.ID)
-	g.add("offset id", m.OffsetID)
-	g.add("position", m.Position)
-	g.add("born", moment(m.Born)+" at "+m.BornHost)
-	g.add("stored", moment(m.Stored)+" at "+m.StoreHost)
+func messageDetails(m *admin.Message) cli.Grid {
+	g := cli.Grid{Header: []any{"FIELD", "VALUE"}}
+	g.Add("topic", m.Topic)
+	g.Add("broker", m.Broker)
+	g.Add("queue", m.Queue.ID)
+	g.Add("offset", m.Offset)
+	g.Add("id", m.ID)
+	g.Add("offset id", m.OffsetID)
+	g.Add("position", m.Position)
+	g.Add("born", cli.Moment(m.Born)+" at "+m.BornHost)
+	g.Add("stored", cli.Moment(m.Stored)+" at "+m.StoreHost)
 	if m.Reconsumed > 0 {
-		g.add("retries", m.Reconsumed)
+		g.Add("retries", m.Reconsumed)
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Properties)) {
-		g.add("property "+name, m.Properties[name])
+		g.Add("property "+name, m.Properties[name])
 	}
-	g.add("size", len(m.Body))
-	g.add("body", bodyText(m, 2000))
+	g.Add("size", len(m.Body))
+	g.Add("body", bodyText(m, 2000))
 	return g
 }

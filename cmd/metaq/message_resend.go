@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -40,32 +41,32 @@ func newMessageResend() *cobra.Command {
 		Example: "  metaq message resend --group billing --from earliest --dry-run\n  metaq message resend --group billing --from 2h --yes\n" +
 			"  metaq message resend --group billing 7F00000100002A9F0000000000003F29 --yes",
 	}
-	server, output, yes := addRemoteFlags(cmd), outputFlag(cmd), yesFlag(cmd)
+	server, output, yes := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), cli.YesFlag(cmd)
 	group := cmd.Flags().StringP("group", "g", "", "consumer `GROUP`")
 	from := cmd.Flags().String("from", "", "all dead letters from a `PLACE` on: earliest, an offset, a date, or how long ago")
 	dryRun := cmd.Flags().Bool("dry-run", false, "only show which would be sent")
 	cmd.RunE = func(cmd *cobra.Command, ids []string) error {
 		if *group == "" || (*from == "") == (len(ids) == 0) {
-			return usagef("--group is needed, and either ids or --from")
+			return cli.Usagef("--group is needed, and either ids or --from")
 		}
 		place, err := parsePlace(cmp.Or(*from, "earliest"), time.Now())
 		if err != nil {
 			return err
 		}
-		if err := canConfirm(cmd, *yes || *dryRun, "send dead letters of group "+*group+" again"); err != nil {
+		if err := cli.CanConfirm(cmd, *yes || *dryRun, "send dead letters of group "+*group+" again"); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			list, err := deadLetters(ctx, c, *group, ids, place)
 			if err != nil {
 				return err
 			}
-			what := fmt.Sprintf("send %s to group %s again", counted(len(list), "dead letter"), *group)
+			what := fmt.Sprintf("send %s to group %s again", cli.Counted(len(list), "dead letter"), *group)
 			if *dryRun {
-				done(cmd, "would %s", what)
+				cli.Done(cmd, "would %s", what)
 				return printResent(cmd, *output, list)
 			}
-			if err := confirm(cmd, *yes || len(list) == 0, what); err != nil {
+			if err := cli.Confirm(cmd, *yes || len(list) == 0, what); err != nil {
 				return err
 			}
 			for i := range list {
@@ -74,7 +75,7 @@ func newMessageResend() *cobra.Command {
 					return errors.Join(printResent(cmd, *output, list[:i]), err)
 				}
 			}
-			done(cmd, "%s sent to group %s again; the originals stay in %s", counted(len(list), "dead letter"), *group, message.DLQTopic(*group))
+			cli.Done(cmd, "%s sent to group %s again; the originals stay in %s", cli.Counted(len(list), "dead letter"), *group, message.DLQTopic(*group))
 			return printResent(cmd, *output, list)
 		})
 	}
@@ -124,10 +125,10 @@ func deadLetters(ctx context.Context, c *admin.Client, group string, ids []strin
 	return list, nil
 }
 
-func printResent(cmd *cobra.Command, output format, list []resent) error {
-	g := grid{Header: []any{"BROKER", "OFFSET", "ID", "TOPIC", "SENT TO"}}
+func printResent(cmd *cobra.Command, output cli.Format, list []resent) error {
+	g := cli.Grid{Header: []any{"BROKER", "OFFSET", "ID", "TOPIC", "SENT TO"}}
 	for _, r := range list {
-		g.add(r.Broker, r.Offset, r.ID, r.Topic, cmp.Or(r.To, "-"))
+		g.Add(r.Broker, r.Offset, r.ID, r.Topic, cmp.Or(r.To, "-"))
 	}
-	return printResult(cmd, output, list, g)
+	return cli.Print(cmd, output, list, g)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/message"
 )
@@ -36,9 +37,9 @@ func newMessageSend() *cobra.Command {
 		Example: "  metaq message send --topic orders --body 'hello' --tag new --key 4711 --property customer=7\n" +
 			"  metaq message send --topic orders --file order.json\n" +
 			"  seq 1000 | metaq message send --topic orders --batch 100",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	f := &sendFlags{}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
@@ -60,20 +61,20 @@ func newMessageSend() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			sent, n, err := f.send(ctx, c, next)
 			if f.quiet {
-				done(cmd, "%d messages sent", n)
+				cli.Done(cmd, "%d messages sent", n)
 				return err
 			}
 			if n == 0 && err != nil {
 				return err
 			}
-			g := grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
+			g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
 			for _, s := range sent {
-				g.add(s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status)
+				g.Add(s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status)
 			}
-			return errors.Join(printResult(cmd, *output, sent, g), err)
+			return errors.Join(cli.Print(cmd, *output, sent, g), err)
 		})
 	}
 	return cmd
@@ -82,21 +83,21 @@ func newMessageSend() *cobra.Command {
 func (f *sendFlags) check() error {
 	switch {
 	case f.topic == "":
-		return usagef("--topic is needed")
+		return cli.Usagef("--topic is needed")
 	case f.bodyGiven && f.file != "":
-		return usagef("--body and --file exclude each other")
+		return cli.Usagef("--body and --file exclude each other")
 	case f.count < 1:
-		return usagef("--count must be at least 1")
+		return cli.Usagef("--count must be at least 1")
 	case f.batch < 1 || f.batch > message.MaxBatch:
-		return usagef("--batch must be 1 to %d", message.MaxBatch)
+		return cli.Usagef("--batch must be 1 to %d", message.MaxBatch)
 	}
 	if err := message.ValidTopic(f.topic); err != nil {
-		return &usageError{err}
+		return cli.Usagef("%w", err)
 	}
 	for _, p := range f.properties {
 		name, value, ok := strings.Cut(p, "=")
 		if !ok || !message.ValidProperty(name, value) {
-			return usagef("property %q: it is NAME=VALUE, neither empty", p)
+			return cli.Usagef("property %q: it is NAME=VALUE, neither empty", p)
 		}
 	}
 	return nil
@@ -116,7 +117,7 @@ func (f *sendFlags) bodies(cmd *cobra.Command) (func() ([]byte, error), error) {
 		one = b
 	default:
 		if in, ok := cmd.InOrStdin().(*os.File); ok && daemon.IsTerminal(in) {
-			done(cmd, "each line that you type is a message; Ctrl-D ends")
+			cli.Done(cmd, "each line that you type is a message; Ctrl-D ends")
 		}
 		lines := bufio.NewReader(cmd.InOrStdin())
 		return f.repeated(func() ([]byte, error) { return nextLine(lines) }), nil

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -29,9 +30,9 @@ func newMessageTail() *cobra.Command {
 		Long: "Prints the messages of a topic as they arrive, from the end of its queues or from a place on, until it is interrupted.\n" +
 			"It belongs to no consumer group: nothing is committed, and nobody's share of messages changes.",
 		Example: "  metaq message tail --topic orders\n  metaq message tail --topic orders --tag 'new || paid' --from 10m --output json | jq .body",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	flags := cmd.Flags()
 	topic := flags.StringP("topic", "t", "", "`TOPIC`")
 	queue := flags.Int32P("queue", "q", -1, "only the queue of that number; -1: all")
@@ -40,13 +41,13 @@ func newMessageTail() *cobra.Command {
 	count := flags.IntP("count", "c", 0, "end after so many messages; 0: never")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *topic == "" {
-			return usagef("--topic is needed")
+			return cli.Usagef("--topic is needed")
 		}
 		place, err := parsePlace(*from, time.Now())
 		if err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			r, err := c.Route(ctx, *topic)
 			if err != nil {
 				return err
@@ -70,7 +71,7 @@ type tail struct {
 	cmd    *cobra.Command
 	c      *admin.Client
 	tag    string
-	output format
+	output cli.Format
 
 	mu      sync.Mutex
 	left    int // messages still to be printed
@@ -113,7 +114,7 @@ func (t *tail) queue(ctx context.Context, q admin.Queue, offset int64) {
 			return
 		default: // it is away, or busy: perhaps not for long
 			t.mu.Lock()
-			done(t.cmd, "queue %d of %s: %v", q.ID, q.Broker, err)
+			cli.Done(t.cmd, "queue %d of %s: %v", q.ID, q.Broker, err)
 			t.mu.Unlock()
 			select {
 			case <-ctx.Done():
@@ -151,7 +152,7 @@ func (t *tail) print(messages []admin.Message) {
 
 func (t *tail) line(m *admin.Message) error {
 	w := t.cmd.OutOrStdout()
-	if t.output == formatJSON {
+	if t.output == cli.FormatJSON {
 		b, err := json.Marshal(shownMessage{*m})
 		if err != nil {
 			return err
@@ -161,9 +162,9 @@ func (t *tail) line(m *admin.Message) error {
 	}
 	tag := ""
 	if m.Tag != "" {
-		tag = " " + colour(w, text.FgCyan, m.Tag)
+		tag = " " + cli.Colour(w, text.FgCyan, m.Tag)
 	}
 	_, err := fmt.Fprintf(w, "%s %s/%d@%d%s %s\n",
-		colour(w, text.Faint, time.UnixMilli(m.Stored).Format("15:04:05.000")), m.Broker, m.Queue.ID, m.Offset, tag, bodyText(m, 4000))
+		cli.Colour(w, text.Faint, time.UnixMilli(m.Stored).Format("15:04:05.000")), m.Broker, m.Queue.ID, m.Offset, tag, bodyText(m, 4000))
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newMessageTrace() *cobra.Command {
@@ -16,12 +17,12 @@ func newMessageTrace() *cobra.Command {
 		Long: "Shows the trace of a message: what producers and consumers that trace have told of it, in the order of their clocks.\n" +
 			"The id is the message's unique key. Traces of the Java, Go and C++ clients are understood.",
 		Example: "  metaq message trace C0A8006400002A9F0000018C2F3B0001\n  metaq message trace C0A8006400002A9F0000018C2F3B0001 --trace-topic my-traces",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	topics := cmd.Flags().StringSlice("trace-topic", nil, "`TOPIC` with traces; otherwise those that clients use by themselves")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			in := *topics
 			if len(in) == 0 {
 				var err error
@@ -36,29 +37,29 @@ func newMessageTrace() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(events) == 0 && *output == formatTable {
-				done(cmd, "no client has told of message %s", args[0])
+			if len(events) == 0 && *output == cli.FormatTable {
+				cli.Done(cmd, "no client has told of message %s", args[0])
 				return nil
 			}
 			if events == nil {
 				events = []admin.TraceEvent{}
 			}
-			return printResult(cmd, *output, events, traceGrid(events))
+			return cli.Print(cmd, *output, events, traceGrid(events))
 		})
 	}
 	return cmd
 }
 
 // traceGrid has a row for each event.
-func traceGrid(events []admin.TraceEvent) grid {
-	g := grid{Header: []any{"TIME", "EVENT", "GROUP", "CLIENT", "COST", "RESULT", "RETRIES", "TOPIC"}}
+func traceGrid(events []admin.TraceEvent) cli.Grid {
+	g := cli.Grid{Header: []any{"TIME", "EVENT", "GROUP", "CLIENT", "COST", "RESULT", "RETRIES", "TOPIC"}}
 	for i := range events {
 		e := &events[i]
 		cost := ""
 		if e.Kind != admin.TraceGiven {
 			cost = fmt.Sprint(e.Cost, " ms")
 		}
-		g.add(moment(e.Time), traceEvent(e.Kind), e.Group, e.Client, cost, traceResult(e), e.Retries, e.Topic)
+		g.Add(cli.Moment(e.Time), traceEvent(e.Kind), e.Group, e.Client, cost, traceResult(e), e.Retries, e.Topic)
 	}
 	return g
 }

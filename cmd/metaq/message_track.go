@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newMessageTrack() *cobra.Command {
@@ -16,12 +17,12 @@ func newMessageTrack() *cobra.Command {
 			"pulled (a member has it and has not committed it), not-yet, offline (not consumed, and nobody is connected),\n" +
 			"broadcasting (only the members know). An id is an offset id, or a unique key, for which --topic is needed.",
 		Example: "  metaq message track 7F00000100002A9F0000000000003F29\n  metaq message track --topic orders C0A8006400002A9F0000018C2F3B0001 --output json",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	topic := cmd.Flags().StringP("topic", "t", "", "`TOPIC`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			m, err := c.ByID(ctx, *topic, args[0])
 			if err != nil {
 				return err
@@ -30,15 +31,15 @@ func newMessageTrack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if len(tracks) == 0 && *output == formatTable {
-				done(cmd, "no group consumes topic %s", m.Topic)
+			if len(tracks) == 0 && *output == cli.FormatTable {
+				cli.Done(cmd, "no group consumes topic %s", m.Topic)
 				return nil
 			}
-			g := grid{Header: []any{"GROUP", "STATE", "MEMBERS", "COMMITTED", "PULLED", "WANTS", "PROBLEM"}}
+			g := cli.Grid{Header: []any{"GROUP", "STATE", "MEMBERS", "COMMITTED", "PULLED", "WANTS", "PROBLEM"}}
 			for _, t := range tracks {
-				g.add(t.Group, t.State, t.Members, t.Committed, t.Pulled, t.Expression, t.Problem)
+				g.Add(t.Group, t.State, t.Members, t.Committed, t.Pulled, t.Expression, t.Problem)
 			}
-			return printResult(cmd, *output, tracks, g)
+			return cli.Print(cmd, *output, tracks, g)
 		})
 	}
 	return cmd

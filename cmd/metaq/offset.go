@@ -4,12 +4,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffset() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "offset",
-		GroupID: groupAdmin,
+		GroupID: cli.GroupAdmin,
 		Short:   "Show and change the offsets of a consumer group",
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset reset --group billing --topic orders --to earliest --dry-run",
 	})
@@ -38,7 +39,7 @@ func (f *offsetFlags) whose() string {
 
 func (f *offsetFlags) check() error {
 	if f.group == "" || f.topic == "" {
-		return usagef("--group and --topic are needed")
+		return cli.Usagef("--group and --topic are needed")
 	}
 	return nil
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // change is a change of offsets that a user has asked for.
 type change struct {
 	group, what string
 	plan        []admin.Reset
-	output      format
+	output      cli.Format
 	yes, dryRun bool
 }
 
@@ -25,20 +26,20 @@ func dryRunFlag(cmd *cobra.Command) *bool {
 
 // carryOut shows a change, says what it means for the group, asks, and does it.
 func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, ch change) error {
-	if err := printResult(cmd, ch.output, ch.plan, resetGrid(ch.plan)); err != nil {
+	if err := cli.Print(cmd, ch.output, ch.plan, resetGrid(ch.plan)); err != nil {
 		return err
 	}
-	done(cmd, "%s", ch.effect())
+	cli.Done(cmd, "%s", ch.effect())
 	if ch.dryRun {
 		return nil
 	}
-	if err := confirm(cmd, ch.yes, ch.what); err != nil {
+	if err := cli.Confirm(cmd, ch.yes, ch.what); err != nil {
 		return err
 	}
 	if err := c.ApplyReset(ctx, ch.group, ch.plan); err != nil {
 		return err
 	}
-	done(cmd, "%d offsets of group %s set", len(ch.plan), ch.group)
+	cli.Done(cmd, "%d offsets of group %s set", len(ch.plan), ch.group)
 	return nil
 }
 
@@ -57,14 +58,14 @@ func (ch *change) effect() string {
 	var parts []string
 	why := ""
 	if fresh > 0 {
-		parts = append(parts, "read "+counted(read, "message"))
-		why = fmt.Sprintf(": group %s has no offsets yet in %s", ch.group, counted(fresh, "queue"))
+		parts = append(parts, "read "+cli.Counted(read, "message"))
+		why = fmt.Sprintf(": group %s has no offsets yet in %s", ch.group, cli.Counted(fresh, "queue"))
 	}
 	if replay > 0 {
-		parts = append(parts, "replay "+counted(replay, "message"))
+		parts = append(parts, "replay "+cli.Counted(replay, "message"))
 	}
 	if skip > 0 {
-		parts = append(parts, "skip "+counted(skip, "message"))
+		parts = append(parts, "skip "+cli.Counted(skip, "message"))
 	}
 	if parts == nil {
 		return "would change nothing: no message is replayed or skipped"
@@ -72,14 +73,14 @@ func (ch *change) effect() string {
 	return "would " + strings.Join(parts, " and ") + why
 }
 
-func resetGrid(plan []admin.Reset) grid {
-	g := grid{Header: []any{"BROKER", "QUEUE", "FROM", "TO", "CHANGE", "REPLAY", "SKIP"}}
+func resetGrid(plan []admin.Reset) cli.Grid {
+	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "FROM", "TO", "CHANGE", "REPLAY", "SKIP"}}
 	for _, r := range plan {
 		by := "-"
 		if r.From != admin.NoOffset {
 			by = fmt.Sprintf("%+d", r.To-r.From)
 		}
-		g.add(r.Broker, r.ID, offsetText(r.From), r.To, by, r.Replay, r.Skip)
+		g.Add(r.Broker, r.ID, offsetText(r.From), r.To, by, r.Replay, r.Skip)
 	}
 	return g
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffsetClone() *cobra.Command {
@@ -17,22 +18,22 @@ func newOffsetClone() *cobra.Command {
 			"--dry-run only shows what would be set.",
 		Example: "  metaq offset clone --from billing --group billing-2 --topic orders --dry-run\n" +
 			"  metaq offset clone --from billing --group billing-2 --topic orders --yes",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes, dryRun := addRemoteFlags(cmd), outputFlag(cmd), addOffsetFlags(cmd), yesFlag(cmd), dryRunFlag(cmd)
+	server, output, of, yes, dryRun := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
 	from := cmd.Flags().String("from", "", "`GROUP` whose offsets are taken")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
 		if *from == "" || *from == of.whose() {
-			return usagef("--from is needed, and must be another group than --group")
+			return cli.Usagef("--from is needed, and must be another group than --group")
 		}
 		what := fmt.Sprintf("give group %s the offsets of %s in topic %s", of.whose(), *from, of.topic)
-		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
+		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			plan, err := c.PlanClone(ctx, *from, of.whose(), of.topic)
 			if err != nil {
 				return err

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffsetDelete() *cobra.Command {
@@ -17,22 +18,22 @@ func newOffsetDelete() *cobra.Command {
 		Long: "Forgets how far a consumer group has consumed a topic that it no longer subscribes, so that it has no lag there.\n" +
 			"If it subscribes the topic again, it begins as a new group does. Its other topics and its settings stay.",
 		Example: "  metaq offset delete --group billing --topic orders --yes",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, of, yes := addRemoteFlags(cmd), addOffsetFlags(cmd), yesFlag(cmd)
+	server, of, yes := cli.RemoteFlags(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
 		what := fmt.Sprintf("offsets of group %s in topic %s", of.whose(), of.topic)
-		if err := confirm(cmd, *yes, "delete the "+what); err != nil {
+		if err := cli.Confirm(cmd, *yes, "delete the "+what); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			if err := c.DeleteOffsets(ctx, of.whose(), of.topic); err != nil {
 				return err
 			}
-			done(cmd, "%s deleted", what)
+			cli.Done(cmd, "%s deleted", what)
 			return nil
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffsetReset() *cobra.Command {
@@ -21,9 +22,9 @@ func newOffsetReset() *cobra.Command {
 			"  metaq offset reset --group billing --topic orders --to 2026-11-30T12:00 --yes\n" +
 			"  metaq offset reset --group billing --topic orders --to 2h --queue 3 --yes\n" +
 			"  metaq offset reset --group caches --topic prices --member 10.0.0.7@DEFAULT --to 1h --yes",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes := addRemoteFlags(cmd), outputFlag(cmd), addOffsetFlags(cmd), yesFlag(cmd)
+	server, output, of, yes := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
 	to := cmd.Flags().String("to", "", "`PLACE`: earliest, latest, an offset, a date, or how long ago")
 	queue := cmd.Flags().Int32("queue", -1, "only the queue of that number; -1: all")
 	broker := cmd.Flags().String("broker", "", "only on the broker of that `NAME`")
@@ -33,17 +34,17 @@ func newOffsetReset() *cobra.Command {
 			return err
 		}
 		if *to == "" {
-			return usagef("--to is needed")
+			return cli.Usagef("--to is needed")
 		}
 		place, err := parsePlace(*to, time.Now())
 		if err != nil {
 			return err
 		}
 		what := fmt.Sprintf("set these offsets of group %s in topic %s", of.whose(), of.topic)
-		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
+		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			plan, err := c.PlanReset(ctx, of.whose(), of.topic, place)
 			if err != nil {
 				return err

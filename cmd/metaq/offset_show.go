@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffsetShow() *cobra.Command {
@@ -13,15 +14,15 @@ func newOffsetShow() *cobra.Command {
 		Use:     "show",
 		Short:   "Show the committed offsets of a group in a topic",
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset show --group caches --topic prices --members",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output, of := addRemoteFlags(cmd), outputFlag(cmd), addOffsetFlags(cmd)
+	server, output, of := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd)
 	members := cmd.Flags().Bool("members", false, "the progress of each member instead, of a group in broadcast mode whose progress the server keeps")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			if *members {
 				ids, err := c.MembersIn(ctx, of.group, of.topic)
 				if err != nil {
@@ -33,15 +34,15 @@ func newOffsetShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			g := grid{Header: []any{"BROKER", "QUEUE", "MIN", "COMMITTED", "MAX", "LAG"}}
+			g := cli.Grid{Header: []any{"BROKER", "QUEUE", "MIN", "COMMITTED", "MAX", "LAG"}}
 			for _, o := range offsets {
 				lag := any("-")
 				if o.Committed != admin.NoOffset {
 					lag = o.Max - o.Committed
 				}
-				g.add(o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
+				g.Add(o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
 			}
-			return printResult(cmd, *output, offsets, g)
+			return cli.Print(cmd, *output, offsets, g)
 		})
 	}
 	return cmd
@@ -53,9 +54,9 @@ type memberOffsets struct {
 	Offsets []admin.GroupOffset `json:"offsets"`
 }
 
-func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, output format, of *offsetFlags, ids []string) error {
+func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, output cli.Format, of *offsetFlags, ids []string) error {
 	all := []memberOffsets{}
-	g := grid{Header: []any{"MEMBER", "BROKER", "QUEUE", "MIN", "PROGRESS", "MAX", "LAG"}}
+	g := cli.Grid{Header: []any{"MEMBER", "BROKER", "QUEUE", "MIN", "PROGRESS", "MAX", "LAG"}}
 	for _, id := range ids {
 		offsets, err := c.Offsets(ctx, admin.MemberOf(of.group, id), of.topic)
 		if err != nil {
@@ -67,10 +68,10 @@ func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, outpu
 			if o.Committed != admin.NoOffset {
 				lag = o.Max - o.Committed
 			}
-			g.add(id, o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
+			g.Add(id, o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
 		}
 	}
-	return printResult(cmd, output, all, g)
+	return cli.Print(cmd, output, all, g)
 }
 
 func offsetText(offset int64) any {

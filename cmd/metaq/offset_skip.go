@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOffsetSkip() *cobra.Command {
@@ -16,18 +17,18 @@ func newOffsetSkip() *cobra.Command {
 		Long: "Sets the offsets of a consumer group in a topic to the end of its queues. Members that are connected go on from there;\n" +
 			"what they have fetched already they still consume.",
 		Example: "  metaq offset skip --group billing --topic orders --dry-run\n  metaq offset skip --group billing --topic orders --yes",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes, dryRun := addRemoteFlags(cmd), outputFlag(cmd), addOffsetFlags(cmd), yesFlag(cmd), dryRunFlag(cmd)
+	server, output, of, yes, dryRun := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
 		what := fmt.Sprintf("have group %s skip what it has not consumed of topic %s", of.whose(), of.topic)
-		if err := canConfirm(cmd, *yes || *dryRun, what); err != nil {
+		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			plan, err := c.PlanReset(ctx, of.whose(), of.topic, admin.Latest())
 			if err != nil {
 				return err

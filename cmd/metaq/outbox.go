@@ -10,12 +10,13 @@ import (
 
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/outbox/outboxfile"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newOutbox() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "outbox",
-		GroupID: groupCheck,
+		GroupID: cli.GroupCheck,
 		Short:   "Inspect the outbox file of a stopped application",
 		Long: "Looks into the file in which an application keeps messages that it could not send yet (Go package client/outbox/outboxfile).\n" +
 			"The application must not run: it has the file for itself.",
@@ -41,19 +42,19 @@ func newOutboxChange(use, short, did string, change func(s outbox.Store, ctx con
 		Short:   short,
 		Long:    short + ", by the numbers that `metaq outbox list` shows.",
 		Example: "  metaq outbox " + use + " ./outbox 17 18 --yes\n  metaq outbox " + use + " ./outbox --refused --yes",
-		Args:    arguments(cobra.MinimumNArgs(1)),
+		Args:    cli.Args(cobra.MinimumNArgs(1)),
 	}
-	yes := yesFlag(cmd)
+	yes := cli.YesFlag(cmd)
 	refused := cmd.Flags().Bool("refused", false, "all that no server takes, in place of numbers")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *refused == (len(args) > 1) {
-			return usagef("name messages by their numbers, or all that were refused with --refused")
+			return cli.Usagef("name messages by their numbers, or all that were refused with --refused")
 		}
 		seqs := make([]int64, 0, len(args))
 		for _, text := range args[1:] {
 			n, err := strconv.ParseInt(text, 10, 64)
 			if err != nil || n <= 0 {
-				return usagef("number %q: it is one that `metaq outbox list` shows", text)
+				return cli.Usagef("number %q: it is one that `metaq outbox list` shows", text)
 			}
 			seqs = append(seqs, n)
 		}
@@ -73,14 +74,14 @@ func newOutboxChange(use, short, did string, change func(s outbox.Store, ctx con
 				return err
 			}
 		}
-		if err := confirm(cmd, *yes, use+" "+fmt.Sprintf("%d messages of %s", len(seqs), args[0])); err != nil {
+		if err := cli.Confirm(cmd, *yes, use+" "+fmt.Sprintf("%d messages of %s", len(seqs), args[0])); err != nil {
 			return err
 		}
 		n, err := change(s, cmd.Context(), seqs...)
 		if err != nil {
 			return err
 		}
-		done(cmd, "%d messages %s", n, did)
+		cli.Done(cmd, "%d messages %s", n, did)
 		if n < len(seqs) {
 			return fmt.Errorf("%d messages are not in the file", len(seqs)-n)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/outbox/outboxfile"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // keptMessage is a message as `metaq outbox list` shows it.
@@ -30,14 +31,14 @@ func newOutboxList() *cobra.Command {
 		Use:     "list FILE",
 		Short:   "List unsent messages, oldest first",
 		Example: "  metaq outbox list ./outbox\n  metaq outbox list ./outbox --refused --output json",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	limit := cmd.Flags().IntP("limit", "l", 100, "so many at most")
 	refused := cmd.Flags().Bool("refused", false, "only those that no server takes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *limit < 1 {
-			return usagef("--limit must be 1 or more")
+			return cli.Usagef("--limit must be 1 or more")
 		}
 		s, err := outboxfile.OpenReadOnly(args[0])
 		if err != nil {
@@ -62,23 +63,23 @@ func newOutboxList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		done(cmd, "%d messages wait, %d were refused", stats.Waiting, stats.Refused)
-		if len(list) == 0 && *output == formatTable {
+		cli.Done(cmd, "%d messages wait, %d were refused", stats.Waiting, stats.Refused)
+		if len(list) == 0 && *output == cli.FormatTable {
 			return nil
 		}
-		return printResult(cmd, *output, list, keptGrid(list, time.Now()))
+		return cli.Print(cmd, *output, list, keptGrid(list, time.Now()))
 	}
 	return cmd
 }
 
-func keptGrid(list []keptMessage, now time.Time) grid {
-	g := grid{Header: []any{"NUMBER", "AGE", "TOPIC", "BYTES", "ATTEMPTS", "STATE", "ID", "KEYS", "PROBLEM"}}
+func keptGrid(list []keptMessage, now time.Time) cli.Grid {
+	g := cli.Grid{Header: []any{"NUMBER", "AGE", "TOPIC", "BYTES", "ATTEMPTS", "STATE", "ID", "KEYS", "PROBLEM"}}
 	for _, m := range list {
 		state := "waits"
 		if m.Refused {
 			state = "refused"
 		}
-		g.add(m.Number, age(m.Added.UnixMilli(), now), cmp.Or(m.Topic, "damaged"), m.Bytes, m.Attempts, state, m.ID, cmp.Or(strings.Join(m.Keys, " "), "-"),
+		g.Add(m.Number, age(m.Added.UnixMilli(), now), cmp.Or(m.Topic, "damaged"), m.Bytes, m.Attempts, state, m.ID, cmp.Or(strings.Join(m.Keys, " "), "-"),
 			cmp.Or(m.Problem, "-"))
 	}
 	return g

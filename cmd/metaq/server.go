@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
 )
@@ -79,14 +80,14 @@ func (f *settingsFlags) sources() daemon.Sources {
 func newServer() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "server",
-		GroupID: groupServe,
+		GroupID: cli.GroupServe,
 		Short:   "Run name server and broker",
 		Long: "Runs name server, broker and HTTP in one process, in the foreground.\n\n" +
 			"Settings come from defaults, --config files, METAQ_… environment variables and flags; a later source wins.\n" +
 			"SIGTERM and SIGINT stop it within 10 s, a second one at once; SIGHUP reads the configuration again.",
 		Example: "  metaq server --data ./data\n  metaq server --config broker.conf --durability async\n" +
 			"  metaq server --set max-message-bytes=1MiB --set retention-time=7d",
-		Args: arguments(cobra.NoArgs),
+		Args: cli.Args(cobra.NoArgs),
 	}
 	flags := addSettingsFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {

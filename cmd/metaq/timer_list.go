@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTimerList() *cobra.Command {
@@ -17,41 +18,41 @@ func newTimerList() *cobra.Command {
 		Long: "Lists messages that wait for their time, the next ones first: those with a delay level, those with a time, and retries.\n" +
 			"With --topic it looks through all of them, which takes its time when there are millions.",
 		Example: "  metaq timer list\n  metaq timer list --topic orders --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	topic := cmd.Flags().StringP("topic", "t", "", "only those for that `TOPIC`")
 	limit := cmd.Flags().IntP("limit", "l", 100, "so many of each broker")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *limit < 1 {
-			return usagef("--limit must be 1 or more")
+			return cli.Usagef("--limit must be 1 or more")
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			list, pending, err := c.Timers(ctx, *topic, *limit)
 			if err != nil {
 				return err
 			}
-			if len(list) == 0 && *output == formatTable {
-				done(cmd, "no message waits for its time")
+			if len(list) == 0 && *output == cli.FormatTable {
+				cli.Done(cmd, "no message waits for its time")
 				return nil
 			}
 			if len(list) < pending && *topic == "" {
-				done(cmd, "%d of %d messages that wait", len(list), pending)
+				cli.Done(cmd, "%d of %d messages that wait", len(list), pending)
 			}
 			if list == nil {
 				list = []admin.Timer{}
 			}
-			return printResult(cmd, *output, list, timerGrid(list, time.Now()))
+			return cli.Print(cmd, *output, list, timerGrid(list, time.Now()))
 		})
 	}
 	return cmd
 }
 
 // timerGrid has a row for each message.
-func timerGrid(list []admin.Timer, now time.Time) grid {
-	g := grid{Header: []any{"BROKER", "POSITION", "TOPIC", "DUE", "IN", "LEVEL", "SIZE", "ID", "KEYS"}}
+func timerGrid(list []admin.Timer, now time.Time) cli.Grid {
+	g := cli.Grid{Header: []any{"BROKER", "POSITION", "TOPIC", "DUE", "IN", "LEVEL", "SIZE", "ID", "KEYS"}}
 	for _, t := range list {
-		g.add(t.Broker, t.Position, cmp.Or(t.Topic, "unreadable"), moment(t.Due), until(t.Due, now), levelText(t.Level), t.Size, cmp.Or(t.ID, "-"), cmp.Or(t.Keys, "-"))
+		g.Add(t.Broker, t.Position, cmp.Or(t.Topic, "unreadable"), cli.Moment(t.Due), until(t.Due, now), levelText(t.Level), t.Size, cmp.Or(t.ID, "-"), cmp.Or(t.Keys, "-"))
 	}
 	return g
 }

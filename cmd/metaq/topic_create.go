@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -55,10 +56,10 @@ func (f *topicFlags) apply(c *admin.TopicConfig) error {
 		c.WriteQueues = f.write
 	}
 	if c.ReadQueues < 1 || c.WriteQueues < 1 {
-		return usagef("a topic has at least one queue to read and one to write")
+		return cli.Usagef("a topic has at least one queue to read and one to write")
 	}
 	if c.WriteQueues > c.ReadQueues && !f.force {
-		return usagef("%d queues are written and %d are read: what is in the others is not consumed; --force does it all the same", c.WriteQueues, c.ReadQueues)
+		return cli.Usagef("%d queues are written and %d are read: what is in the others is not consumed; --force does it all the same", c.WriteQueues, c.ReadQueues)
 	}
 	if flags.Changed("perm") {
 		perm, err := parsePerm(f.perm)
@@ -94,7 +95,7 @@ func parseAttributes(list []string) (map[string]string, error) {
 	for _, a := range list {
 		name, value, ok := strings.Cut(a, "=")
 		if !ok || name == "" {
-			return nil, usagef("attribute %q: it is NAME=VALUE", a)
+			return nil, cli.Usagef("attribute %q: it is NAME=VALUE", a)
 		}
 		attributes[name] = value
 	}
@@ -106,19 +107,19 @@ func newTopicCreate() *cobra.Command {
 		Use:     "create TOPIC",
 		Short:   "Create a topic",
 		Example: "  metaq topic create orders --queues 16\n  metaq topic create payments --queues 4 --attribute message.type=FIFO\n  metaq topic create orders --dedup unique-key --dedup-time 1h",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := addRemoteFlags(cmd), addTopicFlags(cmd)
+	server, flags := cli.RemoteFlags(cmd), addTopicFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if err := message.ValidTopic(name); err != nil {
-			return &usageError{err}
+			return cli.Usagef("%w", err)
 		}
 		config := admin.TopicConfig{Broker: flags.broker, ReadQueues: flags.queues, WriteQueues: flags.queues, Perm: admin.PermRead | admin.PermWrite}
 		if err := flags.apply(&config); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			switch t, err := c.Topic(ctx, name); {
 			case err == nil && (flags.broker == "" || hasBroker(t, flags.broker)):
 				return fmt.Errorf("topic %s exists already; `metaq topic update` changes it", name)
@@ -128,7 +129,7 @@ func newTopicCreate() *cobra.Command {
 			if err := c.PutTopic(ctx, name, config); err != nil {
 				return err
 			}
-			done(cmd, "topic %s created", name)
+			cli.Done(cmd, "topic %s created", name)
 			return nil
 		})
 	}

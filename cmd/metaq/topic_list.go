@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTopicList() *cobra.Command {
@@ -13,12 +14,12 @@ func newTopicList() *cobra.Command {
 		Use:     "list",
 		Short:   "List topics",
 		Example: "  metaq topic list\n  metaq topic list --all --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	all := cmd.Flags().Bool("all", false, "also topics of the servers, retry topics and dead letters")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			topics, err := c.Topics(ctx)
 			if err != nil {
 				return err
@@ -29,21 +30,21 @@ func newTopicList() *cobra.Command {
 					shown = append(shown, t)
 				}
 			}
-			return printResult(cmd, *output, shown, topicGrid(shown))
+			return cli.Print(cmd, *output, shown, topicGrid(shown))
 		})
 	}
 	return cmd
 }
 
 // topicGrid has a row for each topic on each broker.
-func topicGrid(topics []admin.Topic) grid {
-	g := grid{Header: []any{"TOPIC", "BROKER", "READ", "WRITE", "PERM", "KIND"}}
+func topicGrid(topics []admin.Topic) cli.Grid {
+	g := cli.Grid{Header: []any{"TOPIC", "BROKER", "READ", "WRITE", "PERM", "KIND"}}
 	for _, t := range topics {
 		for _, b := range t.Brokers {
-			g.add(t.Name, b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), topicKind(t, b))
+			g.Add(t.Name, b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), topicKind(t, b))
 		}
 		if len(t.Brokers) == 0 {
-			g.add(t.Name, "-", "-", "-", "-", topicKind(t, admin.TopicConfig{}))
+			g.Add(t.Name, "-", "-", "-", "-", topicKind(t, admin.TopicConfig{}))
 		}
 	}
 	return g

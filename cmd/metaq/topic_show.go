@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTopicShow() *cobra.Command {
@@ -16,20 +17,20 @@ func newTopicShow() *cobra.Command {
 		Use:     "show TOPIC",
 		Short:   "Show where a topic is and how it is configured",
 		Example: "  metaq topic show orders",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			t, err := c.Topic(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			g := grid{Header: []any{"BROKER", "READ", "WRITE", "PERM", "ORDERED", "MULTI TAG", "ATTRIBUTES"}}
+			g := cli.Grid{Header: []any{"BROKER", "READ", "WRITE", "PERM", "ORDERED", "MULTI TAG", "ATTRIBUTES"}}
 			for _, b := range t.Brokers {
-				g.add(b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), b.Order, b.MultiTag, attributesText(b.Attributes))
+				g.Add(b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), b.Order, b.MultiTag, attributesText(b.Attributes))
 			}
-			return printResult(cmd, *output, t, g)
+			return cli.Print(cmd, *output, t, g)
 		})
 	}
 	return cmd

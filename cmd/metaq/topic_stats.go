@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTopicStats() *cobra.Command {
@@ -13,23 +14,23 @@ func newTopicStats() *cobra.Command {
 		Use:     "stats TOPIC",
 		Short:   "Show what the queues of a topic hold",
 		Example: "  metaq topic stats orders",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			stats, err := c.TopicStats(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			g := grid{Header: []any{"BROKER", "QUEUE", "MIN", "MAX", "MESSAGES", "LAST"}}
+			g := cli.Grid{Header: []any{"BROKER", "QUEUE", "MIN", "MAX", "MESSAGES", "LAST"}}
 			total := int64(0)
 			for _, q := range stats {
-				g.add(q.Broker, q.ID, q.Min, q.Max, q.Max-q.Min, moment(q.Last))
+				g.Add(q.Broker, q.ID, q.Min, q.Max, q.Max-q.Min, cli.Moment(q.Last))
 				total += q.Max - q.Min
 			}
-			g.add("total", "", "", "", total, "")
-			return printResult(cmd, *output, stats, g)
+			g.Add("total", "", "", "", total, "")
+			return cli.Print(cmd, *output, stats, g)
 		})
 	}
 	return cmd

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTopicUpdate() *cobra.Command {
@@ -14,14 +15,14 @@ func newTopicUpdate() *cobra.Command {
 		Use:     "update TOPIC",
 		Short:   "Change the given options of a topic",
 		Example: "  metaq topic update orders --queues 32\n  metaq topic update orders --perm r --broker broker-a",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := addRemoteFlags(cmd), addTopicFlags(cmd)
+	server, flags := cli.RemoteFlags(cmd), addTopicFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := flags.apply(&admin.TopicConfig{ReadQueues: 1, WriteQueues: 1}); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			t, err := c.Topic(ctx, args[0])
 			if err != nil {
 				return err
@@ -46,7 +47,7 @@ func newTopicUpdate() *cobra.Command {
 			if changed == 0 {
 				return fmt.Errorf("topic %s on broker %s %w", t.Name, flags.broker, admin.ErrNotThere)
 			}
-			done(cmd, "topic %s updated", t.Name)
+			cli.Done(cmd, "topic %s updated", t.Name)
 			return nil
 		})
 	}
@@ -69,7 +70,7 @@ func warnUnread(ctx context.Context, cmd *cobra.Command, c *admin.Client, topic 
 		}
 	}
 	if n > 0 {
-		done(cmd, "note: %d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back", n, topic, to.Broker, read)
+		cli.Done(cmd, "note: %d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back", n, topic, to.Broker, read)
 	}
 	return nil
 }

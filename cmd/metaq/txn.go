@@ -7,12 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTxn() *cobra.Command {
-	cmd := parent(&cobra.Command{
+	cmd := cli.Parent(&cobra.Command{
 		Use:     "txn",
-		GroupID: groupAdmin,
+		GroupID: cli.GroupAdmin,
 		Short:   "List, show, commit and roll back open transactions",
 		Example: "  metaq txn list\n  metaq txn show 1048576\n  metaq txn commit 1048576 --yes",
 	})
@@ -29,7 +30,7 @@ func brokerFlag(cmd *cobra.Command) *string {
 func parsePosition(text, of string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return 0, usagef("position %q: it is a number that `metaq %s list` shows", text, of)
+		return 0, cli.Usagef("position %q: it is a number that `metaq %s list` shows", text, of)
 	}
 	return n, nil
 }
@@ -42,18 +43,18 @@ func endTxn(use, short, outcome string, commit bool) *cobra.Command {
 		Long: short + ", in place of its producer.\n" +
 			"The first decision counts: what the producer says later is refused.",
 		Example: "  metaq txn " + use + " 1048576 --yes",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, broker, yes := addRemoteFlags(cmd), brokerFlag(cmd), yesFlag(cmd)
+	server, broker, yes := cli.RemoteFlags(cmd), brokerFlag(cmd), cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		position, err := parsePosition(args[0], "txn")
 		if err != nil {
 			return err
 		}
-		if err := confirm(cmd, *yes, use+" the transaction at "+args[0]); err != nil {
+		if err := cli.Confirm(cmd, *yes, use+" the transaction at "+args[0]); err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			t, err := c.Transaction(ctx, *broker, position)
 			if err != nil {
 				return err
@@ -61,7 +62,7 @@ func endTxn(use, short, outcome string, commit bool) *cobra.Command {
 			if err := c.EndTransaction(ctx, t, commit); err != nil {
 				return err
 			}
-			done(cmd, "transaction at %d of %s %s", position, t.Broker, outcome)
+			cli.Done(cmd, "transaction at %d of %s %s", position, t.Broker, outcome)
 			return nil
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTxnList() *cobra.Command {
@@ -15,41 +16,41 @@ func newTxnList() *cobra.Command {
 		Use:     "list",
 		Short:   "List open transactions, oldest first",
 		Example: "  metaq txn list\n  metaq txn list --group payments --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	group := cmd.Flags().StringP("group", "g", "", "only those of that `GROUP` of producers")
 	limit := cmd.Flags().IntP("limit", "l", 100, "so many of each broker")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *limit < 1 {
-			return usagef("--limit must be 1 or more")
+			return cli.Usagef("--limit must be 1 or more")
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			list, open, err := c.Transactions(ctx, *group, *limit)
 			if err != nil {
 				return err
 			}
-			if len(list) == 0 && *output == formatTable {
-				done(cmd, "no open transactions")
+			if len(list) == 0 && *output == cli.FormatTable {
+				cli.Done(cmd, "no open transactions")
 				return nil
 			}
 			if len(list) < open && *group == "" {
-				done(cmd, "%d of %d open transactions", len(list), open)
+				cli.Done(cmd, "%d of %d open transactions", len(list), open)
 			}
 			if list == nil {
 				list = []admin.Transaction{}
 			}
-			return printResult(cmd, *output, list, txnGrid(list, time.Now()))
+			return cli.Print(cmd, *output, list, txnGrid(list, time.Now()))
 		})
 	}
 	return cmd
 }
 
 // txnGrid has a row for each transaction.
-func txnGrid(list []admin.Transaction, now time.Time) grid {
-	g := grid{Header: []any{"BROKER", "POSITION", "GROUP", "ONLINE", "TOPIC", "AGE", "CHECKS", "NEXT CHECK", "ID", "KEYS"}}
+func txnGrid(list []admin.Transaction, now time.Time) cli.Grid {
+	g := cli.Grid{Header: []any{"BROKER", "POSITION", "GROUP", "ONLINE", "TOPIC", "AGE", "CHECKS", "NEXT CHECK", "ID", "KEYS"}}
 	for _, t := range list {
-		g.add(t.Broker, t.Position, t.Group, t.Online, cmp.Or(t.Topic, "unreadable"), age(t.Stored, now), t.Checks, moment(t.NextCheck),
+		g.Add(t.Broker, t.Position, t.Group, t.Online, cmp.Or(t.Topic, "unreadable"), age(t.Stored, now), t.Checks, cli.Moment(t.NextCheck),
 			cmp.Or(t.ID, "-"), cmp.Or(t.Keys, "-"))
 	}
 	return g

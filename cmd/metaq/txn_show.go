@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 func newTxnShow() *cobra.Command {
@@ -14,15 +15,15 @@ func newTxnShow() *cobra.Command {
 		Use:     "show POSITION",
 		Short:   "Show an open transaction and its message",
 		Example: "  metaq txn show 1048576",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output, broker := addRemoteFlags(cmd), outputFlag(cmd), brokerFlag(cmd)
+	server, output, broker := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), brokerFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		position, err := parsePosition(args[0], "txn")
 		if err != nil {
 			return err
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			t, err := c.Transaction(ctx, *broker, position)
 			if err != nil {
 				return err
@@ -35,27 +36,27 @@ func newTxnShow() *cobra.Command {
 				admin.Transaction
 				Message shownMessage `json:"message"`
 			}{t, shownMessage{m}}
-			return printResult(cmd, *output, shown, txnDetails(&t, &m, time.Now()))
+			return cli.Print(cmd, *output, shown, txnDetails(&t, &m, time.Now()))
 		})
 	}
 	return cmd
 }
 
 // txnDetails has a row for everything that is known of a transaction.
-func txnDetails(t *admin.Transaction, m *admin.Message, now time.Time) grid {
-	g := grid{Header: []any{"FIELD", "VALUE"}}
-	g.add("broker", t.Broker)
-	g.add("position", t.Position)
-	g.add("group", t.Group)
-	g.add("producers online", t.Online)
-	g.add("age", age(t.Stored, now))
-	g.add("checks", t.Checks)
-	g.add("next check", moment(t.NextCheck))
+func txnDetails(t *admin.Transaction, m *admin.Message, now time.Time) cli.Grid {
+	g := cli.Grid{Header: []any{"FIELD", "VALUE"}}
+	g.Add("broker", t.Broker)
+	g.Add("position", t.Position)
+	g.Add("group", t.Group)
+	g.Add("producers online", t.Online)
+	g.Add("age", age(t.Stored, now))
+	g.Add("checks", t.Checks)
+	g.Add("next check", cli.Moment(t.NextCheck))
 	if t.Immunity != nil {
-		g.add("immunity", time.Duration(*t.Immunity)*time.Millisecond)
+		g.Add("immunity", time.Duration(*t.Immunity)*time.Millisecond)
 	}
-	g.add("for topic", t.Topic)
-	g.add("for queue", t.Queue)
+	g.Add("for topic", t.Topic)
+	g.Add("for queue", t.Queue)
 	rest := messageDetails(m)
 	g.Rows = append(g.Rows, rest.Rows[4:]...) // without where the half message lies
 	return g

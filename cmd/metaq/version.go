@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -32,21 +33,21 @@ func moduleVersion(info *debug.BuildInfo) string {
 func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "version",
-		GroupID: groupCheck,
+		GroupID: cli.GroupCheck,
 		Short:   "Print the version",
 		Example: "  metaq version\n  metaq version --output json",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *output == formatTable {
+		if *output == cli.FormatTable {
 			_, err := fmt.Fprintf(cmd.OutOrStdout(), "metaq %s (data format %d, %s, %s/%s)\n",
 				version, daemon.FormatVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		}
-		return printResult(cmd, *output, map[string]any{
+		return cli.Print(cmd, *output, map[string]any{
 			"version": version, "format": daemon.FormatVersion, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
-		}, grid{})
+		}, cli.Grid{})
 	}
 	return cmd
 }

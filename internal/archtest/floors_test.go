@@ -13,7 +13,7 @@ const module = "github.com/metaqio/metaq"
 type room struct {
 	path   string // below the module, whose own package is "."; "x/*" stands for each direct child of x, "x/..." for x and all below
 	floor  int    // a package imports lower floors only
-	step   int    // of the broker's packages, which share a floor: from 1; they import lower steps too
+	step   int    // of the broker's or the command's packages, which share a floor: from 1; they import lower steps too
 	onlyBy string // when set, the only folders whose packages may import this one, with spaces between
 }
 
@@ -96,7 +96,9 @@ var floors = []room{
 
 	{path: ".", floor: 8},
 	{path: "metaqtest", floor: 8},
-	{path: "cmd/*", floor: 8, onlyBy: "nobody"},
+	{path: "cmd/metaq/internal/cli", floor: 8, step: 1},
+	{path: "cmd/metaq/internal/*", floor: 8, step: 2},
+	{path: "cmd/*", floor: 8, step: 3, onlyBy: "nobody"},
 	{path: "test/...", floor: 9, onlyBy: "nobody"},
 	{path: "examples/*", floor: 9, onlyBy: "nobody"},
 }
@@ -135,8 +137,8 @@ var owners = []owner{
 	{module: "github.com/jackc/pgx/v5", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
 	{module: "github.com/go-sql-driver/mysql", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
 	{module: "modernc.org/sqlite", by: []string{"test/testdb", "examples/*"}, why: "which driver an application has is its choice"},
-	{module: "github.com/spf13", by: []string{"cmd/*"}, why: "flags belong to the program"},
-	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/*"}, why: "tables are how the program prints"},
+	{module: "github.com/spf13", by: []string{"cmd/..."}, why: "flags belong to the program"},
+	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/..."}, why: "tables are how the program prints"},
 	{module: "github.com/knadh/koanf", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
 	{
 		module: "github.com/magiconair/properties", by: []string{"internal/daemon", "internal/remotingdoor"},

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 )
@@ -23,7 +24,7 @@ type operatorFlags struct {
 
 func addOperatorFlags(cmd *cobra.Command) *operatorFlags {
 	f := &operatorFlags{}
-	cmd.Flags().StringVarP(&f.server, "server", "s", cmp.Or(os.Getenv(serverVariable), "127.0.0.1:9876"), "`ADDRESS` of any node; several are separated by ;")
+	cmd.Flags().StringVarP(&f.server, "server", "s", cmp.Or(os.Getenv(cli.ServerVariable), "127.0.0.1:9876"), "`ADDRESS` of any node; several are separated by ;")
 	cmd.Flags().StringVar(&f.secretFile, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "for the whole command")
 	return f

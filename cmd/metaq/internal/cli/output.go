@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"encoding/json"
@@ -13,47 +13,49 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
-// A format is the value of --output.
-type format string
+// A Format is the value of --output.
+type Format string
 
+// The values of --output.
 const (
-	formatTable format = "table"
-	formatJSON  format = "json"
+	FormatTable Format = "table"
+	FormatJSON  Format = "json"
 )
 
 // String, Set and Type implement pflag.Value.
-func (f *format) String() string { return string(*f) }
+func (f *Format) String() string { return string(*f) }
 
-func (f *format) Set(v string) error {
-	switch format(v) {
-	case formatTable, formatJSON:
-		*f = format(v)
+func (f *Format) Set(v string) error {
+	switch Format(v) {
+	case FormatTable, FormatJSON:
+		*f = Format(v)
 		return nil
 	}
 	return fmt.Errorf("it is table or json")
 }
 
-func (f *format) Type() string { return "table|json" }
+func (f *Format) Type() string { return "table|json" }
 
-// outputFlag gives a command --output.
-func outputFlag(cmd *cobra.Command) *format {
-	f := formatTable
+// OutputFlag gives a command --output.
+func OutputFlag(cmd *cobra.Command) *Format {
+	f := FormatTable
 	cmd.Flags().VarP(&f, "output", "o", "how results are printed: table or json")
 	return &f
 }
 
-// A grid is what a command prints as a table: one heading and one row of cells a line.
-type grid struct {
+// A Grid is what a command prints as a table: one heading and one row of cells a line.
+type Grid struct {
 	Header []any
 	Rows   [][]any
 }
 
-func (g *grid) add(cells ...any) { g.Rows = append(g.Rows, cells) }
+// Add appends a row.
+func (g *Grid) Add(cells ...any) { g.Rows = append(g.Rows, cells) }
 
-// printResult writes a command's result to stdout: value as indented JSON, or the grid as a table.
-func printResult(cmd *cobra.Command, f format, value any, g grid) error {
+// Print writes a command's result to stdout: value as indented JSON, or the grid as a table.
+func Print(cmd *cobra.Command, f Format, value any, g Grid) error {
 	w := cmd.OutOrStdout()
-	if f == formatJSON {
+	if f == FormatJSON {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
 		enc.SetEscapeHTML(false)
@@ -79,11 +81,16 @@ func printResult(cmd *cobra.Command, f format, value any, g grid) error {
 	return nil
 }
 
-// colour paints words on a terminal and leaves them alone elsewhere, and where NO_COLOR is set.
-func colour(w io.Writer, c text.Color, word string) string {
+// Colour paints words on a terminal and leaves them alone elsewhere, and where NO_COLOR is set.
+func Colour(w io.Writer, c text.Color, word string) string {
 	f, ok := w.(*os.File)
 	if _, no := os.LookupEnv("NO_COLOR"); no || !ok || !daemon.IsTerminal(f) {
 		return word
 	}
 	return text.Colors{c}.EscapeSeq() + word + text.Reset.EscapeSeq()
+}
+
+// Done says on stderr what a command that prints no data has done.
+func Done(cmd *cobra.Command, format string, args ...any) {
+	fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...)
 }

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
 // shownBroker is a broker and how it is.
@@ -16,37 +17,37 @@ type shownBroker struct {
 	Problem string            `json:"problem,omitempty"` // why there is none
 }
 
-func newClusterShow() *cobra.Command {
+func newShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "List brokers and their message rates",
 		Long: "Shows the brokers that a server knows. The exit code is 1 when one of them does not answer.\n" +
 			"With --output json all that a broker tells of itself is printed, by RocketMQ's names.",
 		Example: "  metaq cluster show\n  metaq cluster show --output json | jq '.[].runtime.commitLogMaxOffset'",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			brokers, err := c.Brokers(ctx)
 			if err != nil {
 				return err
 			}
-			g := grid{Header: []any{"CLUSTER", "BROKER", "ADDRESS", "VERSION", "IN/S", "OUT/S", "IN TODAY", "OUT TODAY"}}
+			g := cli.Grid{Header: []any{"CLUSTER", "BROKER", "ADDRESS", "VERSION", "IN/S", "OUT/S", "IN TODAY", "OUT TODAY"}}
 			list := []shownBroker{}
 			var failed error
 			for _, b := range brokers {
 				s := shownBroker{Broker: b}
 				if s.Runtime, err = c.Runtime(ctx, b.Addr); err != nil {
 					s.Problem = err.Error()
-					failed = &reportedError{what: s.Problem}
-					done(cmd, "broker %s: %v", b.Name, err)
+					failed = &cli.ReportedError{What: s.Problem}
+					cli.Done(cmd, "broker %s: %v", b.Name, err)
 				}
 				list = append(list, s)
-				g.add(b.Cluster, b.Name, b.Addr, orDash(s.Runtime["brokerVersionDesc"]), tenSeconds(s.Runtime["putTps"]),
-					tenSeconds(s.Runtime["getTransferredTps"]), orDash(s.Runtime["msgPutTotalTodayNow"]), orDash(s.Runtime["msgGetTotalTodayNow"]))
+				g.Add(b.Cluster, b.Name, b.Addr, cli.OrDash(s.Runtime["brokerVersionDesc"]), tenSeconds(s.Runtime["putTps"]),
+					tenSeconds(s.Runtime["getTransferredTps"]), cli.OrDash(s.Runtime["msgPutTotalTodayNow"]), cli.OrDash(s.Runtime["msgGetTotalTodayNow"]))
 			}
-			if err := printResult(cmd, *output, list, g); err != nil {
+			if err := cli.Print(cmd, *output, list, g); err != nil {
 				return err
 			}
 			return failed
@@ -61,12 +62,5 @@ func tenSeconds(rates string) string {
 	if whole, fraction, ok := strings.Cut(first, "."); ok && len(fraction) > 1 {
 		first = whole + "." + fraction[:1]
 	}
-	return orDash(first)
-}
-
-func orDash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
+	return cli.OrDash(first)
 }

@@ -1,4 +1,4 @@
-package main
+package clustercmd
 
 import (
 	"cmp"
@@ -10,9 +10,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-func newClusterConfig() *cobra.Command {
+func newConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [NAME=VALUE…]",
 		Short: "Show the settings of brokers, or change some while they run",
@@ -21,7 +22,7 @@ func newClusterConfig() *cobra.Command {
 			"What cannot be changed while a broker runs is refused.",
 		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config fileReservedTime=48\n  metaq cluster config fileReservedTime=unset",
 	}
-	server, output := addRemoteFlags(cmd), outputFlag(cmd)
+	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`")
 	sources := cmd.Flags().Bool("sources", false, "with --output json, list name, value and source of each setting")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -29,11 +30,11 @@ func newClusterConfig() *cobra.Command {
 		for _, a := range args {
 			k, v, ok := strings.Cut(a, "=")
 			if !ok || k == "" {
-				return usagef("setting %q: it is NAME=VALUE", a)
+				return cli.Usagef("setting %q: it is NAME=VALUE", a)
 			}
 			changes[k] = v
 		}
-		return server.run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			brokers, err := c.Brokers(ctx)
 			if err != nil {
 				return err
@@ -51,7 +52,7 @@ func newClusterConfig() *cobra.Command {
 				if err := c.SetConfig(ctx, b.Addr, changes); err != nil {
 					return fmt.Errorf("broker %s: %w", b.Name, err)
 				}
-				done(cmd, "settings of %s changed", b.Name)
+				cli.Done(cmd, "settings of %s changed", b.Name)
 			}
 			return nil
 		})
@@ -59,8 +60,8 @@ func newClusterConfig() *cobra.Command {
 	return cmd
 }
 
-func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, brokers []admin.Broker, output format, sources bool) error {
-	g := grid{Header: []any{"BROKER", "SETTING", "VALUE", "SOURCE"}}
+func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, brokers []admin.Broker, output cli.Format, sources bool) error {
+	g := cli.Grid{Header: []any{"BROKER", "SETTING", "VALUE", "SOURCE"}}
 	all := map[string]any{}
 	for _, b := range brokers {
 		list, err := c.Settings(ctx, b.Addr)
@@ -70,24 +71,11 @@ func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, broker
 		values := map[string]string{}
 		for _, s := range list {
 			values[s.Name] = s.Value
-			g.add(b.Name, s.Name, cmp.Or(s.Value, "-"), s.Source)
+			g.Add(b.Name, s.Name, cmp.Or(s.Value, "-"), s.Source)
 		}
 		if all[b.Name] = values; sources {
 			all[b.Name] = list
 		}
 	}
-	return printResult(cmd, output, all, g)
-}
-
-// firstSetting is a setting of the first broker; it is empty if that has none of the name.
-func firstSetting(ctx context.Context, c *admin.Client, name string) (admin.Setting, error) {
-	brokers, err := c.Brokers(ctx)
-	if err != nil {
-		return admin.Setting{}, err
-	}
-	list, err := c.Settings(ctx, brokers[0].Addr)
-	if i := slices.IndexFunc(list, func(s admin.Setting) bool { return s.Name == name }); i >= 0 {
-		return list[i], nil
-	}
-	return admin.Setting{}, err
+	return cli.Print(cmd, output, all, g)
 }

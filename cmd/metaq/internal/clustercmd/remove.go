@@ -1,31 +1,32 @@
-package main
+package clustercmd
 
 import (
 	"context"
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/cluster"
 )
 
-func newClusterRemove() *cobra.Command {
+func newRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Take a node out of the cluster",
 		Long: "Takes a node out of the cluster for good; it stops if it runs. A majority of the others has to be up.\n" +
 			"To add or replace a node, start it with --join and an empty data folder.",
 		Example: "  metaq cluster remove c:10911 --dry-run\n  metaq cluster remove c:10911 --yes",
-		Args:    arguments(cobra.ExactArgs(1)),
+		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	node, yes, dryRun := addOperatorFlags(cmd), yesFlag(cmd), cmd.Flags().Bool("dry-run", false, "only say what would be done")
+	node, yes, dryRun := addOperatorFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
+		if err := cli.Confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
 			return err
 		}
 		return node.run(cmd, func(ctx context.Context, o cluster.Operator, _ cluster.Status) error {
 			outcome, err := o.Remove(ctx, args[0], *dryRun)
 			if err == nil {
-				done(cmd, "%s", outcome)
+				cli.Done(cmd, "%s", outcome)
 			}
 			return err
 		})

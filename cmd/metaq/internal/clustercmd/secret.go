@@ -1,25 +1,26 @@
-package main
+package clustercmd
 
 import (
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/cluster"
 )
 
-func newClusterSecret() *cobra.Command {
+func newSecret() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "secret",
 		Short:   "Print a new cluster secret",
 		Long:    "Prints a random secret. Give the same one to every node, with --cluster-secret-file or METAQ_CLUSTER_SECRET.",
 		Example: "  metaq cluster secret > cluster.secret",
-		Args:    arguments(cobra.NoArgs),
+		Args:    cli.Args(cobra.NoArgs),
 	}
-	output := outputFlag(cmd)
+	output := cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *output == formatJSON {
-			return printResult(cmd, *output, map[string]string{"secret": cluster.NewSecret()}, grid{})
+		if *output == cli.FormatJSON {
+			return cli.Print(cmd, *output, map[string]string{"secret": cluster.NewSecret()}, cli.Grid{})
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), cluster.NewSecret())
 		return err

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"bufio"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/daemon"
+)
+
+// YesFlag gives a command that destroys something --yes.
+func YesFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().BoolP("yes", "y", false, "do it without asking")
+}
+
+// Confirm asks on a terminal whether to go on. Elsewhere --yes is needed: scripts say what they mean.
+func Confirm(cmd *cobra.Command, yes bool, what string) error {
+	if err := CanConfirm(cmd, yes, what); err != nil || yes {
+		return err
+	}
+	in := cmd.InOrStdin()
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", what)
+	answer, _ := bufio.NewReader(in).ReadString('\n') // an end without an answer is a no
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return &ReportedError{What: "not confirmed"}
+}
+
+// CanConfirm tells early that Confirm could not ask.
+func CanConfirm(cmd *cobra.Command, yes bool, what string) error {
+	in, ok := cmd.InOrStdin().(*os.File)
+	if !yes && (!ok || !daemon.IsTerminal(in)) {
+		return Usagef("%s: add --yes", what)
+	}
+	return nil
+}
+
+// DryRunFlag gives a command that changes something --dry-run.
+func DryRunFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("dry-run", false, "only say what would be done")
+}

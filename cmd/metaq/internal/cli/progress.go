@@ -1,0 +1,53 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/daemon"
+)
+
+// A StatusLine is a line on a terminal that is written over and over. Elsewhere it writes nothing.
+type StatusLine struct {
+	w     io.Writer
+	shown bool
+}
+
+// NewStatusLine writes to a command's stderr.
+func NewStatusLine(cmd *cobra.Command) *StatusLine {
+	w := cmd.ErrOrStderr()
+	if f, ok := w.(*os.File); ok && daemon.IsTerminal(f) {
+		return &StatusLine{w: w}
+	}
+	return &StatusLine{}
+}
+
+// Live tells whether anybody sees the line.
+func (l *StatusLine) Live() bool { return l.w != nil }
+
+// Set replaces the line.
+func (l *StatusLine) Set(format string, args ...any) {
+	if l.Live() {
+		fmt.Fprintf(l.w, "\r\x1b[K"+format, args...)
+		l.shown = true
+	}
+}
+
+// Clear takes the line away.
+func (l *StatusLine) Clear() {
+	if l.shown {
+		fmt.Fprint(l.w, "\r\x1b[K")
+		l.shown = false
+	}
+}
+
+// Bar draws how much is done, between 0 and 1.
+func Bar(share float64) string {
+	const width = 30
+	n := int(min(max(share, 0), 1) * width)
+	return "[" + strings.Repeat("█", n) + strings.Repeat("░", width-n) + "]"
+}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+)
+
+// permText names a permission as flags do.
+func permText(perm int32) string {
+	switch perm & (admin.PermRead | admin.PermWrite) {
+	case admin.PermRead | admin.PermWrite:
+		return "rw"
+	case admin.PermRead:
+		return "r"
+	case admin.PermWrite:
+		return "w"
+	}
+	return "-"
+}
+
+func parsePerm(text string) (int32, error) {
+	switch text {
+	case "rw", "wr", "6":
+		return admin.PermRead | admin.PermWrite, nil
+	case "r", "4":
+		return admin.PermRead, nil
+	case "w", "2":
+		return admin.PermWrite, nil
+	case "-", "0":
+		return 0, nil
+	}
+	return 0, cli.Usagef("permission %q: it is rw, r, w or -", text)
+}
+
+// parsePlace reads a place in queues: earliest, latest, an offset, or a time.
+func parsePlace(text string, now time.Time) (admin.Place, error) {
+	switch text {
+	case "earliest":
+		return admin.Earliest(), nil
+	case "latest":
+		return admin.Latest(), nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 && n < 1e11 {
+		return admin.AtOffset(n), nil
+	}
+	ms, err := cli.ParseMoment(text, now)
+	if err != nil {
+		return admin.Place{}, cli.Usagef("place %q: it is earliest, latest, an offset, a date like 2026-11-30T12:00, or how long ago like 90m", text)
+	}
+	return admin.AtTime(ms), nil
+}
