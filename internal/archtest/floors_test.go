@@ -67,6 +67,7 @@ var floors = []room{
 	{path: "internal/broker/pool", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/longpoll", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/store", floor: 5, step: 2},
+	{path: "internal/broker/records", floor: 5, step: 3},
 	{path: "internal/broker/registry", floor: 5, step: 3},
 	{path: "internal/broker/metrics", floor: 5, step: 3},
 	{path: "internal/broker/clients", floor: 5, step: 3},

@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pool"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/replies"
 	"github.com/metaqio/metaq/internal/broker/retention"
@@ -47,6 +48,17 @@ import (
 
 // Caller is who makes a request: every operation takes one.
 type Caller = clients.Caller
+
+// Role says what a caller may do.
+type Role = clients.UserRole
+
+// The roles, each of which includes those before it.
+const (
+	Viewer        = clients.Viewer
+	Developer     = clients.Developer
+	Operator      = clients.Operator
+	Administrator = clients.Administrator
+)
 
 // Config is what an operator can set, also while the broker runs.
 type Config = config.Config
@@ -81,6 +93,7 @@ type Broker struct {
 	Clients  *clients.Table
 	Meters   *metrics.Meters
 	Stats    *metrics.Stats
+	Records  *records.Store
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -164,6 +177,7 @@ func (b *Broker) assemble(o *Options) {
 	b.windows.SetAge(st.Ages.InWindow)
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
+	b.Records = records.New(st)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
@@ -243,7 +257,7 @@ func (b *Broker) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	duties := b.leaderDuties()
 	if b.replica != nil {
-		duties = []func(context.Context) error{b.follow}
+		duties = []func(context.Context) error{b.follow, b.Records.Follow}
 	}
 	for _, run := range append(duties, b.store.Shard.Run, b.store.Shard.Check, b.polls.Run, b.popping.Run, b.delays.Run, b.transactions.Run, b.retention.Run, b.tidy) {
 		g.Go(func() error { return run(ctx) })

@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/commitlog"
@@ -113,6 +114,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		case 8:
 			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
 			require.NoError(t, b.ChangeSettings(ctx, "", b.Settings(), map[setting.Key]string{{Scope: "kv/N", Name: name}: "", {Scope: "kv/N", Name: "last"}: name}))
+			require.NoError(t, b.Records.Write(ctx, records.Table[string](g).Put(name, g), records.Table[string]("G0").Delete(name)))
 			require.NoError(t, b.StoreOverrides(ctx, []entry.Override{{Name: g, Value: name}}))
 			require.NoError(t, b.store.Do(ctx, &entry.DeleteOffsets{Group: g, Topic: name}))
 			require.NoError(t, b.Admin(tester).Note(ctx, "test", name))

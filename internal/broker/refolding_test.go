@@ -25,6 +25,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/record"
 	"github.com/metaqio/metaq/internal/view/setting"
 	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/internal/view/topic"
@@ -52,7 +53,7 @@ func (r *refold) open(t *testing.T) {
 	require.NoError(t, err)
 	r.queues = queue.New(5000)
 	offsets := offset.New()
-	r.views = []shard.View{r.queues, topic.New(), group.New(), offsets, timer.New(), txn.New(), pop.New(offsets), setting.New(), owner.New(), override.New(), dedup.New(), r.queues.Records(), key.New(slog.New(slog.DiscardHandler))}
+	r.views = []shard.View{r.queues, topic.New(), group.New(), offsets, timer.New(), txn.New(), pop.New(offsets), setting.New(), owner.New(), override.New(), record.New(), dedup.New(), r.queues.Records(), key.New(slog.New(slog.DiscardHandler))}
 	have := map[string]bool{}
 	for _, v := range r.views {
 		have[path.Base(reflect.TypeOf(v).Elem().PkgPath())] = true

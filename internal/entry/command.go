@@ -42,6 +42,8 @@ const (
 	KindPutOverride    Kind = 60
 	KindDeleteOverride Kind = 61
 	KindDeleteOffsets  Kind = 62
+
+	KindPutRecord Kind = 70
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

@@ -44,6 +44,7 @@ func samples() []Command {
 		&HidePop{}, &HidePop{Group: "G", Topic: "T", Queue: 3, Offset: 8, Was: 1 << 41, Time: 1<<41 + 5, Invisible: 10_000},
 		&EndPops{}, &EndPops{Before: 1 << 41}, &EndPops{Back: 3600_000}, &PopMode{}, &PopMode{Group: "G", Topic: "T", Pop: true, Share: -1, Actor: "a"},
 		&PutOverride{}, &PutOverride{Override{Name: "n", Value: "v", Replaces: "r", Time: 1 << 41, Actor: "a"}}, &DeleteOverride{}, &DeleteOverride{Name: "n"},
+		&PutRecord{}, &PutRecord{Table: "t", Key: "k", Value: "{}"},
 		&DeleteOffsets{}, &DeleteOffsets{Group: "G", Topic: "T", Actor: "a"},
 		&OwnQueues{}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{0, 7, 65535, -1}, Client: "10.0.0.1@4711"}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{3}},
 		&Note{}, &Note{What: "put KV configuration", Detail: "N/k=v", Actor: "a"},
@@ -100,6 +101,7 @@ func TestAKindNamesTheFormatThatItNeeds(t *testing.T) {
 	}
 	require.Equal(t, []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 24, 32, 33, 34, 40, 41, 42, 43, 44, 45}, known)
 	require.Equal(t, 2, KindOwnQueues.Format())
+	require.Equal(t, 5, KindPutRecord.Format())
 	require.Equal(t, []int{3, 3, 3}, []int{KindPutOverride.Format(), KindDeleteOverride.Format(), KindDeleteOffsets.Format()})
 }
 

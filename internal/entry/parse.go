@@ -42,10 +42,12 @@ var kinds = map[Kind]struct {
 	KindPutOverride:    {"put override", func() Command { return new(PutOverride) }},
 	KindDeleteOverride: {"delete override", func() Command { return new(DeleteOverride) }},
 	KindDeleteOffsets:  {"delete offsets", func() Command { return new(DeleteOffsets) }},
+
+	KindPutRecord: {"put record", func() Command { return new(PutRecord) }},
 }
 
 // formats are the kinds that not every program knows, with the format of data folders that came with them.
-var formats = map[Kind]int{KindOwnQueues: 2, KindPutOverride: 3, KindDeleteOverride: 3, KindDeleteOffsets: 3}
+var formats = map[Kind]int{KindOwnQueues: 2, KindPutOverride: 3, KindDeleteOverride: 3, KindDeleteOffsets: 3, KindPutRecord: 5}
 
 // Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would
 // pass over it without a word.

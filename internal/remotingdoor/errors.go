@@ -33,6 +33,10 @@ var codes = [...]int32{
 	refusal.Unsupported:       protocol.RespRequestCodeNotSupported,
 	refusal.ReplyFailed:       protocol.RespSystemError,
 	refusal.ClientSilent:      protocol.RespConsumeMsgTimeout,
+	refusal.Unauthenticated:   protocol.RespNoPermission,
+	refusal.NotFound:          protocol.RespSystemError,
+	refusal.Conflict:          protocol.RespSystemError,
+	refusal.Throttled:         protocol.RespSystemBusy,
 	refusal.BadReceipt:        protocol.RespNoMessage,
 }
 

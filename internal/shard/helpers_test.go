@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/owner"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/record"
 	"github.com/metaqio/metaq/internal/view/setting"
 	"github.com/metaqio/metaq/internal/view/timer"
 	"github.com/metaqio/metaq/internal/view/topic"
@@ -48,6 +49,7 @@ type replica struct {
 	owners    *owner.View
 	overrides *override.View
 	settings  *setting.View
+	tables    *record.View
 	windows   *dedup.View
 	keys      *key.View // nil but in the simulation
 	failed    error
@@ -63,7 +65,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.queues.Records(), r.windows}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows}
 }
 
 type setup struct {
@@ -86,7 +88,7 @@ var logTo io.Writer = io.Discard
 
 func (s setup) open() (*replica, error) {
 	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
-	r.pops, r.settings = pop.New(r.offsets), setting.New()
+	r.pops, r.settings, r.tables = pop.New(r.offsets), setting.New(), record.New()
 	if s.segment == 0 {
 		s.segment = 1 << 20
 	}

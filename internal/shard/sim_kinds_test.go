@@ -73,6 +73,8 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.PutSetting{Scope: topic, Name: "name", Value: fmt.Sprint(rng.IntN(10))}
 	case entry.KindPutOverride:
 		return &entry.PutOverride{Override: entry.Override{Name: group, Value: topic}}
+	case entry.KindPutRecord:
+		return &entry.PutRecord{Table: topic, Key: group, Value: []string{"", "1", "2"}[rng.IntN(3)]}
 	case entry.KindDeleteOverride:
 		return &entry.DeleteOverride{Name: group}
 	case entry.KindDeleteOffsets:

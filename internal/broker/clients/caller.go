@@ -13,6 +13,8 @@ import (
 type Caller struct {
 	Protocol string         // by which it has come
 	User     string         // who it is known to be; "": anonymous
+	Role     UserRole       // what it may do
+	Token    string         // the ID of the API token by which it is known, if any
 	Addr     netip.AddrPort // where it is
 	Host     netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
 	Peer     Peer           // nil: the broker cannot speak to it first, so it can be no member of a group

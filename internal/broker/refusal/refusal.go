@@ -38,10 +38,15 @@ const (
 	ReplyFailed  // who asked did not get the reply
 	ClientSilent // a client did not answer what an administrator asked it
 	BadReceipt   // of a popped message: over, forged or another group's
+
+	Unauthenticated // no credentials, or wrong ones
+	NotFound        // a user, an application or another record
+	Conflict        // it exists already, or is in a state that does not allow this
+	Throttled       // too many attempts: try again later
 )
 
 // Reasons is the number of reasons.
-const Reasons = int(BadReceipt) + 1
+const Reasons = int(Throttled) + 1
 
 var reasonNames = [Reasons]string{
 	Internal: "internal", InvalidName: "invalid-name", TopicNotFound: "topic-not-found", TopicForbidden: "topic-forbidden",
@@ -50,6 +55,7 @@ var reasonNames = [Reasons]string{
 	BadExpression: "bad-expression", NoFilter: "no-filter", NoOffset: "no-offset", NotOnline: "not-online", NoMessage: "no-message", Busy: "busy",
 	Unavailable: "unavailable", NoTransaction: "no-transaction", IllegalOperation: "illegal-operation", NotLeading: "not-leading", Unsupported: "unsupported", ReplyFailed: "reply-failed",
 	ClientSilent: "client-silent", BadReceipt: "bad-receipt",
+	Unauthenticated: "unauthenticated", NotFound: "not-found", Conflict: "conflict", Throttled: "throttled",
 }
 
 // String is a short name, as metrics have it.
@@ -64,6 +70,8 @@ func (r Reason) String() string {
 type Error struct {
 	Reason Reason
 	Text   string
+	// For doors that can show more than a text, and all optional: the limit that was reached, the setting that changes it, what to do next.
+	Limit, Setting, Next string
 }
 
 func (e *Error) Error() string { return e.Text }
@@ -77,8 +85,8 @@ const Follower = "this node does not lead the shard"
 
 // Refusals of a replica. Clients know ErrNoLeader by its first words.
 var (
-	ErrFollower = &Error{Unavailable, Follower + ": nothing was changed"}
-	ErrNoLeader = &Error{Unavailable, "this node reaches no leader: it is cut off, or most nodes of the cluster are down. " +
+	ErrFollower = &Error{Reason: Unavailable, Text: Follower + ": nothing was changed"}
+	ErrNoLeader = &Error{Reason: Unavailable, Text: "this node reaches no leader: it is cut off, or most nodes of the cluster are down. " +
 		"Try another node, and see metaq cluster status"}
 )
 
@@ -89,17 +97,17 @@ func Of(err error) *Error {
 	}
 	switch {
 	case errors.Is(err, shard.ErrBusy):
-		return &Error{Busy, "[PC_SYNCHRONIZED]broker busy: " + err.Error()}
+		return &Error{Reason: Busy, Text: "[PC_SYNCHRONIZED]broker busy: " + err.Error()}
 	case errors.Is(err, shard.ErrFull) && errors.Is(err, syscall.EROFS):
-		return &Error{Unavailable, "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
+		return &Error{Reason: Unavailable, Text: "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
 	case errors.Is(err, shard.ErrFull):
-		return &Error{Unavailable, "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
+		return &Error{Reason: Unavailable, Text: "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
 	case errors.Is(err, shard.ErrStopped):
-		return &Error{Unavailable, "the broker is shutting down or has failed: " + err.Error()}
+		return &Error{Reason: Unavailable, Text: "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):
-		return &Error{Unavailable, Follower + ": " + err.Error()}
+		return &Error{Reason: Unavailable, Text: Follower + ": " + err.Error()}
 	case errors.Is(err, shard.ErrTooLarge):
-		return &Error{MessageIllegal, err.Error()}
+		return &Error{Reason: MessageIllegal, Text: err.Error()}
 	}
-	return &Error{Internal, err.Error()}
+	return &Error{Reason: Internal, Text: err.Error()}
 }

@@ -14,10 +14,10 @@ type raised struct {
 	mu     sync.Mutex // held by who raises it
 }
 
-// allow makes sure that no program opens the data folder that would pass over a command. It may block: commands of new kinds are written by do, not
+// Allow makes sure that no program opens the data folder that would pass over a command. It may block: commands of new kinds are written by do, not
 // by passes.
-func (s *Store) allow(c entry.Command) error {
-	format := int64(c.Kind().Format())
+func (s *Store) Allow(kind entry.Kind) error {
+	format := int64(kind.Format())
 	if format <= max(s.raised.format.Load(), 1) || s.opts.Raise == nil {
 		return nil
 	}
@@ -27,7 +27,7 @@ func (s *Store) allow(c entry.Command) error {
 		return nil
 	}
 	if err := s.opts.Raise(int(format)); err != nil {
-		return fmt.Errorf("raise the format of the data folder to %d, which its log needs to %v: %w", format, c.Kind(), err)
+		return fmt.Errorf("raise the format of the data folder to %d, which its log needs to %v: %w", format, kind, err)
 	}
 	s.raised.format.Store(format)
 	return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/view/group"
 	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/view/record"
 	"github.com/metaqio/metaq/internal/view/topic"
 )
 
@@ -48,6 +49,7 @@ type Store struct {
 	Groups   *group.View
 	Queues   *queue.View
 	Offsets  *offset.View
+	Records  *record.View
 	Clock    *clock.Clock
 	Ages     *clock.Ages
 	Log      *slog.Logger
@@ -64,13 +66,13 @@ type Store struct {
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
 func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s := &Store{
-		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets,
+		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets, Records: record.New(),
 		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, opts: o,
 	}
 	s.Configure(o.Config)
 	so := o.Shard
 	so.Now, so.Queues, so.Folded = s.Clock.Now, s.Queues, s.folded
-	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets}, so.Views, []shard.View{s.Queues.Records()})
+	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records}, so.Views, []shard.View{s.Queues.Records()})
 	sh, rec, err := shard.Open(so)
 	if err != nil {
 		return nil, rec, err
@@ -103,7 +105,7 @@ func (s *Store) Now() int64 { return s.Clock.Now() }
 func (s *Store) Do(ctx context.Context, commands ...entry.Command) error {
 	var batch shard.Batch
 	for _, c := range commands {
-		if err := s.allow(c); err != nil {
+		if err := s.Allow(c.Kind()); err != nil {
 			return err
 		}
 		batch.Command(c)

@@ -1,0 +1,138 @@
+package records
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
+)
+
+// MaxBytes bounds a record. It is half of what the smallest log takes in one entry.
+const MaxBytes = 64 << 10
+
+// ErrConflict says that a record did not have the expected version. Nothing was written.
+var ErrConflict = refusal.New(refusal.Conflict, "somebody else has changed this meanwhile: look at it again, and repeat the request")
+
+// Store is the records of a shard.
+type Store struct {
+	store *store.Store
+	// writing is taken from the comparison of versions until the write is folded or has failed. The log therefore needs no conditions, and
+	// means the same if a part of it is lost.
+	writing chan struct{}
+}
+
+// New gives the records of a store. There must be only one for each.
+func New(st *store.Store) *Store { return &Store{store: st, writing: make(chan struct{}, 1)} }
+
+// Now is the time by the broker's clock, in UTC.
+func (s *Store) Now() time.Time { return time.UnixMilli(s.store.Now()).UTC() }
+
+// Change sets or removes a record when it is written.
+type Change struct {
+	put    entry.PutRecord
+	expect *uint64
+	err    error
+}
+
+// If makes the write depend on the record's version; with 0 the record must not exist.
+func (c Change) If(version uint64) Change {
+	c.expect = &version
+	return c
+}
+
+func (c Change) size() int {
+	const framing = 16
+	return len(c.put.Table) + len(c.put.Key) + len(c.put.Value) + framing
+}
+
+func (c Change) check() error {
+	switch {
+	case c.err != nil:
+		return fmt.Errorf("encode record %q of %s: %w", c.put.Key, c.put.Table, c.err)
+	case c.put.Key == "":
+		return refusal.New(refusal.InvalidParameter, "a record of %s needs a name", c.put.Table)
+	case c.size() > MaxBytes:
+		return refusal.New(refusal.InvalidParameter, "a record of %s would have %d bytes, the limit is %d", c.put.Table, c.size(), MaxBytes)
+	}
+	return nil
+}
+
+// Write stores all changes or none, and waits until they can be read. Only the leader can. If ctx ends first, they may be stored all the same.
+func (s *Store) Write(ctx context.Context, changes ...Change) error {
+	if len(changes) == 0 {
+		return nil
+	}
+	for _, c := range changes {
+		if err := c.check(); err != nil {
+			return err
+		}
+	}
+	if err := s.store.Allow(entry.KindPutRecord); err != nil {
+		return err
+	}
+	select {
+	case s.writing <- struct{}{}:
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	tx := s.store.NewTx()
+	tx.Begin(&shard.Batch{Done: func(*shard.Batch) { <-s.writing }})
+	for _, c := range changes {
+		if c.expect != nil && *c.expect != s.version(&c.put) {
+			tx.Pause()
+			<-s.writing
+			return ErrConflict
+		}
+		tx.Batch.Command(&c.put)
+	}
+	tx.Durable = true
+	return tx.Commit(ctx)
+}
+
+// version is that of the record which a command would replace. REQUIRES: the state lock, shared.
+func (s *Store) version(put *entry.PutRecord) uint64 {
+	if r := s.store.Records.Table(put.Table).Get([]byte(put.Key)); r != nil {
+		return r.Version
+	}
+	return 0
+}
+
+// WriteAll stores any number of changes in order, in as many entries as they need. After an error the first ones may be stored.
+func (s *Store) WriteAll(ctx context.Context, changes ...Change) error {
+	from, size := 0, 0
+	for i, c := range changes {
+		if size += c.size(); size > MaxBytes {
+			if err := s.Write(ctx, changes[from:i]...); err != nil {
+				return err
+			}
+			from, size = i, c.size()
+		}
+	}
+	return s.Write(ctx, changes[from:]...)
+}
+
+// Follow raises the format of a replica's folder when the first record arrives from the leader, and returns then or when ctx ends.
+func (s *Store) Follow(ctx context.Context) error {
+	for {
+		changed := s.store.Records.Changed("")
+		s.store.Shard.RLock()
+		used := s.store.Records.Changes() > 0
+		s.store.Shard.RUnlock()
+		if used {
+			err := s.store.Allow(entry.KindPutRecord)
+			if err == nil {
+				return nil
+			}
+			s.store.Log.Warn("the data folder does not name its format yet; that is tried again with the next record", "error", err)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
