@@ -2,10 +2,12 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
@@ -50,14 +52,21 @@ func (n *Node) copyOnce(ctx context.Context, o shard.Options) error {
 		progress := func(bytes int64) {
 			n.opts.Throttled.Info("copying the leader's data", "leader", s.address, "bytes", bytes, "log_bytes", s.Applied-s.LogStart)
 		}
-		return within(ctx, c, func() error { return shard.ReadSnapshot(o, &transfer{conn: c, progress: progress}) })
+		to, err := shard.OpenCopy(o)
+		if err != nil {
+			return err
+		}
+		if err = within(ctx, c, func() error { return to.Receive(&transfer{conn: c, progress: progress}) }); err == nil {
+			err = to.Install()
+		}
+		return errors.Join(err, to.Close())
 	}
 	return errNoLeader
 }
 
 func (n *Node) serveSnapshot(from uint64, c net.Conn) {
 	defer c.Close()
-	if err := n.shard.Load().WriteSnapshot(n.life, &transfer{conn: c}); err != nil {
+	if err := n.shard.Load().WriteSnapshot(n.life, &transfer{conn: c}, commitlog.Span{}); err != nil {
 		m, _ := n.Member(from)
 		n.opts.Throttled.Warn("a new node has not got its copy", "node", m.Address, "error", err)
 	}

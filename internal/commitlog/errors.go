@@ -90,3 +90,8 @@ func isPassing(err error) bool {
 func isFull(err error) bool {
 	return err != nil && (vfs.IsNoSpaceError(err) || slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) }))
 }
+
+// Temporary says whether a write, to a log or to another file, may succeed when it is repeated later.
+func Temporary(err error) bool {
+	return errors.Is(err, ErrFull) || isFull(err) && !errors.Is(err, ErrFailed)
+}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -26,6 +27,21 @@ func Walk(dir string, fs vfs.FS, from message.Position, fn func(file string, f F
 		}
 	}
 	return nil
+}
+
+// Newest is the header of the last good entry of the log in a directory; zero if it has none. It changes nothing.
+func Newest(dir string, fs vfs.FS) (h Header, err error) {
+	v := &verifier{fs: fs}
+	if err := v.list(dir); err != nil {
+		return h, fmt.Errorf("read log %s: %w", dir, err)
+	}
+	for _, s := range slices.Backward(v.segs) {
+		err = v.walk(s, 0, func(_ string, f Frame) error { h = f.Header; return nil })
+		if err = errors.Join(err, s.release()); err != nil || h.Index != 0 {
+			break
+		}
+	}
+	return h, err
 }
 
 // walk goes through a segment.

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// Raft assumes that a replica keeps what it has confirmed. After a crash with durability async it may not have, and with its vote a leader could be elected
+// Raft assumes that a replica keeps what it has confirmed. After a power cut with durability async it may not have, and with its vote a leader could be elected
 // that lacks committed entries. Such a replica is in doubt until it has applied everything that a leader had after the loss. Meanwhile its vote counts
 // only if all voters agree, which they do on the most complete log that is left. A new replica begins in doubt too: it may be an old one that lost its disk.
 
@@ -40,6 +40,11 @@ func (n *Node) reviewDoubt() error {
 		n.doubt = doubt{}
 		n.opts.Logger.Info("this replica has caught up", "entry", n.st.applied)
 	}
+	if trusted := n.trustsCache(); trusted != n.bootNoted {
+		if err := n.store(func() error { return n.noteBoot(trusted) }); err != nil {
+			return err
+		}
+	}
 	r := n.replica
 	if r.unsure = n.unsure(); r.unsure == n.replica.unsure {
 		return nil
@@ -47,7 +52,7 @@ func (n *Node) reviewDoubt() error {
 	return n.saveReplica(r)
 }
 
-// unsure says whether a crash at this moment would leave the replica in doubt.
+// unsure says whether a power cut at this moment would leave the replica in doubt.
 func (n *Node) unsure() bool { return n.doubt.id != 0 || n.opts.Sync == nil }
 
 // countVote gives raft a vote or pre-vote for this node when it counts.

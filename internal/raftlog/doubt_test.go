@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -120,4 +121,22 @@ func (c *group) overwrite(i int, path string, at int64, b []byte) {
 	require.NoError(c.t, err)
 	require.NoError(c.t, f.Sync())
 	require.NoError(c.t, f.Close())
+}
+
+func TestAKilledProcessIsNoPowerCut(t *testing.T) {
+	c, last := confirmedByTwo(t)
+	kill := func(boot string) (inDoubt bool) {
+		c.disks[1] = c.disks[1].CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})
+		require.NoError(t, c.open(1, func(o *Options) { o.Boot = boot }))
+		return c.nodes[1].Status().InDoubt
+	}
+	require.True(t, kill("first"))
+	require.True(t, kill("first"), "it has not caught up")
+	c.run(5, c.nodes[:2])
+	require.False(t, kill("first"))
+	c.run(100, c.nodes[1:])
+	require.True(t, c.nodes[1].Leading())
+	require.Greater(t, c.nodes[2].st.applied, last)
+	require.True(t, kill("second"))
+	require.True(t, kill("first"))
 }

@@ -20,8 +20,11 @@ type received struct {
 	bytes []byte
 }
 
-// Step takes a message from another node. One that is refused changes nothing.
+// Step takes a message from another node. One that is refused changes nothing; [commitlog.ErrFull] says that there is no room for its entries.
 func (n *Node) Step(m Message) error {
+	if m.parsed {
+		n.lent = append(n.lent, m.lent...)
+	}
 	if err := n.keepFrames(m); err != nil {
 		return err
 	}
@@ -48,7 +51,11 @@ func (n *Node) keepFrames(m Message) error {
 		if f.Index != e.GetIndex() || f.Term != e.GetTerm() {
 			return fmt.Errorf("frame of entry %d term %d says entry %d term %d", e.GetIndex(), e.GetTerm(), f.Index, f.Term)
 		}
-		n.frames[entryID{f.Term, f.Index}] = received{describe(f.Header), m.Frames[i]}
+		d := describe(f.Header)
+		if err := n.ensureRoom(d.end()); err != nil {
+			return err
+		}
+		n.frames[entryID{f.Term, f.Index}] = received{d, m.Frames[i]}
 	}
 	return nil
 }
@@ -108,7 +115,7 @@ func (n *Node) send(m Message) {
 			return
 		}
 		err = n.apart(func() error {
-			frame, err := n.opts.Log.Read(nil, d.pos, int(d.size))
+			frame, err := n.opts.Log.Read(m.Buffer(int(d.size))[:0], d.pos, int(d.size))
 			m.Frames = append(m.Frames, frame)
 			return err
 		})
@@ -147,6 +154,15 @@ func (n *Node) match(follower uint64) (index uint64) {
 		}
 	})
 	return index
+}
+
+// Confirmed gives the newest entry that each other member has confirmed to this leader; 0 if it has not answered yet. Any goroutine.
+func (n *Node) Confirmed() map[uint64]uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	confirmed := map[uint64]uint64{}
+	n.eachFollower(func(id uint64, p tracker.Progress) { confirmed[id] = p.Match })
+	return confirmed
 }
 
 // promiseStep is how many bytes a follower that is behind may append for each sync.

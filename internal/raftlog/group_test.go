@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -26,7 +27,8 @@ type group struct {
 	drops    func(Message) bool
 	said     strings.Builder
 
-	syncs, reads atomic.Int64 // of all logs
+	full         [5]atomic.Pointer[errorfs.OpKind] // what a disk has no room for
+	syncs, reads atomic.Int64                      // of all logs
 }
 
 func newTrio(t *testing.T) *group { return (&group{t: t, founders: []uint64{1, 2, 3}}).found() }
@@ -50,6 +52,9 @@ func (c *group) add() {
 
 func (c *group) open(i int, change func(*Options)) error {
 	fs := errorfs.Wrap(c.disks[i], errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if full := c.full[i].Load(); full != nil && op.Kind == *full {
+			return syscall.ENOSPC
+		}
 		switch op.Kind {
 		case errorfs.OpFileSyncData:
 			c.syncs.Add(1)

@@ -18,6 +18,9 @@ type Message struct {
 	doubt   uint64  // of the sender, see doubt.id
 	ends    doubt   // from a leader: where that of the receiver ends
 	members entryID // in an election: the committed entry that made the sender's members
+
+	lent   []*[]byte // see Buffer
+	parsed bool      // so nobody else has it
 }
 
 // isVote says whether the message belongs to an election.

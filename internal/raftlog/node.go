@@ -51,6 +51,10 @@ type Options struct {
 	Base      Base
 	// Sync is called before entries count as stored; nil when the page cache is enough (durability async).
 	Sync func() error
+	// Boot is the same in two processes only if all that the first has written is still there, synced or not; "" when that is not known.
+	Boot string
+	// AwaitRoom, if set, pauses after a write that a full disk has refused, and says whether to try again.
+	AwaitRoom func(cause error) bool
 	// ElectionTicks is the shortest election timeout, in calls of Tick; 10 when zero.
 	ElectionTicks int
 	// NoCheckQuorum leaves out pre-vote and the leader's lease, for tests that decide by themselves who campaigns and when.
@@ -74,6 +78,9 @@ type Node struct {
 	frames map[entryID]received // since the last Pump
 	prop   *raftpb.Message      // of every proposal: raft copies its entry
 	fresh  bool                 // it has never had a network before
+
+	lent      []*[]byte // the memory of frames, see buffer.go
+	bootNoted bool      // see noteBoot
 
 	mu      sync.Mutex // guards the following; the holder gives it back while it waits for the disk, and reads without it what nobody else writes
 	rn      *raft.RawNode
@@ -214,7 +221,12 @@ func (n *Node) Close() (err error) {
 	defer n.mu.Unlock()
 	if r, log := n.replica, n.opts.Log; r.unsure && n.doubt.id == 0 && log.Err() == nil && log.Synced() == log.Tail() {
 		r.unsure = false
-		err = n.saveReplica(r)
+		if err = n.saveReplica(r); commitlog.Temporary(err) {
+			err = nil // the next start is in doubt
+		}
+	}
+	if n.bootNoted && n.opts.Log.Err() != nil { // the kernel may have dropped what it could not write
+		err = errors.Join(err, n.noteBoot(false))
 	}
 	return errors.Join(err, n.state.close())
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/message"
 )
 
 // Pump handles everything that is ready. An error is final for the node.
@@ -35,6 +36,7 @@ func (n *Node) Pump() error {
 		}
 	}
 	clear(n.frames)
+	n.lent = release(n.lent)
 	n.clock.pumping, n.clock.stalled = false, 0
 	return nil
 }
@@ -57,7 +59,7 @@ func (n *Node) handle(rd *raft.Ready) error {
 	if hs := rd.HardState; hs != nil {
 		n.term = hs.GetTerm()
 		if n.term != n.state.term || hs.GetVote() != n.state.vote {
-			if err := n.apart(func() error { return n.state.save(n.term, hs.GetVote()) }); err != nil {
+			if err := n.store(func() error { return n.state.save(n.term, hs.GetVote()) }); err != nil {
 				return err
 			}
 		}
@@ -67,7 +69,7 @@ func (n *Node) handle(rd *raft.Ready) error {
 	}
 	n.sendAll(rd.Messages, false) // followers work while the leader syncs
 	if len(rd.Entries) > 0 {
-		if err := n.apart(n.flush); err != nil {
+		if err := n.store(n.flush); err != nil {
 			return err
 		}
 	}
@@ -126,7 +128,7 @@ func (n *Node) append(entries []*raftpb.Entry) error {
 	if len(entries) > 0 && entries[0].GetIndex() <= n.st.last() {
 		pos, err := n.st.cut(entries[0].GetIndex())
 		if err == nil {
-			err = n.apart(func() error { return n.opts.Log.Truncate(pos) })
+			err = n.store(func() error { return n.opts.Log.Truncate(pos) })
 		}
 		if err != nil {
 			return fmt.Errorf("cut conflicting entries: %w", err)
@@ -164,7 +166,7 @@ func (n *Node) appendOne(e *raftpb.Entry) error {
 
 func (n *Node) appendFrame(f received) error {
 	log := n.opts.Log
-	err := n.apart(func() error {
+	err := n.store(func() error {
 		if err := log.AppendFrame(f.bytes); !errors.Is(err, commitlog.ErrUnwritten) {
 			return err
 		}
@@ -180,7 +182,12 @@ func (n *Node) appendFrame(f received) error {
 }
 
 func (n *Node) appendOwn(e *raftpb.Entry, kind byte, payload []byte) error {
-	buf, pos, err := n.opts.Log.Reserve(len(payload))
+	var buf []byte
+	var pos message.Position
+	err := n.store(func() (err error) {
+		buf, pos, err = n.opts.Log.Reserve(len(payload))
+		return err
+	})
 	if err != nil {
 		return err
 	}

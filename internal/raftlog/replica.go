@@ -48,12 +48,35 @@ func parseReplica(b []byte) (r replica, err error) {
 	return r, err
 }
 
-func (n *Node) replicaPath() string { return n.opts.StatePath + ".members" }
+// membersSuffix makes the file's path of that of term and vote.
+const membersSuffix = ".members"
+
+func (n *Node) replicaPath() string { return n.opts.StatePath + membersSuffix }
+
+func readFile(fs vfs.FS, path string) ([]byte, error) {
+	f, err := fs.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	b, err := io.ReadAll(f)
+	return b, errors.Join(err, f.Close())
+}
+
+func readReplica(fs vfs.FS, statePath string) (r replica, err error) {
+	b, err := readFile(fs, statePath+membersSuffix)
+	if err == nil {
+		r, err = parseReplica(b)
+	}
+	if err != nil {
+		return r, fmt.Errorf("read %s: %w", statePath+membersSuffix, err)
+	}
+	return r, nil
+}
 
 // loadReplica reads the file, if there is one, and changes nothing.
 func (n *Node) loadReplica() error {
 	path := n.replicaPath()
-	f, err := n.opts.FS.Open(path)
+	b, err := readFile(n.opts.FS, path)
 	if n.fresh = errors.Is(err, iofs.ErrNotExist); n.fresh {
 		n.replica = replica{id: n.opts.ID, members: Members{Voters: sorted(n.opts.Voters)}}
 		if n.alone() && len(n.opts.Voters) > 1 {
@@ -62,10 +85,6 @@ func (n *Node) loadReplica() error {
 		return n.replica.members.validate()
 	}
 	if err != nil {
-		return fmt.Errorf("open %s: %w", path, err)
-	}
-	b, err := io.ReadAll(f)
-	if err = errors.Join(err, f.Close()); err != nil {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	switch n.replica, err = parseReplica(b); {
@@ -89,19 +108,25 @@ func (n *Node) rejoin(cutFrames int) error {
 	case n.fresh:
 		n.doubt = newDoubt()
 		n.replica.since = n.st.last() // changes of members in a founder's log are those of an earlier cluster
-	case n.replica.unsure:
-		n.beginDoubt("it did not stop in order with durability async, or had not caught up")
+	case n.replica.unsure && !n.cacheSurvived():
+		n.beginDoubt("its machine did not stop in order with durability async, or it had not caught up")
 	case cutFrames > 0: // frames promise little while a follower is behind
 		n.beginDoubt("whole entries followed a bad one at the end of its log")
 	}
 	n.st.committed = max(n.st.committed, n.replica.since)
+	if err := n.noteBoot(n.trustsCache()); err != nil {
+		return err
+	}
+	if !n.fresh && n.replica.unsure == n.unsure() { // so it starts on a full disk
+		return syncName(n.opts.FS, n.replicaPath())
+	}
 	n.replica.unsure = n.unsure()
 	return n.replica.write(n.opts.FS, n.replicaPath())
 }
 
 // saveReplica replaces the file. REQUIRES: mu held.
 func (n *Node) saveReplica(r replica) error {
-	err := n.apart(func() error { return r.write(n.opts.FS, n.replicaPath()) })
+	err := n.store(func() error { return r.write(n.opts.FS, n.replicaPath()) })
 	if err == nil {
 		n.replica = r
 	}

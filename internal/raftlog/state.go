@@ -182,13 +182,18 @@ func CheckState(fs vfs.FS, path string) error {
 	if fs == nil {
 		fs = vfs.Default
 	}
+	_, err := readState(fs, path)
+	return err
+}
+
+func readState(fs vfs.FS, path string) (*state, error) {
 	f, err := fs.Open(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s := &state{file: f, path: path}
 	if err = s.read(); err == nil && s.damaged {
 		err = fmt.Errorf("%s: %w", path, ErrState)
 	}
-	return errors.Join(err, f.Close())
+	return s, errors.Join(err, f.Close())
 }

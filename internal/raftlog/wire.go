@@ -23,6 +23,19 @@ func (m *Message) IsHeartbeat() bool {
 	return m.raft.GetType() == raftpb.MsgHeartbeat || m.raft.GetType() == raftpb.MsgHeartbeatResp
 }
 
+// CanWait says that the message only tells a follower what is committed, as the next entries will too.
+func (m *Message) CanWait() bool {
+	return m.raft.GetType() == raftpb.MsgApp && len(m.Frames) == 0 && m.ends.id == 0
+}
+
+// Supersedes says that the message before this one, for the same replica, need not be sent.
+func (m *Message) Supersedes(before *Message) bool {
+	if m.raft.GetType() != before.raft.GetType() || m.raft.GetTerm() != before.raft.GetTerm() || m.raft.GetIndex() < before.raft.GetIndex() {
+		return false
+	}
+	return before.CanWait() || m.raft.GetType() == raftpb.MsgAppResp && !m.raft.GetReject() && !before.raft.GetReject() && before.doubt == 0
+}
+
 // AppendHeader encodes all but the frames: the numbers as varints, then raft's protobuf.
 func (m *Message) AppendHeader(dst []byte) ([]byte, error) {
 	for _, n := range m.numbers() {
@@ -33,7 +46,7 @@ func (m *Message) AppendHeader(dst []byte) ([]byte, error) {
 
 // ParseHeader decodes a message, whose Frames are as many as it has, and left to be filled. The error is [ErrMessage].
 func ParseHeader(b []byte) (Message, error) {
-	m := Message{raft: new(raftpb.Message)}
+	m := Message{raft: new(raftpb.Message), parsed: true}
 	for _, n := range m.numbers() {
 		size := 0
 		if *n, size = binary.Uvarint(b); size <= 0 {

@@ -12,6 +12,8 @@ import (
 var (
 	// ErrNewer says that the log has a command that this program does not know. Whoever passes over it has other views than the program that wrote it.
 	ErrNewer = errors.New("the log was written by a newer version of metaq")
+	// ErrOlderMember says that a command is not written because a node of the cluster could not read it.
+	ErrOlderMember = errors.New("a node of the cluster runs an older release")
 	// ErrUnreadable says that a command of a batch cannot be read: it has no effect, and the rest of the batch has.
 	ErrUnreadable = errors.New("command cannot be read")
 )
@@ -40,6 +42,12 @@ func (s *Shard) foldCommand(at At, c entry.Raw) error {
 	if len(views) == 0 && !c.Kind.Known() {
 		return fmt.Errorf("%w: its entry at position %d has a command of kind %d, which this version does not know. Nothing was changed; "+
 			"start the version that wrote it, or a later one", ErrNewer, at.Position, byte(c.Kind))
+	}
+	if s.opts.Raise != nil && c.Kind.Format() > s.raised {
+		if err := s.opts.Raise(c.Kind.Format()); err != nil {
+			return err
+		}
+		s.raised = c.Kind.Format()
 	}
 	for _, v := range views {
 		if err := v.FoldCommand(at, c); err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/raftlog"
 )
 
@@ -43,11 +44,23 @@ func (s *Shard) Receive(m raftlog.Message) {
 		return
 	}
 	s.do(func() {
-		if err := s.node.Step(m); err != nil {
+		if err := s.node.Step(m); errors.Is(err, commitlog.ErrFull) {
+			_ = s.noteFull(err, s.opts.SegmentBytes)
+		} else if err != nil {
 			s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
 		}
 	})
 }
+
+// pauseForRoom is [raftlog.Options.AwaitRoom]. It gives up when the shard stops.
+func (s *Shard) pauseForRoom(cause error) bool {
+	_ = s.noteFull(cause, 0)
+	time.Sleep(tickTime)
+	return s.Failure() == nil
+}
+
+// Confirmed is how far the other replicas are: see [raftlog.Node.Confirmed].
+func (s *Shard) Confirmed() map[uint64]uint64 { return s.node.Confirmed() }
 
 // Status is what this replica knows of the leader and the members. Any goroutine.
 func (s *Shard) Status() raftlog.Status { return s.node.Status() }

@@ -62,6 +62,10 @@ type Options struct {
 	Failed func(error)
 	// Send gives messages for other replicas to the network, from any goroutine; it must not block or call the shard. Nil: there are none.
 	Send func(raftlog.Message)
+	// Raise, if set, notes in the data folder that the log needs a format. It is called before such a command is folded: a leader has written it.
+	Raise func(format int) error
+	// Boot is as in [raftlog.Options]; on the machine's disk, the kernel tells it.
+	Boot string
 	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.
 	Manual bool
 	// ElectionTicks is the shortest election timeout; 10. With Manual, 0 means that there is none, nor pre-vote and check-quorum.
@@ -157,6 +161,7 @@ type Shard struct {
 	tailWake chan struct{} // wakes the tail's goroutine
 	slow     atomic.Bool   // syncs are slow: the tail is held by its goroutine
 
+	raised     int           // the format that Options.Raise was given last; belongs to the tail's holder
 	tail       tail          // belongs to the tail's holder
 	fetching   atomic.Int32  // batches that wait for records
 	resting    atomic.Bool   // everything is synced, and Run waits for wrote instead of its clock
@@ -269,12 +274,18 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	s.checkpoint.started = at.Position
 	s.applied.Store(int64(at.Position))
 	ro := raftlog.Options{
-		ID: o.ID, Voters: o.Voters, Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, "raft"),
+		ID: o.ID, Voters: o.Voters, Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
 		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks,
 	}
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline
+	}
+	if ro.Boot = o.Boot; o.Boot == "" && o.FS == vfs.Default && !s.alone() {
+		ro.Boot = bootOf(o.Dir)
+	}
+	if !s.alone() && !o.Manual {
+		ro.AwaitRoom = s.pauseForRoom
 	}
 	if o.Manual && o.ElectionTicks == 0 {
 		ro.ElectionTicks, ro.NoCheckQuorum = 1<<20, true

@@ -56,6 +56,7 @@ type Config struct {
 	ColdReads       int   // pulls that read the disk at a time
 	ColdBytesPerSec int64 // budget of reads that are not in memory; 0 = none
 	RetentionTime   time.Duration
+	FollowerWait    time.Duration                             // by which retention is put off for a replica that is behind
 	RetentionBytes  int64                                     // 0 = none
 	CompactionLag   time.Duration                             // age at which messages with a newer one of their key go, where a topic says so
 	DiskMaxUse      float64                                   // share of the disk above which the oldest segments go

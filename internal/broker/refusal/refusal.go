@@ -106,6 +106,8 @@ func Of(err error) *Error {
 		return &Error{Reason: Unavailable, Text: "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):
 		return &Error{Reason: Unavailable, Text: Follower + ": " + err.Error()}
+	case errors.Is(err, shard.ErrOlderMember):
+		return &Error{Reason: Unavailable, Text: err.Error()}
 	case errors.Is(err, shard.ErrTooLarge):
 		return &Error{Reason: MessageIllegal, Text: err.Error()}
 	}

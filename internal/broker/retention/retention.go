@@ -27,6 +27,9 @@ type retention struct {
 	dropped message.Position // segments may stay for a while after they were given up, because a view needs them
 	rest    int              // looks at the disk until its use says what was given up
 
+	laggards laggards
+	holds    bool // for one of them
+
 	jumped int64     // which jump of the clock the operator was told of
 	waited bool      // and that old messages wait for the clock
 	full   time.Time // and when, that others fill the disk
@@ -35,7 +38,7 @@ type retention struct {
 // runRetention gives up old segments and watches the disk, until ctx ends.
 func (s *Service) runRetention(ctx context.Context) error {
 	s.WatchDisk()
-	r := retention{s: s, trimmed: s.Trim()} // what was found before the last stop may not have been kept
+	r := retention{s: s, trimmed: s.Trim(), laggards: laggards{}} // what was found before the last stop may not have been kept
 	tick := time.NewTicker(s.store.Config().RetentionPeriod)
 	defer tick.Stop()
 	for {
@@ -59,8 +62,10 @@ func (r *retention) tend(ctx context.Context) {
 	before, why := s.expired(use)
 	if s.store.Replicated() {
 		if r.follow(); s.store.Term() == 0 {
+			clear(r.laggards)
 			return
 		}
+		before = r.awaitFollowers(before, use)
 	}
 	if why == whyFull && r.resting() {
 		return

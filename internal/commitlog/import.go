@@ -1,0 +1,153 @@
+package commitlog
+
+import (
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Importer makes the files of a log from exports of another one, and verifies every frame. A segment is verified and synced before the next is begun, so
+// after a break only the newest is in question.
+type Importer struct {
+	FS           vfs.FS
+	Dir          string
+	SegmentBytes int64
+
+	end      message.Position // of what was written
+	verified message.Position // end of the last good entry, or the start of the newest segment
+	scan     scanner          // its segment is the newest
+}
+
+// Resume says what earlier imports have left, and has the next one go on behind it.
+func (m *Importer) Resume() (has Span, err error) {
+	if err := makeDir(m.FS, m.Dir); err != nil {
+		return has, err
+	}
+	names, err := m.FS.List(m.Dir)
+	if err != nil || len(names) == 0 {
+		return has, err
+	}
+	first, _ := parseSegmentName(slices.Min(names))
+	newest, ok := parseSegmentName(slices.Max(names))
+	if !ok || int64(newest-first) != int64(len(names)-1)*m.SegmentBytes { // their removal was interrupted
+		return has, m.FS.RemoveAll(m.Dir)
+	}
+	s, err := m.open(newest)
+	if err != nil {
+		return has, err
+	}
+	m.scan.reset(s)
+	if _, err := m.verify(s.end()); err != nil {
+		return has, err
+	}
+	m.end = m.verified
+	rest, err := m.scan.lastData(int64(m.end - newest))
+	if err != nil {
+		return has, err
+	}
+	return Span{From: first, To: m.end}, zero(s.file.Load(), s, int64(m.end-newest), rest) // the next export may end before those bytes
+}
+
+// Import reads one export. Damage in it is a [*CorruptError].
+func (m *Importer) Import(from *gob.Decoder) error {
+	for p := (piece{}); ; p = (piece{Bytes: p.Bytes[:0]}) {
+		if err := from.Decode(&p); err != nil || len(p.Bytes) == 0 {
+			return err
+		}
+		if err := m.write(p); err != nil {
+			return err
+		}
+		if why, err := m.verify(m.end); err != nil {
+			return err
+		} else if why != "" {
+			return m.damage(why)
+		}
+	}
+}
+
+// Complete makes sure, after the last import, that the log ends with a whole entry.
+func (m *Importer) Complete() error {
+	if m.verified != m.end {
+		return m.damage("the frame's length exceeds the log")
+	}
+	return nil
+}
+
+func (m *Importer) damage(why string) error {
+	return &CorruptError{File: segmentName(m.scan.seg.start), Position: m.verified, Why: why}
+}
+
+func (m *Importer) write(p piece) error {
+	at := int64(p.Position) % m.SegmentBytes
+	if p.Position < 0 || at != 0 && p.Position != m.end || at+int64(len(p.Bytes)) > m.SegmentBytes {
+		return fmt.Errorf("%w: %d bytes at %d cannot follow %d", ErrPosition, len(p.Bytes), p.Position, m.end)
+	}
+	if at == 0 {
+		if err := m.beginSegment(p.Position); err != nil {
+			return err
+		}
+	}
+	m.end = p.Position + message.Position(len(p.Bytes))
+	_, err := m.scan.seg.file.Load().WriteAt(p.Bytes, at)
+	return err
+}
+
+// verify reads back the frames of the newest segment that end before a limit, and says what is wrong with the first bad one.
+func (m *Importer) verify(limit message.Position) (why string, err error) {
+	for m.scan.buf = nil; m.verified+HeaderSize <= limit; {
+		f, why, _, err := m.scan.frame(int64(m.verified - m.scan.seg.start))
+		switch {
+		case err == nil && f.Position == m.verified && f.end() > limit && f.end() <= m.scan.seg.end():
+			return "", nil // its rest is to come
+		case err != nil || why != "" || f.Kind == KindPad:
+			return why, err
+		}
+		m.verified = f.end()
+	}
+	return "", nil
+}
+
+func (m *Importer) beginSegment(start message.Position) error {
+	err := m.Close()
+	if err == nil && start != m.end { // the sender's log does not connect with what is here
+		err = m.FS.RemoveAll(m.Dir)
+	}
+	if err = errors.Join(err, makeDir(m.FS, m.Dir)); err != nil {
+		return err
+	}
+	_, err = m.open(start)
+	return err
+}
+
+// open makes a segment the newest, with its full size and a durable name.
+func (m *Importer) open(start message.Position) (*segment, error) {
+	s := newSegment(m.FS, m.Dir, start, m.SegmentBytes)
+	if err := s.openForWriting(); err != nil {
+		return nil, err
+	}
+	m.scan.seg, m.verified = s, start
+	f := s.file.Load()
+	info, err := f.Stat()
+	if err == nil && info.Size() < s.size {
+		_ = f.Preallocate(0, s.size) // not every file system can
+		_, err = f.WriteAt([]byte{0}, s.size-1)
+	}
+	return s, errors.Join(err, syncDir(m.FS, m.Dir))
+}
+
+// Close syncs and closes the newest segment. It may be called twice.
+func (m *Importer) Close() error {
+	s := m.scan.seg
+	if m.scan.seg = nil; s == nil {
+		return nil
+	}
+	if err := errors.Join(s.file.Load().Sync(), s.release()); err != nil {
+		return errors.Join(err, m.FS.Remove(s.path)) // it may read well and never reach the disk
+	}
+	return nil
+}

@@ -1,0 +1,27 @@
+package raftlog
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestASnapshotTakesBackNoVote(t *testing.T) {
+	c := newTrio(t)
+	fs := c.disks[1]
+	seed, err := c.nodes[0].Seed()
+	require.NoError(t, err)
+	require.NoError(t, c.nodes[1].state.save(5, 3))
+	for term, want := range map[uint64][2]uint64{4: {5, 3}, 5: {5, 3}, 6: {6, 0}} {
+		seed.Term = term
+		require.NoError(t, seed.Plant(fs, "new", "raft", 2))
+		s, err := readState(fs, "new")
+		require.NoError(t, err)
+		require.Equal(t, want, [2]uint64{s.term, s.vote})
+	}
+	c.overwrite(1, "raft", 0, []byte("damage"))
+	c.overwrite(1, "raft", slotSpacing, []byte("damage"))
+	require.ErrorIs(t, seed.Plant(fs, "new", "raft", 2), ErrState)
+	require.NoError(t, replica{id: 2, since: 9, members: seed.Members}.write(fs, "raft.members"))
+	require.ErrorIs(t, seed.Plant(fs, "new", "raft", 2), ErrBehind)
+}

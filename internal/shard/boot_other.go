@@ -1,0 +1,6 @@
+//go:build !linux
+
+package shard
+
+// bootOf is not known here, so every crash counts as a power cut.
+func bootOf(string) string { return "" }
