@@ -32,7 +32,7 @@ type result struct {
 	key               string
 }
 
-var errClosed = refusal.New(refusal.Unavailable, "the broker is shutting down")
+var errClosed = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.Stopping, Text: "the broker is shutting down"}
 
 // call serves a request and waits for its answer.
 func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, error) {

@@ -52,7 +52,11 @@ func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 		info.BrokerAddrTable[name] = data
 		info.ClusterAddrTable[b.cluster] = append(info.ClusterAddrTable[b.cluster], name)
 	}
-	return s.withBody(cmd, protocol.AppendJSON(nil, &info))
+	answer := s.withBody(cmd, protocol.AppendJSON(nil, &info))
+	if s.share != nil && local != "" {
+		answer.Ext.Set(protocol.FieldReplicated, s.local.Name)
+	}
+	return answer
 }
 
 // memberGroup answers 901.

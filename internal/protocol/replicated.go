@@ -1,9 +1,42 @@
 package protocol
 
-// What the nodes of a MetaQ cluster tell our own client. Others ignore it.
+import "strings"
+
+// What MetaQ tells our own client. Others ignore it.
 const (
-	// FieldReplicated, in the answer with a route, names a broker that moves to another address within seconds when its node fails.
+	// FieldReplicated, in the answer with a route or with all brokers, names those that move to another address within seconds when their node fails,
+	// with commas between them.
 	FieldReplicated = "metaqReplicated"
+	// FieldDetail tells refusals apart that have one code.
+	FieldDetail = "metaqDetail"
 	// RemarkNoLeader begins the remark of a node that cannot serve, and has changed nothing. Another one may.
 	RemarkNoLeader = "this node reaches no leader"
 )
+
+// Values of FieldDetail.
+const (
+	DetailNoLeader = "no-leader" // nothing was changed, and another node may serve
+	DetailStopping = "stopping"  // the request may have been carried out
+	DetailRecalled = "recalled"  // by an earlier request
+)
+
+// Detail is FieldDetail of an answer, or "". Older servers and RocketMQ's have only their remark to go by.
+func (c *Command) Detail() string {
+	switch detail, ok := c.Ext.Get(FieldDetail); {
+	case ok || c.Code != RespServiceNotAvailable:
+		return string(detail)
+	case strings.HasPrefix(c.Remark, RemarkNoLeader):
+		return DetailNoLeader
+	case strings.Contains(c.Remark, "shutting down"):
+		return DetailStopping
+	}
+	return ""
+}
+
+// Replicated lists the brokers in FieldReplicated of an answer.
+func (c *Command) Replicated() []string {
+	if names, _ := c.Ext.Get(FieldReplicated); len(names) > 0 {
+		return strings.Split(string(names), ",")
+	}
+	return nil
+}

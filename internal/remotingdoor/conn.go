@@ -118,14 +118,12 @@ func (c *conn) answerAfter(rest broker.Rest, cmd, a *protocol.Command) {
 
 // refuse answers a request that has not reached the broker.
 func (c *conn) refuse(cmd *protocol.Command, err error) {
-	c.answer(cmd, cmd.Reply(outcome(c.w.d.b.Refusal, err)))
+	c.answer(cmd, refusalOf(cmd, outcome(c.w.d.b.Refusal, err)))
 }
 
 // Refused implements broker.Conn.
-func (c *conn) Refused(to broker.Reply, why *refusal.Error) { c.fail(to, codes[why.Reason], why.Text) }
-
-func (c *conn) fail(to broker.Reply, code int32, remark string) {
-	a := response(to, code, remark)
+func (c *conn) Refused(to broker.Reply, why *refusal.Error) {
+	a := refusalOf(&protocol.Command{Opaque: to.ID, Encoding: encodingOf(to)}, why)
 	if conf := c.w.d.b.Config(); to.Tag&tagSend != 0 {
 		a.Ext.Set("MSG_REGION", conf.Region)
 		a.Ext.SetBool("TRACE_ON", conf.TraceOn)

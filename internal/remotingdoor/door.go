@@ -104,7 +104,9 @@ func (r *request) admin() *admin.Admin { return r.d.b.Admin(r.caller) }
 func (r *request) ok() *protocol.Command { return r.Reply(protocol.RespSuccess, "") }
 
 // fail is the answer of a request that did not.
-func (r *request) fail(err error) *protocol.Command { return r.Reply(outcome(r.d.b.Refusal, err)) }
+func (r *request) fail(err error) *protocol.Command {
+	return refusalOf(r.Command, outcome(r.d.b.Refusal, err))
+}
 
 // json is a successful answer with a body.
 func (r *request) json(body []byte) *protocol.Command {

@@ -40,11 +40,22 @@ var codes = [...]int32{
 	refusal.BadReceipt:        protocol.RespNoMessage,
 }
 
-// outcome is the code and the remark for an error that a client is about to be told, and that the broker has to count.
-func outcome(count func(error) *refusal.Error, err error) (code int32, remark string) {
+// details are the values of protocol.FieldDetail.
+var details = [...]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
+
+// outcome is the refusal for an error that a client is about to be told, and that the broker has to count.
+func outcome(count func(error) *refusal.Error, err error) *refusal.Error {
 	if errors.Is(err, protocol.ErrMalformed) { // the code is what RocketMQ's servers answer then
-		return protocol.RespSystemError, count(&refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}).Text
+		return &refusal.Error{Reason: refusal.Internal, Text: count(&refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}).Text}
 	}
-	why := count(err)
-	return codes[why.Reason], why.Text
+	return count(err)
+}
+
+// refusalOf is the answer that refuses a request.
+func refusalOf(request *protocol.Command, why *refusal.Error) *protocol.Command {
+	a := request.Reply(codes[why.Reason], why.Text)
+	if why.Detail != 0 {
+		a.Ext.Set(protocol.FieldDetail, details[why.Detail])
+	}
+	return a
 }

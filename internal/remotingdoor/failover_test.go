@@ -314,6 +314,8 @@ func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 			a := <-answer
 			require.EqualValues(t, protocol.RespServiceNotAvailable, a.Code)
 			require.True(t, strings.HasPrefix(a.Remark, protocol.RemarkNoLeader), a.Remark)
+			a.Remark = ""
+			require.Equal(t, protocol.DetailNoLeader, a.Detail())
 		}
 		require.ErrorIs(t, old.b.Ready(), refusal.ErrNoLeader)
 		<-time.After(3 * time.Second)

@@ -26,8 +26,7 @@ func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
 func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command) bool {
 	h := &w.send
 	if err := h.Decode(&c.Ext); err != nil {
-		code, remark := outcome(w.d.b.SendRefusal, err)
-		conn.fail(conn.reply(c, tagSend), code, remark)
+		conn.Refused(conn.reply(c, tagSend), outcome(w.d.b.SendRefusal, err))
 		return false
 	}
 	w.props = w.props[:0]

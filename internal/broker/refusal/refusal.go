@@ -72,7 +72,18 @@ type Error struct {
 	Text   string
 	// For doors that can show more than a text, and all optional: the limit that was reached, the setting that changes it, what to do next.
 	Limit, Setting, Next string
+	Detail               Detail
 }
+
+// A Detail tells refusals of one Reason apart, for clients that repeat requests. Most refusals have none.
+type Detail uint8
+
+// The details.
+const (
+	NoLeader Detail = iota + 1 // nothing was changed, and another node may serve
+	Stopping                   // the request may have been carried out
+	Recalled                   // by an earlier request
+)
 
 func (e *Error) Error() string { return e.Text }
 
@@ -83,10 +94,10 @@ func New(r Reason, format string, args ...any) error {
 // Follower is in the text of a refusal after which nothing was changed, and the leader may be asked instead.
 const Follower = "this node does not lead the shard"
 
-// Refusals of a replica. Clients know ErrNoLeader by its first words.
+// Refusals of a replica.
 var (
-	ErrFollower = &Error{Reason: Unavailable, Text: Follower + ": nothing was changed"}
-	ErrNoLeader = &Error{Reason: Unavailable, Text: "this node reaches no leader: it is cut off, or most nodes of the cluster are down. " +
+	ErrFollower = &Error{Reason: Unavailable, Detail: NoLeader, Text: Follower + ": nothing was changed"}
+	ErrNoLeader = &Error{Reason: Unavailable, Detail: NoLeader, Text: "this node reaches no leader: it is cut off, or most nodes of the cluster are down. " +
 		"Try another node, and see metaq cluster status"}
 )
 
@@ -103,9 +114,9 @@ func Of(err error) *Error {
 	case errors.Is(err, shard.ErrFull):
 		return &Error{Reason: Unavailable, Text: "the disk of the broker is full: nothing was stored; sends resume when there is room (disk-stop-use): " + err.Error()}
 	case errors.Is(err, shard.ErrStopped):
-		return &Error{Reason: Unavailable, Text: "the broker is shutting down or has failed: " + err.Error()}
+		return &Error{Reason: Unavailable, Detail: Stopping, Text: "the broker is shutting down or has failed: " + err.Error()}
 	case errors.Is(err, shard.ErrNotLeader), errors.Is(err, shard.ErrLost):
-		return &Error{Reason: Unavailable, Text: Follower + ": " + err.Error()}
+		return &Error{Reason: Unavailable, Detail: NoLeader, Text: Follower + ": " + err.Error()}
 	case errors.Is(err, shard.ErrOlderMember):
 		return &Error{Reason: Unavailable, Text: err.Error()}
 	case errors.Is(err, shard.ErrTooLarge):

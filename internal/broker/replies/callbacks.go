@@ -26,7 +26,7 @@ func (t *Callbacks) Go(conf *config.Config, size int, f func()) error {
 	defer t.mu.Unlock()
 	switch limit := replyLargest * conf.MaxMessageBytes; {
 	case t.closed:
-		return refusal.New(refusal.Unavailable, "the broker is shutting down")
+		return &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.Stopping, Text: "the broker is shutting down"}
 	case t.n >= conf.MaxReplies:
 		return refusal.New(refusal.Busy, "[OVERLOAD]system busy: %d replies are on their way, which is the limit (max-replies)", t.n)
 	case t.n > 0 && t.bytes+size > limit:

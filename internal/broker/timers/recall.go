@@ -43,7 +43,7 @@ func answer(list []*recall, err error) {
 	}
 }
 
-var errNoRecalls = &refusal.Error{Reason: refusal.NotLeading, Text: "recall failed, " + refusal.Follower}
+var errNoRecalls = &refusal.Error{Reason: refusal.NotLeading, Detail: refusal.NoLeader, Text: "recall failed, " + refusal.Follower}
 
 // errNotPending is what a recall finds that comes too late.
 var errNotPending = &refusal.Error{Reason: refusal.IllegalOperation, Text: "recall failed, the message is not pending any more"}
@@ -112,7 +112,7 @@ func (s *Service) recallAt(ctx context.Context, at timer.Place, actor string) er
 		return err
 	}
 	if at.Due > s.store.Now() {
-		return refusal.New(refusal.IllegalOperation, "recall failed, the message was recalled before")
+		return &refusal.Error{Reason: refusal.IllegalOperation, Detail: refusal.Recalled, Text: "recall failed, the message was recalled before"}
 	}
 	return refusal.New(refusal.IllegalOperation, "recall failed, it is too late: the message was due at %s, and has been delivered or recalled", time.UnixMilli(at.Due).UTC().Format(time.RFC3339Nano))
 }

@@ -117,7 +117,7 @@ func (s *Service) undecided(r *EndRequest) (o txn.Open, open bool, err error) {
 	return o, true, nil
 }
 
-var errFollower = &refusal.Error{Reason: refusal.NotLeading, Text: refusal.Follower + ", so it cannot end transactions"}
+var errFollower = &refusal.Error{Reason: refusal.NotLeading, Detail: refusal.NoLeader, Text: refusal.Follower + ", so it cannot end transactions"}
 
 // decided says what a decision is worth that comes when the transaction is not open any more: nil when it is the one that
 // was taken. REQUIRES: the state lock.
