@@ -70,12 +70,12 @@ func (m *Importer) Import(from *gob.Decoder) error {
 	}
 }
 
-// Complete makes sure, after the last import, that the log ends with a whole entry.
-func (m *Importer) Complete() error {
+// Complete makes sure, after the last import, that the log ends with a whole entry, and says where.
+func (m *Importer) Complete() (message.Position, error) {
 	if m.verified != m.end {
-		return m.damage("the frame's length exceeds the log")
+		return 0, m.damage("the frame's length exceeds the log")
 	}
-	return nil
+	return m.end, nil
 }
 
 func (m *Importer) damage(why string) error {

@@ -125,5 +125,10 @@ func (n *Node) answerHeartbeat(m Message) error {
 	answer := n.message(raftpb.MsgHeartbeatResp, m.From())
 	answer.Index = new(n.st.applied)
 	n.send(Message{raft: answer})
+	if n.doubt.id == 0 && n.st.applied > beat.GetIndex() { // after a snapshot the leader has nothing to send that would make it ask
+		confirmation := n.message(raftpb.MsgAppResp, m.From())
+		confirmation.Index = answer.Index
+		n.send(Message{raft: confirmation})
+	}
 	return nil
 }

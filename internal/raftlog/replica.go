@@ -100,7 +100,10 @@ func (n *Node) loadReplica() error {
 
 // rejoin decides whether the node begins in doubt, and notes that before it confirms anything. cutFrames are the whole ones that recovery has removed.
 func (n *Node) rejoin(cutFrames int) error {
+	stored := n.replica
 	switch {
+	case n.replica.since == seceded:
+		n.replica.since = n.st.last()
 	case n.replica.since > n.st.last():
 		return fmt.Errorf("%w: its log ends at entry %d, and had entry %d on the disk; replace it by a new one", ErrReplica, n.st.last(), n.replica.since)
 	case n.fresh && n.st.last() > 0 && (len(n.opts.Voters) > 1 || n.opts.Voters[0] != n.opts.ID):
@@ -117,7 +120,7 @@ func (n *Node) rejoin(cutFrames int) error {
 	if err := n.noteBoot(n.trustsCache()); err != nil {
 		return err
 	}
-	if !n.fresh && n.replica.unsure == n.unsure() { // so it starts on a full disk
+	if !n.fresh && stored.since == n.replica.since && stored.unsure == n.unsure() { // so it starts on a full disk
 		return syncName(n.opts.FS, n.replicaPath())
 	}
 	n.replica.unsure = n.unsure()

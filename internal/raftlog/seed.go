@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
+	"math"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -26,10 +27,12 @@ func (n *Node) Seed() (Seed, error) {
 	return Seed{n.term, n.replica.since, n.replica.members}, nil
 }
 
-// Plant writes the files of a replica, which starts in doubt. If it had a life before, with its state at formerPath, neither its term, its vote nor its
-// members go back.
-func (s Seed) Plant(fs vfs.FS, statePath, formerPath string, id uint64) error {
-	if r, err := readReplica(fs, formerPath); err == nil && r.since > s.Since {
+// Plant writes the files of a replica. If it had a life before, with its state at formerPath, neither its term, its vote nor its members go back. It
+// starts in doubt, unless it was not then and the copy covers the log that it had.
+func (s Seed) Plant(fs vfs.FS, statePath, formerPath string, id uint64, covers bool) error {
+	r, err := readReplica(fs, formerPath)
+	unsure := err != nil || r.unsure || !covers
+	if r.since > s.Since {
 		return ErrBehind
 	}
 	term, vote := s.Term, uint64(0)
@@ -47,7 +50,7 @@ func (s Seed) Plant(fs vfs.FS, statePath, formerPath string, id uint64) error {
 	if err := errors.Join(st.save(term, vote), st.close()); err != nil {
 		return err
 	}
-	return replica{id: id, unsure: true, since: s.Since, members: s.Members}.write(fs, statePath+membersSuffix)
+	return replica{id: id, unsure: unsure, since: s.Since, members: s.Members}.write(fs, statePath+membersSuffix)
 }
 
 // ReadStatus gives the members of a replica that is closed, and whether it may have lost entries that it confirmed. It changes nothing.
@@ -56,10 +59,10 @@ func ReadStatus(fs vfs.FS, statePath string) (Status, error) {
 	return Status{Members: r.members, InDoubt: r.unsure}, err
 }
 
-// Secede has a replica that is closed forget its members. It can then be opened alone or as a sole founder, and all of its log counts.
-func Secede(fs vfs.FS, statePath string) error {
-	if err := fs.Remove(statePath + membersSuffix); err != nil && !errors.Is(err, iofs.ErrNotExist) {
-		return err
-	}
-	return syncName(fs, statePath)
+// seceded stands for the last entry in replica.since, until recovery has found that.
+const seceded = math.MaxUint64
+
+// Secede makes a replica that is closed the only member, with an id. All of its log counts then.
+func Secede(fs vfs.FS, statePath string, id uint64) error {
+	return replica{id: id, since: seceded, members: Members{Voters: []uint64{id}}}.write(fs, statePath+membersSuffix)
 }

@@ -4,6 +4,7 @@ import (
 	"compress/gzip"
 	"encoding/gob"
 	"errors"
+	"fmt"
 	"io"
 	iofs "io/fs"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/kv"
 	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -20,6 +22,8 @@ const (
 	copySuffix, oldSuffix = "+copy", "+old"
 	// stateName is the file of term and vote. The names of raft's other files begin with it.
 	stateName = "raft"
+	// endName says where the log of a discarded replica ended.
+	endName = stateName + ".end"
 )
 
 // Copy is one attempt to receive a snapshot: OpenCopy, Receive, Install, Close. The shard's folder appears whole or not at all.
@@ -59,7 +63,8 @@ func (c *Copy) Receive(r io.Reader) error {
 		}
 	}
 	var seed raftlog.Seed
-	if err := errors.Join(c.log.Complete(), c.log.Close(), from.Decode(&seed)); err != nil {
+	end, err := c.log.Complete()
+	if err := errors.Join(err, c.log.Close(), from.Decode(&seed)); err != nil {
 		return err
 	}
 	store, err := kv.Open(fs, fs.PathJoin(c.dir, viewsName), c.opts.Log)
@@ -73,7 +78,8 @@ func (c *Copy) Receive(r io.Reader) error {
 	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
 		return err
 	}
-	return seed.Plant(fs, fs.PathJoin(c.dir, stateName), fs.PathJoin(c.opts.Dir+oldSuffix, stateName), c.opts.ID)
+	old := c.opts.Dir + oldSuffix
+	return seed.Plant(fs, fs.PathJoin(c.dir, stateName), fs.PathJoin(old, stateName), c.opts.ID, endedBy(fs, old, end))
 }
 
 // Install makes what was received the shard's folder.
@@ -101,10 +107,32 @@ func Discard(o Options) error {
 		if err := renameFolder(fs, o.Dir, old); err != nil {
 			return err
 		}
+		if h, err := commitlog.Newest(fs.PathJoin(old, "log"), fs); err == nil {
+			defer noteEnd(fs, old, h.Position+message.Position(h.Size)) // when there is room
+		}
 	} else if !errors.Is(err, iofs.ErrNotExist) {
 		return err
 	}
 	return errors.Join(keepOnly(fs, old, stateName), fs.RemoveAll(o.Dir), fs.RemoveAll(o.Dir+copySuffix))
+}
+
+// noteEnd writes down where a discarded log ended. If that is lost, the copy merely begins in doubt.
+func noteEnd(fs vfs.FS, old string, end message.Position) {
+	if f, err := fs.Create(fs.PathJoin(old, endName), vfs.WriteCategoryUnspecified); err == nil {
+		fmt.Fprintf(f, "%d.", int64(end))
+		_ = errors.Join(f.Sync(), f.Close(), syncFolder(fs, old))
+	}
+}
+
+// endedBy says that a discarded log is known to have had nothing behind a position.
+func endedBy(fs vfs.FS, old string, pos message.Position) bool {
+	f, err := fs.Open(fs.PathJoin(old, endName))
+	if err != nil {
+		return false
+	}
+	var end int64
+	_, err = fmt.Fscanf(f, "%d.", &end)
+	return errors.Join(err, f.Close()) == nil && end <= int64(pos)
 }
 
 // Discarded says that a replica needs a copy before it is opened, be it a founder.
@@ -115,7 +143,7 @@ func Discarded(o Options) bool {
 	return errors.Is(now, iofs.ErrNotExist) && !errors.Is(old, iofs.ErrNotExist)
 }
 
-// Inspect gives the newest entry and the members of a replica that is closed. It changes nothing. After [Secede] there are no members.
+// Inspect gives the newest entry and the members of a replica that is closed. It changes nothing.
 func Inspect(o Options) (commitlog.Header, raftlog.Status, error) {
 	o.ensureDefaults()
 	status, _ := raftlog.ReadStatus(o.FS, o.FS.PathJoin(o.Dir, stateName)) // the log is worth saving without
@@ -123,11 +151,14 @@ func Inspect(o Options) (commitlog.Header, raftlog.Status, error) {
 	return newest, status, err
 }
 
-// Secede takes a replica that is closed out of its cluster: see [raftlog.Secede]. What it has of a copy is deleted.
+// Secede makes a replica that is closed, if there is one, the only member: see [raftlog.Secede]. What is left of copies is deleted.
 func Secede(o Options) error {
 	o.ensureDefaults()
-	if err := raftlog.Secede(o.FS, o.FS.PathJoin(o.Dir, stateName)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
-		return err
+	state := o.FS.PathJoin(o.Dir, stateName)
+	if _, err := o.FS.Stat(state); !errors.Is(err, iofs.ErrNotExist) {
+		if err := raftlog.Secede(o.FS, state, o.ID); err != nil {
+			return err
+		}
 	}
 	return errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix))
 }

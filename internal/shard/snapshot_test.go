@@ -160,7 +160,7 @@ func TestDamageIsNotCopied(t *testing.T) {
 func TestAReplicaKeepsItsTermWheneverThePowerFailsInASnapshot(t *testing.T) {
 	r, mem := original(t, vfs.NewMem()), vfs.NewCrashableMem()
 	require.NoError(t, receive(copyOn(mem), r.rest(t, mem)))
-	require.NoError(t, raftlog.Seed{Term: 9, Members: r.Status().Members}.Plant(mem, "shard/raft", "none", 2))
+	require.NoError(t, raftlog.Seed{Term: 9, Members: r.Status().Members}.Plant(mem, "shard/raft", "none", 2, false))
 	var mu sync.Mutex
 	var crashes []*vfs.MemFS
 	rng := rand.New(rand.NewPCG(1, 2))
