@@ -78,6 +78,7 @@ var floors = []room{
 	{path: "internal/broker/pulling", floor: 5, step: 4},
 	{path: "internal/broker/retention", floor: 5, step: 4, onlyBy: "internal/broker"},
 	{path: "internal/broker/retries", floor: 5, step: 5},
+	{path: "internal/broker/sampling", floor: 5, step: 5},
 	{path: "internal/broker/replies", floor: 5, step: 5},
 	{path: "internal/broker/timers", floor: 5, step: 5},
 	{path: "internal/broker/transactions", floor: 5, step: 5},

@@ -26,6 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/replies"
 	"github.com/metaqio/metaq/internal/broker/retention"
 	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/sampling"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -93,6 +94,7 @@ type Broker struct {
 	Clients  *clients.Table
 	Meters   *metrics.Meters
 	Stats    *metrics.Stats
+	Sampler  *sampling.Sampler
 	Records  *records.Store
 
 	store        *store.Store
@@ -188,6 +190,7 @@ func (b *Broker) assemble(o *Options) {
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
 	b.retention = retention.New(st, reg, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
+	b.Sampler = sampling.New(sampling.Sources{Store: st, Clients: b.Clients, Meters: m, Pulling: b.pulling, Pops: b.pops, Scheduled: b.scheduled})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping,
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows,

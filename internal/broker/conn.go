@@ -65,8 +65,10 @@ func (b *Broker) Refusal(err error) *refusal.Error {
 
 // SendRefusal is Refusal for a send.
 func (b *Broker) SendRefusal(err error) *refusal.Error {
+	why := b.Refusal(err)
+	b.Stats.LastRefused.Store(why)
 	b.Stats.Refused.Add(1)
-	return b.Refusal(err)
+	return why
 }
 
 // refuse answers with a refusal, if an answer is wanted.

@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pool"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/sample"
 )
 
 // Gauges are what a broker has at one moment.
@@ -20,8 +21,9 @@ type Gauges struct {
 	TimerNext    time.Time     // when the first of them is due; zero when there is none, or another node delivers them
 	TimerOverdue time.Duration // how long the first of them is late; 0 when none is
 
-	Transactions   int           // that nobody has decided
-	TransactionAge time.Duration // of the oldest of them; 0 when there is none
+	Transactions     int           // that nobody has decided
+	TransactionAge   time.Duration // of the oldest of them; 0 when there is none
+	TransactionGroup string        // that it belongs to
 
 	Dedup, DedupBytes, DedupLimit int // messages in the windows of topics that store once, their memory, and how many there may be
 
@@ -43,7 +45,7 @@ func (b *Broker) Gauges() Gauges {
 	}
 	g.Transactions, g.Popped = b.txns.Len(), b.pops.Len()
 	if o, ok := b.txns.Oldest(); ok {
-		g.TransactionAge = time.Duration(max(now-o.Stored, 0)) * time.Millisecond
+		g.TransactionGroup, g.TransactionAge = o.Group, time.Duration(max(now-o.Stored, 0))*time.Millisecond
 	}
 	g.Dedup, g.DedupBytes, _ = b.windows.Usage()
 	g.DedupLimit = b.store.Config().MaxDedup
@@ -55,6 +57,13 @@ func (b *Broker) Gauges() Gauges {
 	}
 	g.Counts = b.Clients.Counts()
 	return g
+}
+
+// scheduled tells the sampler of timers and transactions.
+func (b *Broker) scheduled(r *sample.Replica) {
+	g := b.Gauges()
+	r.Timers, r.TimerOverdue = int64(g.Timers), g.TimerOverdue
+	r.Transactions, r.TransactionAge, r.TransactionGroup = int64(g.Transactions), g.TransactionAge, g.TransactionGroup
 }
 
 // Errors of Ready.

@@ -72,7 +72,10 @@ func (l *Loop) deliver(to Reply, got *popping.Popped) {
 		to.Conn.Later(func() { l.deliver(to, got) })
 		return
 	}
-	l.b.Stats.Popped.Add(int64(got.Taken()))
+	if n := got.Taken(); n > 0 {
+		l.b.Stats.Popped.Add(int64(n))
+		l.b.Stats.PoppedBytes.Add(int64(got.Bytes()))
+	}
 	if to.Conn.Received(to, got) == nil {
 		l.pass.pop.Spare(got)
 		return

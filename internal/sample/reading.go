@@ -121,6 +121,9 @@ func find[T named](list []T, name string) *T {
 	return &list[i]
 }
 
+// Topic finds a topic; nil if there is none.
+func (r *Reading) Topic(name string) *Topic { return find(r.Topics, name) }
+
 // Group finds a group; nil if there is none.
 func (r *Reading) Group(name string) *Group { return find(r.Groups, name) }
 
@@ -161,7 +164,7 @@ func (r *Reading) SetRates(before *Reading) {
 				return
 			}
 			g.OutRate += s.OutRate
-			if t := find(r.Topics, s.Topic); t != nil {
+			if t := r.Topic(s.Topic); t != nil {
 				t.OutRate += s.OutRate
 			}
 		})

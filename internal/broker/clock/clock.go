@@ -77,6 +77,25 @@ func (c *Clock) Jump() (by, since int64, ok bool) {
 	return s.by, s.since, s.doubt && s.by != 0
 }
 
+// Reading is what the clocks tell at one moment.
+type Reading struct{ wall, real, sets int64 }
+
+// Read reads them.
+func (c *Clock) Read() (r Reading) {
+	r.wall, r.real = c.read()
+	r.sets = c.sets.Load()
+	return r
+}
+
+// Step is how far the clock has jumped since an earlier reading. One that was set on purpose, or stands still, has not.
+func (r Reading) Step(before Reading) time.Duration {
+	step := time.Duration(r.wall-before.wall-(r.real-before.real)) * time.Millisecond
+	if r.sets != before.sets || r.wall == before.wall || step.Abs() <= clockDrift {
+		return 0
+	}
+	return step
+}
+
 // line is a time that follows the wall clock, but for jumps forward: these it follows when the new time has held for a while.
 type line struct {
 	hold   int64 // ms

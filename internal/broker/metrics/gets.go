@@ -1,6 +1,12 @@
 package metrics
 
-import "github.com/metaqio/metaq/internal/broker/store"
+import (
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/stats"
+	"github.com/metaqio/metaq/message"
+)
 
 // Gets counts what groups are given, for the owner of a Tx. It remembers where it counts, and so takes no lock as a rule.
 type Gets struct {
@@ -15,17 +21,46 @@ type Gets struct {
 // Gets makes the counter that goes with a Tx.
 func (m *Meters) Gets(tx *store.Tx) Gets { return Gets{meters: m, tx: tx} }
 
-// Count counts messages that a group is given.
-func (g *Gets) Count(topic, group string, count, bytes int) {
+// Count counts messages that a group is given. Now and then it returns a probe, which is to be shown their records.
+func (g *Gets) Count(topic, group string, count, bytes int) *Probe {
+	t := g.tally(topic, group)
+	t.add(count, bytes)
+	return t.probe.due(t.count.Load())
+}
+
+// Committed notes that a group is done with the messages of a queue before an offset.
+func (g *Gets) Committed(topic, group string, queue int32, off message.QueueOffset) {
+	g.tally(topic, group).probe.acknowledged(queue, off, 0)
+}
+
+// Acked notes that a group is done with the message at base+i for each bit i; there is at least one.
+func (g *Gets) Acked(topic, group string, queue int32, base message.QueueOffset, bits uint64) {
+	g.tally(topic, group).probe.acknowledged(queue, base, bits)
+}
+
+func (g *Gets) tally(topic, group string) *tally {
 	if g.version != g.tx.Version || len(g.known) >= store.MaxKnown {
 		g.version, g.last, g.known = g.tx.Version, nil, map[store.Pair]*tally{}
 	}
 	if g.last == nil || g.of.Topic != topic || g.of.Group != group {
 		k := store.Pair{Group: collective(group), Topic: collective(topic)}
 		if g.of, g.last = (store.Pair{Group: group, Topic: topic}), g.known[k]; g.last == nil {
-			g.last = g.meters.tally(StatGroupGets, statKey(k.Topic, k.Group))
+			g.last = g.meters.tally(StatGroupGets, k.Topic, k.Group)
 			g.known[k] = g.last
 		}
 	}
-	g.last.add(count, bytes)
+	return g.last
+}
+
+// Delivered tells what each group has got of each topic since the process began.
+func (m *Meters) Delivered() map[store.Pair]stats.Reading {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	all := make(map[store.Pair]stats.Reading, len(m.tallies))
+	for k, t := range m.tallies {
+		if topic, group, _ := strings.Cut(k.key, "@"); k.set == StatGroupGets && t.count.Load() > 0 {
+			all[store.Pair{Group: group, Topic: topic}] = t.reading(0)
+		}
+	}
+	return all
 }

@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// sample is what was counted at one moment.
-type sample struct{ puts, gets, found, missed int64 }
+// point is what was counted at one moment.
+type point struct{ puts, gets, found, missed int64 }
 
 // history keeps a sample every ten seconds, and those of the last two midnights.
 type history struct {
 	mu        sync.Mutex // guards the following
-	samples   []sample   // the newest last, ten minutes' worth
-	morning   sample
-	yesterday sample
+	samples   []point   // the newest last, ten minutes' worth
+	morning   point
+	yesterday point
 	day       int // of the year, of morning
 }
 
@@ -24,7 +24,7 @@ const SamplePeriod = 10 * time.Second
 const maxSamples = 61
 
 func (m *Meters) sample() {
-	s := sample{m.Stats.Sends.Load(), m.Stats.Pulled.Load(), m.Stats.Pulls.Load() - m.Stats.EmptyPulls.Load(), m.Stats.EmptyPulls.Load()}
+	s := point{m.Stats.Sends.Load(), m.Stats.Pulled.Load(), m.Stats.Pulls.Load() - m.Stats.EmptyPulls.Load(), m.Stats.EmptyPulls.Load()}
 	h := &m.history
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,11 +1,15 @@
 package metrics
 
 import (
+	"cmp"
+	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/sample"
 	"github.com/metaqio/metaq/internal/stats"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,7 +32,10 @@ const (
 type meterKey struct{ set, key string }
 
 // tally counts messages and their bytes. Any goroutine may use it.
-type tally struct{ count, bytes stats.Counter }
+type tally struct {
+	count, bytes stats.Counter
+	probe        Probe
+}
 
 func (t *tally) add(count int, bytes int) {
 	t.count.Add(int64(count))
@@ -51,22 +58,31 @@ type Meters struct {
 	meters  map[meterKey]*stats.Meter
 	last    map[string]stats.Reading // of topics, at the last tick; nil before the first one
 	ticked  int64                    // ms, the last tick
+
+	latencies map[string]*Latencies // by group
+	jumps     map[string]jump       // by group
 }
 
 // New makes the meters of a store.
-func New(st *store.Store) *Meters { return &Meters{store: st} }
+func New(st *store.Store) *Meters {
+	return &Meters{store: st, latencies: map[string]*Latencies{}, jumps: map[string]jump{}}
+}
 
 // tally finds what counts for a key. Each subscription may have one for gets and one for send-backs; further ones are not kept.
-func (m *Meters) tally(set, key string) *tally {
+func (m *Meters) tally(set, topic, group string) *tally {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	k := meterKey{set, key}
+	k := meterKey{set, statKey(topic, group)}
 	t := m.tallies[k]
 	if t == nil {
 		if m.tallies == nil {
 			m.tallies = map[meterKey]*tally{}
 		}
 		t = &tally{}
+		if set == StatGroupGets && topic != message.LightPrefix {
+			m.latencies[group] = cmp.Or(m.latencies[group], &Latencies{})
+			t.probe.store, t.probe.times = m.store, m.latencies[group]
+		}
 		if len(m.tallies) < 2*m.store.Config().MaxSubscriptions {
 			m.tallies[k] = t
 		}
@@ -107,8 +123,13 @@ func (m *Meters) Tick() {
 			delete(m.meters, k)
 			continue
 		}
-		m.take(k, stats.Reading{At: m.ticked}, t.reading(now))
+		if r := t.reading(now); r.Count > 0 { // else the group has only committed
+			m.take(k, stats.Reading{At: m.ticked}, r)
+			t.probe.tick(r.Count)
+		}
 	}
+	maps.DeleteFunc(m.latencies, func(group string, _ *Latencies) bool { return !groups[group] })
+	maps.DeleteFunc(m.jumps, func(group string, j jump) bool { return !groups[group] || time.Since(j.at) > sample.Recent })
 	for _, r := range totals {
 		m.take(r.meterKey, stats.Reading{}, r.Reading)
 	}
@@ -295,5 +316,5 @@ func collective(name string) string {
 // CountSendBack counts a message of so many bytes that a group is to try again.
 func (m *Meters) CountSendBack(topic, group string, bytes int) {
 	m.Stats.SendBacks.Add(1)
-	m.tally(StatSendBacks, statKey(topic, group)).add(1, bytes)
+	m.tally(StatSendBacks, topic, group).add(1, bytes)
 }

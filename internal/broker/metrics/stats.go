@@ -1,6 +1,8 @@
 package metrics
 
 import (
+	"sync/atomic"
+
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/stats"
@@ -14,6 +16,7 @@ type Stats struct {
 	ColdPulls              stats.Counter
 	PullTime               stats.Histogram                // from reading a pull to its answer, without waiting for messages
 	Refused                stats.Counter                  // sends
+	LastRefused            atomic.Pointer[refusal.Error]  // send
 	RefusedFor             [refusal.Reasons]stats.Counter // requests of all kinds
 	UnnameableTags         stats.Counter                  // messages with a tag that no tag expression selects
 	Delivered              stats.Counter                  // delayed messages
@@ -29,5 +32,6 @@ type Stats struct {
 	IgnoredCommits         stats.Counter                   // of offsets, that did not count
 	Pops                   stats.Counter                   // requests
 	Popped, PopAcks        stats.Counter                   // messages given for a while, and acknowledged
+	PoppedBytes            stats.Counter                   // of those given
 	PopRetries, PopDead    stats.Counter                   // messages whose time was over: to be tried again, dead letters
 }

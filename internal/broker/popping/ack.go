@@ -76,6 +76,7 @@ func (p *Pass) Ack(r *Receipt) (a Acked, put bool, err error) {
 		return a, false, err
 	}
 	p.acknowledge(&a)
+	p.gets.Acked(a.Topic, a.Group, a.Queue, a.Base, a.Bits)
 	return a, true, err
 }
 

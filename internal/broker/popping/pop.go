@@ -158,7 +158,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 		return nil, q.cold
 	}
 	if q.got.count > 0 && q.Only == Take {
-		p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
+		q.got.probe = p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
 	}
 	return q.got, nil
 }

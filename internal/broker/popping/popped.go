@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -24,6 +25,7 @@ type Popped struct {
 	store   *store.Store
 	records [][]byte // by part, if they had to be read from the disk
 	by      *popper
+	probe   *metrics.Probe // nil: this pop is not timed
 	count   int
 	bytes   int
 	offsets []message.QueueOffset
@@ -116,11 +118,17 @@ func (g *Popped) Receipt(part int, offset message.QueueOffset) Receipt {
 }
 
 // AppendRecords appends the records of a part as they are stored. ErrCold, with dst as it was: call Load first.
-func (g *Popped) AppendRecords(dst []byte, part int) ([]byte, error) {
+func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 	if g.records != nil {
-		return append(dst, g.records[part]...), nil
+		out = append(dst, g.records[part]...)
+	} else {
+		out, err = g.store.AppendRecords(dst, g.entries[g.Parts[part].at:g.Parts[part].end], true)
 	}
-	return g.store.AppendRecords(dst, g.entries[g.Parts[part].at:g.Parts[part].end], true)
+	if g.probe != nil && err == nil && g.Parts[part].Kind == PopTopic {
+		g.probe.Delivered(out[len(dst):], g.Invisible)
+		g.probe = nil
+	}
+	return out, err
 }
 
 // Load reads the records from the disk, within the budget of such reads. It needs no Tx; what was loaded is not given back with Spare.

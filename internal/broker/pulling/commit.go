@@ -7,6 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/entry"
@@ -164,7 +165,7 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, off mess
 			g.rewind(name)
 			p.rewind(name, o, off, pending, clients.Actor(r.Client, r.From))
 		case off > at && !pending:
-			p.tx.Forward(name, o.topic, o.queue, off)
+			p.forward(name, o, off)
 		default:
 			late = true
 			continue
@@ -187,13 +188,14 @@ func (p *Pass) accept(g *reading, c *pullCursor, name string, o committed, off m
 	switch {
 	case back && off < max(at, c.committed) && !p.poppedBeyond(o, c, at): // its last commit may be on its way still
 		g.rewind(name)
+		p.seeked(o, at-off, metrics.JumpBack)
 		who := clients.Actor(c.client, c.client.Peer.Addr())
 		p.rewind(name, o, off, false, who)
 		if whole := p.table(o.group, o); name != o.group && off < whole.At(o.queue) && !whole.Pending(o.queue) {
 			p.rewind(o.group, o, off, false, who)
 		}
 	case off > at:
-		p.tx.Forward(name, o.topic, o.queue, off)
+		p.forward(name, o, off)
 	default:
 		return false
 	}
@@ -210,6 +212,20 @@ func (p *Pass) accept(g *reading, c *pullCursor, name string, o committed, off m
 func (s *Service) poppedBeyond(o committed, c *pullCursor, at message.QueueOffset) bool {
 	mode, _ := s.pops.Mode(o.group, o.topic)
 	return at > c.committed && (mode.Pop || s.pops.Out([]byte(o.group), []byte(o.topic), o.queue) > 0)
+}
+
+// forward moves an offset on with the pass's batch.
+func (p *Pass) forward(name string, o committed, off message.QueueOffset) {
+	p.tx.Forward(name, o.topic, o.queue, off)
+	p.gets.Committed(o.topic, o.group, o.queue, off)
+}
+
+// seeked notes a jump if a member has moved its offset further than commits do that overtake each other.
+func (p *Pass) seeked(o committed, by message.QueueOffset, cause string) {
+	const usual = 2000 // Java consumers pull so far ahead of their offset: consumeConcurrentlyMaxSpan
+	if by > usual {
+		p.meters.Jumped(o.group, o.topic, int64(by), cause)
+	}
 }
 
 // rewind sets an offset with the pass's batch.

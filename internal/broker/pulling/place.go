@@ -2,6 +2,7 @@ package pulling
 
 import (
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/message"
@@ -82,7 +83,7 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	case q.member != "":
 		p.advance(r, q, q.member)
 	case r.Commit > t.At(o.queue) && q.role.Split == nil: // else nobody knows for which subgroup
-		p.tx.Forward(o.group, o.topic, o.queue, r.Commit)
+		p.forward(o.group, o, r.Commit)
 	}
 	if q.client != nil {
 		p.readings.reach(o).pulled.Store(int64(q.Offset))
@@ -126,6 +127,12 @@ func (p *Pass) pulls(q *pull, r *Request, t *offset.Table) {
 	h, at, was := g.share(c.name), t.At(o.queue), c.at()
 	rereads := g.reader(c.name) == c && was != offset.None && q.Offset < at // else a lower commit is just older than one that came another way
 	g.pull(c, q.Offset)
+	if q.Offset > was && was != offset.None {
+		p.seeked(o, min(q.Offset, q.Queue.End())-max(was, at, q.Queue.Min()), metrics.JumpAhead)
+	}
+	if beyond := q.Offset - q.Queue.End(); beyond > 0 {
+		p.meters.Jumped(o.group, o.topic, int64(beyond), metrics.JumpBeyond)
+	}
 	off := min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, at), q.Queue.End())
 	if h != nil && q.Offset > max(h.done, was) {
 		h.from = q.Offset // nobody knows what it got of those before

@@ -91,7 +91,7 @@ func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
 	if a.pull.dest.Queues.Light() {
 		number(dst[start:], p.picker.Entries)
 	}
-	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start)
+	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start).Pulled(dst[start:])
 	p.meters.Stats.Pulled.Add(int64(a.Count))
 	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
 	return dst, nil

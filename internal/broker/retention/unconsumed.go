@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
 )
 
@@ -34,6 +35,7 @@ func (s *Service) warnLost(before map[store.Pair]int64, topic string) {
 		if n > before[p] {
 			more = append(more, p)
 			s.meters.Stats.Overtaken.Add(n - before[p])
+			s.meters.Jumped(p.Group, p.Topic, n, metrics.JumpDeleted)
 		}
 	}
 	slices.SortFunc(more, func(x, y store.Pair) int {

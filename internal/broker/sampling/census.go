@@ -1,0 +1,165 @@
+package sampling
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/sample"
+	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/message"
+)
+
+// perLock is how many topics are read before the fold gets its turn.
+const perLock = 256
+
+// census reads all topics and groups. It remembers what it has sorted, and what it has read from the disk.
+type census struct {
+	Sources
+	base *counted // the last periodic reading
+
+	tables         [2]int64
+	topics, groups []string
+	ages           ages
+	dead           map[string]dead // by topic
+}
+
+// take fills in a reading, and says how many topics, groups and subscriptions it has.
+func (c *census) take(r *sample.Reading, tables [2]int64) int {
+	if c.topics == nil || tables != c.tables {
+		c.Store.Shard.RLock()
+		c.tables, c.topics, c.groups = tables, slices.Collect(c.Store.Topics.Names()), slices.Collect(c.Store.Groups.Names())
+		c.Store.Shard.RUnlock()
+		slices.Sort(c.topics)
+		slices.Sort(c.groups)
+	}
+	c.ages.begin(c.Store)
+	c.readTopics(r)
+	subscriptions := c.listGroups(r)
+	jumps := c.Meters.Jumps()
+	for i := range r.Groups {
+		c.readGroup(&r.Groups[i])
+		r.Groups[i].Jump = jumps[r.Groups[i].Name]
+	}
+	for _, conflict := range c.Clients.AllConflicts() {
+		if g := r.Group(conflict.Group); g != nil {
+			g.Conflicts = append(g.Conflicts, conflict.Text)
+		}
+	}
+	c.readFailures(r)
+	return len(r.Topics) + len(r.Groups) + subscriptions
+}
+
+func (c *census) readTopics(r *sample.Reading) {
+	r.Topics = make([]sample.Topic, 0, len(c.topics))
+	for names := range slices.Chunk(c.topics, perLock) {
+		c.Store.Shard.RLock()
+		for _, name := range names {
+			config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name))
+			if config == nil || queues == nil {
+				continue
+			}
+			t := sample.Topic{Name: name, Type: config.Attributes[sending.AttributeMessageType], Queues: int(max(config.ReadQueues, config.WriteQueues))}
+			for _, q := range queues.Queues {
+				t.In += int64(q.End())
+				t.Stored += int64(q.End() - q.Min())
+				t.InBytes += q.Bytes()
+			}
+			r.Topics = append(r.Topics, t)
+		}
+		c.Store.Shard.RUnlock()
+	}
+}
+
+// listGroups lists the groups with the topics in which they have offsets or have got messages, and says how many such pairs there are.
+func (c *census) listGroups(r *sample.Reading) int {
+	order := func(a, b store.Pair) int {
+		return cmp.Or(strings.Compare(a.Group, b.Group), strings.Compare(a.Topic, b.Topic))
+	}
+	pairs, delivered := c.Store.Pairs(""), c.Meters.Delivered()
+	committed := pairs
+	for p := range delivered {
+		if _, ok := slices.BinarySearchFunc(committed, p, order); !ok {
+			if _, exists := slices.BinarySearch(c.groups, p.Group); exists {
+				pairs = append(pairs, p)
+			}
+		}
+	}
+	slices.SortFunc(pairs, order)
+	all := make([]sample.Subscription, 0, len(pairs))
+	r.Groups = make([]sample.Group, 0, len(c.groups))
+	for names := c.groups; len(names) > 0 || len(pairs) > 0; {
+		var g sample.Group
+		if g.Deleted = len(names) == 0 || len(pairs) > 0 && pairs[0].Group < names[0]; g.Deleted {
+			g.Name = pairs[0].Group
+		} else {
+			g.Name, names = names[0], names[1:]
+		}
+		first := len(all)
+		for ; len(pairs) > 0 && pairs[0].Group == g.Name; pairs = pairs[1:] {
+			got := delivered[pairs[0]]
+			all = append(all, sample.Subscription{Topic: pairs[0].Topic, Out: got.Count, OutBytes: got.Bytes})
+		}
+		g.Topics = slices.Clip(all[first:])
+		r.Groups = append(r.Groups, g)
+	}
+	return len(all)
+}
+
+func (c *census) readGroup(g *sample.Group) {
+	members, listed := c.Clients.Members(g.Name), g.Topics
+	g.Members, g.Topics = len(members), listed[:0]
+	for _, s := range listed {
+		wanted := slices.ContainsFunc(members, func(m clients.Member) bool {
+			return m.Consumer.Model != clients.Broadcasting && (message.IsRetryTopic(s.Topic) || m.Consumer.Of([]byte(s.Topic)) != nil)
+		})
+		if !c.readLag(g.Name, &s, wanted) {
+			continue
+		}
+		if s.Dropped = !wanted && s.Popped == 0 && (len(members) > 0 || !s.Committed); !s.Dropped {
+			s.LagAge, s.ReadyAge = c.ages.found()
+			g.Lag, g.InFlight, g.LagAge = g.Lag+s.Lag, g.InFlight+s.InFlight, max(g.LagAge, s.LagAge)
+		}
+		g.Topics = append(g.Topics, s)
+	}
+}
+
+// readLag counts what a group has not acknowledged, and shows c.ages where that begins. It is false for a topic that is gone.
+func (c *census) readLag(group string, s *sample.Subscription, wanted bool) bool {
+	c.Store.Shard.RLock()
+	defer c.Store.Shard.RUnlock()
+	t, offsets := c.Store.Queues.Topic([]byte(s.Topic)), c.Store.Offsets.Named(group, s.Topic)
+	if s.Committed = offsets != nil; t == nil || !s.Committed && !wanted {
+		return t != nil
+	}
+	leased, inOrder, oldest := c.Pops.Unacknowledged(group, s.Topic)
+	s.Popped, s.Lag, s.InFlight = int64(leased), int64(leased), int64(leased+inOrder)
+	c.ages.lag.reset()
+	c.ages.ready.reset()
+	if leased > 0 {
+		c.ages.lag.position = oldest
+	}
+	for _, q := range t.Queues {
+		at := offsets.At(q.ID())
+		if at != offset.None {
+			s.Lost += int64(max(q.Min()-at, 0))
+		}
+		if at = max(at, q.Min()); at >= q.End() {
+			continue
+		}
+		pulled := min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
+		s.Lag += int64(q.End() - at)
+		s.InFlight += int64(pulled - at)
+		if pulled > at {
+			c.ages.lag.consider(q, at)
+		}
+		if pulled < q.End() {
+			c.ages.ready.consider(q, pulled)
+		}
+	}
+	s.InFlight = min(s.InFlight, s.Lag)
+	return true
+}
