@@ -98,3 +98,10 @@ func TestReminder(t *testing.T) {
 	srv.Advance(30 * time.Minute)
 	require.Len(t, srv.Messages("reminders"), 1)
 }
+
+func TestFailOver(t *testing.T) {
+	nodes := metaqtest.StartCluster(t)
+	nodes.Send(metaqtest.Message{Topic: "orders", Body: []byte("order 7")})
+	nodes.Leader("").Kill() // of the first shard
+	require.Len(t, nodes.Messages("orders"), 1)
+}

@@ -6,6 +6,8 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
+	"sync"
 
 	"github.com/metaqio/metaq"
 )
@@ -31,4 +33,23 @@ func Example() {
 	defer answer.Body.Close()
 	fmt.Println(answer.Status)
 	// Output: 200 OK
+}
+
+// Three brokers that survive the loss of one. Usually each runs in a process of its own.
+func ExampleStart_cluster() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stop()
+	join := []string{"127.0.0.1:10911", "127.0.0.1:10912", "127.0.0.1:10913"} // clients take all three as their name servers
+	var nodes sync.WaitGroup
+	for i, addr := range join {
+		nodes.Go(func() { // Start waits for the other two
+			b, err := metaq.Start(ctx, metaq.Options{Dir: fmt.Sprint("node", i), Addr: addr, Join: join})
+			if err != nil {
+				log.Panic(err)
+			}
+			defer b.Close()
+			<-b.Done()
+		})
+	}
+	nodes.Wait()
 }

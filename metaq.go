@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/server"
 )
@@ -21,6 +22,9 @@ type Options struct {
 	// Addr is where clients connect, as host:port. Default 127.0.0.1 and any free port. An address that can be reached from outside needs the
 	// setting allow-anonymous, because clients are not authenticated.
 	Addr string
+	// Join makes the broker a node of a cluster: it has the addresses of all nodes, this one too, as --join of `metaq server` does. Each further
+	// shard opens a port of its own. See docs/cluster.md.
+	Join []string
 	// Settings are further settings by their names, with values as on the command line of `metaq server`: "retention-time": "24h". All of
 	// them are in docs/settings.md. Those of the data folder and of ports are refused: Dir and Addr say that.
 	Settings map[string]string
@@ -37,11 +41,12 @@ type Embedded struct {
 }
 
 // Start starts a broker. When it returns, the data is recovered and clients are served, until ctx ends or Close is called.
+// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently.
 //
 // The error is [ErrFolderInUse], syscall.EADDRINUSE for a port that somebody else has, or says what is wrong with the options or the data. Then
 // nothing is left open.
 func Start(ctx context.Context, o Options) (*Embedded, error) {
-	node, err := open(o)
+	node, err := open(ctx, o)
 	if locked, ok := errors.AsType[*server.LockedError](err); ok {
 		return nil, fmt.Errorf("start broker: %w: %s, by process %d", ErrFolderInUse, locked.Dir, locked.PID)
 	}
@@ -58,9 +63,12 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	return b, nil
 }
 
-func open(o Options) (*server.Server, error) {
+func open(ctx context.Context, o Options) (*server.Server, error) {
 	if o.Dir == "" {
 		return nil, errors.New("a data folder is needed (Options.Dir)")
+	}
+	if _, port, _ := net.SplitHostPort(o.Addr); len(o.Join) > 0 && (port == "" || port == "0") {
+		return nil, errors.New("a node of a cluster needs the port that Options.Join names for it (Options.Addr)")
 	}
 	if o.Addr == "" {
 		o.Addr = "127.0.0.1:0"
@@ -80,11 +88,14 @@ func open(o Options) (*server.Server, error) {
 		}
 		all[name] = value
 	}
+	if len(o.Join) > 0 {
+		all["join"] = strings.Join(o.Join, ",")
+	}
 	settings, err := server.Settings(all)
 	if err != nil {
 		return nil, errors.Join(err, ln.Close())
 	}
-	return server.Open(server.Options{Settings: settings, Listener: ln, Version: "embedded", Log: o.Log})
+	return server.OpenContext(ctx, server.Options{Settings: settings, Listener: ln, Version: "embedded", Log: o.Log})
 }
 
 // Addr is where clients connect, as host:port: the address of the name server as well as of the broker.

@@ -9,6 +9,9 @@ import (
 // [Logger], and panics where it would fail a test.
 func New(options ...Option) *Server { return Start(noTest{}, options...) }
 
+// NewCluster is [New] for a cluster. It runs until [Cluster.Close].
+func NewCluster(options ...Option) *Cluster { return StartCluster(noTest{}, options...) }
+
 // noTest stands for the test of a server that has none.
 type noTest struct{}
 

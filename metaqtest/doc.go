@@ -24,5 +24,10 @@
 // [Server.RefuseConnections] are a bad network. [Server.Restart] stops the server in order and starts it again with the same data and address,
 // [Server.Kill] does so as after kill -9, [Server.CutPower] as after a power cut.
 //
+// # Fail-over
+//
+// [StartCluster] starts three nodes. [Cluster.Leader] finds the one that leads; [Node.Kill], [Node.Vanish], [Node.Stop] and [Node.Partition] take it
+// away, [Node.Restart] and [Node.Heal] bring it back.
+//
 // Goroutines: those of a server, one for its port, and one or two for each connection, until the test ends. Files: none.
 package metaqtest

@@ -79,3 +79,27 @@ func ExampleServer_WaitLag() {
 	fmt.Println(billed.Load())
 	// Output: 3
 }
+
+// The node that has taken an order is killed: the shop sends the next one without an error, and both are there.
+func ExampleCluster() {
+	nodes := metaqtest.NewCluster() // in a test: metaqtest.StartCluster(t)
+	defer nodes.Close()
+	nodes.CreateTopic("orders", 1, "dedup=unique-key") // a send that got no answer is repeated
+	c, err := client.New(nodes.Addr())
+	if err != nil {
+		log.Panic(err)
+	}
+	defer c.Close()
+	shop, err := c.Producer()
+	if err != nil {
+		log.Panic(err)
+	}
+	sent, err := shop.Send(context.Background(), &client.Message{Topic: "orders", Body: []byte("7")})
+	if err != nil {
+		log.Panic(err)
+	}
+	nodes.Leader(sent.Queue.Broker).Kill()
+	_, err = shop.Send(context.Background(), &client.Message{Topic: "orders", Body: []byte("8")})
+	fmt.Println(err, len(nodes.Messages("orders")))
+	// Output: <nil> 2
+}

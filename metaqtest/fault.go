@@ -2,6 +2,7 @@ package metaqtest
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
@@ -55,27 +56,34 @@ type activeFault struct {
 }
 
 // Inject has requests go wrong from now on; remove takes the fault away. Of several faults for a request the first one injected counts.
-func (s *Server) Inject(f Fault) (remove func()) {
+func (s *Server) Inject(f Fault) (remove func()) { return s.gate.faults.inject(f) }
+
+// faults are those of a server or a cluster.
+type faults struct {
+	mu     sync.Mutex
+	active []*activeFault
+}
+
+func (all *faults) inject(f Fault) (remove func()) {
 	a := &activeFault{Fault: f, left: f.Times}
 	if f.Times == 0 {
 		a.left = -1
 	}
-	g := s.gate
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.faults = append(g.faults, a)
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.active = append(all.active, a)
 	return func() {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		g.faults = slices.DeleteFunc(g.faults, func(other *activeFault) bool { return other == a })
+		all.mu.Lock()
+		defer all.mu.Unlock()
+		all.active = slices.DeleteFunc(all.active, func(other *activeFault) bool { return other == a })
 	}
 }
 
-// faultOf is what happens to a request; nil when nothing does.
-func (g *gate) faultOf(code int32) *Fault {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for _, a := range g.faults {
+// of is what happens to a request; nil when nothing does.
+func (all *faults) of(code int32) *Fault {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, a := range all.active {
 		if a.left != 0 && (a.Request == AnyRequest || a.Request == kindOf(code)) {
 			a.left = max(a.left-1, -1)
 			return &a.Fault

@@ -2,29 +2,38 @@ package metaqtest
 
 import (
 	"fmt"
+	"io"
+	"math"
 	"net"
+	"os"
 	"sync"
+	"time"
 )
 
 // gate has the port. It stays open while servers come and go behind it, so that nobody else gets the port meanwhile. Connections that nobody
 // serves are reset.
 type gate struct {
-	ln   net.Listener
-	done chan struct{} // nothing is accepted any more
+	ln     net.Listener
+	faults *faults
+	done   chan struct{} // nothing is accepted any more
 
 	mu      sync.Mutex // guards the following
 	door    *door      // of the server that runs; nil when none does
 	refuses bool
 	wires   map[*wire]struct{}
-	faults  []*activeFault
+	silent  bool        // its machine has vanished
+	held    []io.Closer // the connections that stay open meanwhile
 }
 
-func openGate() (*gate, error) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+// anyPort is a free one on loopback.
+const anyPort = "127.0.0.1:0"
+
+func openGate(address string, f *faults) (*gate, error) {
+	ln, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("take a port: %w", err)
 	}
-	g := &gate{ln: ln, done: make(chan struct{}), wires: map[*wire]struct{}{}}
+	g := &gate{ln: ln, faults: f, done: make(chan struct{}), wires: map[*wire]struct{}{}}
 	go g.accept()
 	return g, nil
 }
@@ -38,6 +47,7 @@ func (g *gate) accept() {
 		}
 		w := &wire{Conn: conn, gate: g, held: map[int32]*Fault{}}
 		g.mu.Lock()
+		g.hold(w)
 		d := g.door
 		if d == nil || g.refuses {
 			d = nil
@@ -54,11 +64,34 @@ func (g *gate) accept() {
 func (g *gate) close() {
 	g.ln.Close()
 	<-g.done
+	g.silence(false)
+}
+
+// silence keeps connections open for their clients, whatever is done to them on this side; or ends that.
+func (g *gate) silence(silent bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, c := range g.held {
+		c.Close()
+	}
+	g.silent, g.held = silent, nil
+	for w := range g.wires {
+		g.hold(w)
+	}
+}
+
+// hold takes a second descriptor of a connection while the gate is silent. REQUIRES: mu is held.
+func (g *gate) hold(w *wire) {
+	if tcp, ok := w.Conn.(*net.TCPConn); ok && g.silent {
+		if f, err := tcp.File(); err == nil { // else it is closed already
+			g.held = append(g.held, f)
+		}
+	}
 }
 
 // open gives the listener of a new server.
 func (g *gate) open() *door {
-	d := &door{gate: g, conns: make(chan net.Conn), closed: make(chan struct{})}
+	d := &door{gate: g, conns: make(chan net.Conn), closed: make(chan struct{}), deadline: time.NewTimer(math.MaxInt64)}
 	g.mu.Lock()
 	g.door = d
 	g.mu.Unlock()
@@ -86,10 +119,11 @@ func (g *gate) drop() {
 
 // door is the listener that one server has of the gate.
 type door struct {
-	gate   *gate
-	conns  chan net.Conn
-	once   sync.Once
-	closed chan struct{}
+	gate     *gate
+	conns    chan net.Conn
+	once     sync.Once
+	closed   chan struct{}
+	deadline *time.Timer
 }
 
 // pass gives a connection to the server; false when that has closed its door.
@@ -109,7 +143,17 @@ func (d *door) Accept() (net.Conn, error) {
 		return c, nil
 	case <-d.closed:
 		return nil, net.ErrClosed
+	case <-d.deadline.C:
+		return nil, os.ErrDeadlineExceeded
 	}
+}
+
+// SetDeadline ends one Accept at a time; the zero time means never.
+func (d *door) SetDeadline(t time.Time) error {
+	if d.deadline.Stop(); !t.IsZero() {
+		d.deadline.Reset(time.Until(t))
+	}
+	return nil
 }
 
 // Close implements net.Listener.

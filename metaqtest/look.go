@@ -3,7 +3,7 @@ package metaqtest
 import (
 	"context"
 	"maps"
-	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -40,20 +40,31 @@ type Message struct {
 // "dedup=unique-key".
 func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 	s.t.Helper()
+	if err := s.broker().Admin(caller).PutTopic(context.Background(), topicOf(name, queues, attributes)); err != nil {
+		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
+	}
+}
+
+func topicOf(name string, queues int, attributes []string) entry.Topic {
 	t := entry.Topic{Name: name, ReadQueues: int32(queues), WriteQueues: int32(queues), Perm: 6, Attributes: map[string]string{}}
 	for _, a := range attributes {
 		attribute, value, _ := strings.Cut(a, "=")
 		t.Attributes["+"+attribute] = value
 	}
-	if err := s.broker().Admin(caller).PutTopic(context.Background(), t); err != nil {
-		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
-	}
+	return t
 }
 
 // Send stores a message without a client, for tests of consumers. Of m the following count: Topic, Queue, Body, Tag, Keys, and any Properties
 // besides, such as "DELAY": "3". What the server refuses fails the test.
 func (s *Server) Send(m Message) {
 	s.t.Helper()
+	err := send(context.Background(), s.broker(), s.Addr(), s.clock.now(), m)
+	if err != nil {
+		s.t.Fatalf("metaqtest: send to topic %s: %v", m.Topic, err)
+	}
+}
+
+func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m Message) error {
 	all := map[string]string{message.PropertyUniqueKey: message.NewUniqueKey()}
 	maps.Copy(all, m.Properties)
 	if m.Tag != "" {
@@ -66,33 +77,37 @@ func (s *Server) Send(m Message) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		props = message.AppendProperty(props, name, all[name])
 	}
-	at := s.gate.ln.Addr().(*net.TCPAddr).AddrPort()
-	_, err := s.broker().Send(context.Background(), &broker.Caller{Addr: at, Host: at}, &sending.Request{
+	at := netip.MustParseAddrPort(host)
+	_, err := b.Send(ctx, &broker.Caller{Addr: at, Host: at}, &sending.Request{
 		Topic: []byte(m.Topic), DefaultTopic: []byte(message.TopicAutoCreate), DefaultQueues: int32(m.Queue) + 1, QueueID: int32(m.Queue),
-		BornTime: s.clock.now().UnixMilli(), MaxReconsume: -1, Properties: props, Body: m.Body,
+		BornTime: now.UnixMilli(), MaxReconsume: -1, Properties: props, Body: m.Body,
 	})
-	if err != nil {
-		s.t.Fatalf("metaqtest: send to topic %s: %v", m.Topic, err)
-	}
+	return err
 }
 
 // Messages is what a topic holds, queue by queue, the oldest first in each; nothing when there is no such topic. Consumers leave messages where
 // they are. What waits for its time is not there yet; what a group failed to consume is in "%RETRY%" + group, and at last in "%DLQ%" + group.
 func (s *Server) Messages(topic string) []Message {
 	s.t.Helper()
-	var all []Message
-	b := s.broker()
+	all, err := messages(s.broker(), topic)
+	if err != nil {
+		s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
+	}
+	return all
+}
+
+func messages(b *broker.Broker, topic string) (all []Message, _ error) {
 	t, _ := b.Topic(topic)
 	for queue := range max(t.ReadQueues, t.WriteQueues) {
 		for next := int64(0); ; {
 			p, err := b.Admin(caller).Peek(context.Background(), topic, queue, next, 1000, "")
 			if err != nil {
-				s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
+				return nil, err
 			}
 			for _, e := range p.Entries {
 				raw, err := b.Admin(caller).Record(e.Position)
 				if err != nil {
-					s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
+					return nil, err
 				}
 				all = append(all, parse(raw))
 			}
@@ -101,7 +116,7 @@ func (s *Server) Messages(topic string) []Message {
 			}
 		}
 	}
-	return all
+	return all, nil
 }
 
 // parse reads a stored record, of which the broker has seen that it is one.
@@ -128,21 +143,30 @@ func parse(raw []byte) Message {
 // commit every few seconds by themselves, and when they are closed. It fails the test when that does not happen within 20 s.
 func (s *Server) WaitLag(group, topic string, messages int) {
 	s.t.Helper()
-	lag := int64(-1)
-	ok := s.wait(func() bool {
-		queues, err := s.broker().Admin(caller).Progress(context.Background(), group, []string{topic})
-		if err != nil {
-			return false
+	waitLag(s.t, group, topic, messages, func() (int, error) { return lagOf(s.broker(), group, topic) })
+}
+
+func waitLag(t TB, group, topic string, messages int, measure func() (int, error)) {
+	t.Helper()
+	lag := -1
+	ok := wait(patience, func() bool {
+		now, err := measure()
+		if err == nil {
+			lag = now
 		}
-		lag = 0
-		for _, q := range queues {
-			lag += int64(q.Max - q.Consumed)
-		}
-		return lag == int64(messages)
+		return lag == messages
 	})
 	if !ok {
-		s.t.Fatalf("metaqtest: group %s is %d messages behind in topic %s, not %d", group, lag, topic, messages)
+		t.Fatalf("metaqtest: group %s is %d messages behind in topic %s, not %d", group, lag, topic, messages)
 	}
+}
+
+func lagOf(b *broker.Broker, group, topic string) (lag int, _ error) {
+	queues, err := b.Admin(caller).Progress(context.Background(), group, []string{topic})
+	for _, q := range queues {
+		lag += int(q.Max - q.Consumed)
+	}
+	return lag, err
 }
 
 // Advance moves the server's clock forward and waits until delayed messages that are due by then are delivered. Transactions are checked, and
@@ -158,8 +182,8 @@ func (s *Server) Advance(d time.Duration) {
 }
 
 // wait waits until something is so; false when that takes too long.
-func (s *Server) wait(is func() bool) bool {
-	limit := time.Now().Add(patience)
+func wait(most time.Duration, is func() bool) bool {
+	limit := time.Now().Add(most)
 	for !is() {
 		if time.Now().After(limit) {
 			return false

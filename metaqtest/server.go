@@ -37,7 +37,7 @@ type Server struct {
 	cease func() error
 }
 
-// An Option changes how a server is started.
+// An Option changes how a server, or each node of a cluster, is started.
 type Option func(*Server)
 
 // Setting gives a setting a value, both as on the command line of `metaq server`: Setting("max-message-bytes", "64KiB").
@@ -52,6 +52,20 @@ func StoppedClock() Option { return func(s *Server) { s.clock.stop() } }
 // Start starts a server that is stopped when the test ends. What is wrong with it fails the test.
 func Start(t TB, options ...Option) *Server {
 	t.Helper()
+	s := configure(t, options)
+	var err error
+	if s.gate, err = openGate(anyPort, new(faults)); err != nil {
+		t.Fatalf("metaqtest: %v", err)
+	}
+	t.Cleanup(s.Close)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.start()
+	return s
+}
+
+// configure gives a server that has no port yet.
+func configure(t TB, options []Option) *Server {
 	s := &Server{t: t, disk: vfs.NewCrashableMem(), settings: map[string]string{
 		// A disk of memory has no past to keep, and nothing on it is worth waiting for.
 		"data": "/", "durability": "async", "segment-bytes": "16MiB", "retention-time": "87600h",
@@ -60,14 +74,6 @@ func Start(t TB, options ...Option) *Server {
 	for _, o := range options {
 		o(s)
 	}
-	var err error
-	if s.gate, err = openGate(); err != nil {
-		t.Fatalf("metaqtest: %v", err)
-	}
-	t.Cleanup(s.Close)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.start()
 	return s
 }
 
@@ -143,10 +149,15 @@ func (s *Server) crash(percent int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.gate.cut() // first: nobody may hear of what is not on the copy
-	after := s.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))})
+	after := crashed(s.disk, percent)
 	s.stop()
 	s.disk = after
 	s.start()
+}
+
+// crashed is a copy of a disk with a part of what was not synced.
+func crashed(disk *vfs.MemFS, percent int) *vfs.MemFS {
+	return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
 // broker is that of the server that runs now.

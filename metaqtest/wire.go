@@ -88,7 +88,7 @@ func (w *wire) admit(frame []byte) bool {
 		return true // what is wrong with it is the server's to say
 	}
 	w.left = (w.left || c.Code == protocol.ReqUnregisterClient) && !c.IsOneway()
-	f := w.gate.faultOf(c.Code)
+	f := w.gate.faults.of(c.Code)
 	if f == nil {
 		return true
 	}
