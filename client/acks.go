@@ -119,13 +119,13 @@ func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Contex
 		err := func() error {
 			ctx, cancel := context.WithTimeout(ctx, r.m.c.o.timeout)
 			defer cancel()
-			k, err := r.m.known(ctx, l.from.Broker)
+			k, err := l.from.Greeted(ctx)
 			if err != nil {
 				return err
 			}
 			return ask(ctx, k)
 		}()
-		failsOver(l.from.Broker, err)
+		l.from.FailsOver(err)
 		r.mu.Lock()
 		until := l.until
 		r.mu.Unlock()
@@ -228,7 +228,7 @@ func (r *Receiver) due(now time.Time) map[*cluster.Broker][]*lease {
 func (r *Receiver) renew(b *cluster.Broker, due []*lease) {
 	ctx, cancel := context.WithTimeout(r.m.ctx, r.m.c.o.timeout)
 	defer cancel()
-	k, err := r.m.known(ctx, b)
+	k, err := b.Greeted(ctx)
 	for _, l := range due {
 		if err != nil {
 			r.renewed(l, nil, err, 0)
@@ -257,7 +257,7 @@ func (r *Receiver) renewed(l *lease, answer *protocol.Command, err error, d time
 		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "queue", l.queue, "offset", l.offset, "error", err)
 		r.over(l, err)
 	case err != nil:
-		failsOver(l.from.Broker, err)
+		l.from.FailsOver(err)
 		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "offset", l.offset, "error", err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/compress"
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -180,23 +179,21 @@ func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error
 // fetchPiece reads one message of [TopicBodies].
 func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, error) {
 	topic := c.o.ns.Wrap(TopicBodies)
-	k, err := c.routes.Link(ctx, topic, at.Broker)
+	b, err := c.routes.Of(ctx, topic, at.Broker)
 	if err != nil {
 		return nil, goneOr(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.o.timeout)
+	ctx, cancel := context.WithTimeout(ctx, b.Patience())
 	defer cancel()
-	answer, err := k.Call(ctx, c.links.Request(protocol.ReqPullMessage, &protocol.PullMessageRequest{
+	answer, err := b.Call(ctx, protocol.ReqPullMessage, &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(admin.ConsumerGroup), Topic: []byte(topic), QueueId: at.Queue, QueueOffset: at.Offset, MaxMsgNums: 1, SysFlag: pullSubscription,
 		Subscription: []byte(protocol.SubscribeAll), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(at.Broker), Lo: true,
-	}, nil))
+	})
 	switch {
-	case err != nil:
-		return nil, fmt.Errorf("get a large body from %s: %w", k.Addr, cluster.Unanswered(err))
-	case answer.Code == protocol.RespPullNotFound, answer.Code == protocol.RespPullOffsetMoved, answer.Code == protocol.RespPullRetryImmediately:
+	case answered(err, protocol.RespPullNotFound, protocol.RespPullOffsetMoved, protocol.RespPullRetryImmediately):
 		return nil, fmt.Errorf("%w: there is nothing at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
-	case answer.Code != protocol.RespSuccess:
-		return nil, serverError(protocol.ReqPullMessage, k.Addr, answer)
+	case err != nil:
+		return nil, fmt.Errorf("get a large body: %w", err)
 	}
 	d, err := parseDelivery(bytes.Clone(answer.Body))
 	if err != nil {

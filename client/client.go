@@ -68,7 +68,7 @@ func New(servers string, opts ...Option) (*Client, error) {
 	c.grace, c.abort = context.WithCancel(c.ctx)
 	c.links = cluster.NewLinks(cluster.Options{
 		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked},
-		Access:        c.o.access, Log: c.o.log, Refusal: serverError,
+		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Greet: c.greet,
 	})
 	c.routes = cluster.NewRoutes(c.links, names, c.queuesChanged)
 	if err := c.beginTrace(); err != nil {

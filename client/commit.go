@@ -92,7 +92,7 @@ func (l *lane) store(ctx context.Context, at int64) error {
 	if !m.onServer() {
 		return nil
 	}
-	_, err := m.c.askLeader(ctx, l.b, m.known, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+	_, err := l.b.Ask(ctx, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
 		ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
 		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.Name), Lo: true,
 	})

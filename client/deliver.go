@@ -86,7 +86,7 @@ func (p *Producer) deliverAndStay(ctx context.Context, pc *parcel) (Sent, error)
 func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
 	unsent := pc.link == nil && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNoQueue)
 	switch {
-	case !unsent && !stopping(err) && !leaderless(err), p.o.retries == 0, remoting.FailsFast(ctx):
+	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
 	case p.gate.isClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
 		return false
@@ -139,7 +139,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	}
 	if pc.greet || pc.probe {
 		if err := p.c.greet(ctx, k); err != nil && (pc.greet || !errors.Is(err, ErrRefused)) {
-			failsOver(pc.to.Broker, err)
+			pc.to.FailsOver(err)
 			return Sent{}, err
 		}
 	}
@@ -153,7 +153,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 // unanswered notes that a parcel has left, and that no answer came.
 func (p *Producer) unanswered(pc *parcel, err error) error {
 	pc.probe, pc.doubt = true, true
-	failsOver(pc.to.Broker, err)
+	pc.to.FailsOver(err)
 	p.trouble(pc)
 	return cluster.Unanswered(err)
 }
@@ -172,7 +172,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
 		pc.doubt = pc.doubt || mayBeStored(err)
-		failsOver(pc.to.Broker, err)
+		pc.to.FailsOver(err)
 		if answered(err, elsewhere...) {
 			p.trouble(pc)
 		}

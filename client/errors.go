@@ -25,7 +25,7 @@ var (
 	// ErrUnavailable says that a server cannot be reached, does not answer in time, or cannot serve now: it stops, or its disk is full.
 	ErrUnavailable = cluster.ErrUnavailable
 	// ErrRefused says that a server has answered with an error, which is a [ServerError].
-	ErrRefused = errors.New("refused by the server")
+	ErrRefused = cluster.ErrRefused
 	// ErrBusy says that a server is overloaded.
 	ErrBusy = errors.New("server is busy")
 	// ErrDenied says that the credentials, or the permissions of a topic, group or broker, do not allow it.
@@ -58,6 +58,8 @@ type ServerError struct {
 	Code    int    // RocketMQ's response code
 	Name    string // its name, such as TOPIC_NOT_EXIST
 	Remark  string // the server's words
+
+	detail error // see cluster.Detail
 }
 
 // Error names the code, the remark, and who said it.
@@ -70,7 +72,7 @@ func (e *ServerError) Is(target error) bool {
 	if target == ErrTooLarge { // which has no code of its own
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
-	return target == ErrRefused || errors.Is(e.cause(), target)
+	return target == ErrRefused || errors.Is(e.cause(), target) || errors.Is(e.detail, target)
 }
 
 func (e *ServerError) cause() error {
@@ -106,18 +108,13 @@ func (e *ServerError) cause() error {
 
 // mayBeStored tells whether a request that has left may have been carried out in spite of its error: some refusals come after the write.
 func mayBeStored(err error) bool {
-	return !errors.Is(err, ErrRefused) || answered(err, protocol.RespSystemError) || stopping(err)
-}
-
-// stopping tells whether err is the answer of a broker that goes down. A full disk has the same code.
-func stopping(err error) bool {
-	e, ok := errors.AsType[*ServerError](err)
-	return ok && e.Code == protocol.RespServiceNotAvailable && strings.Contains(e.Remark, "shutting down")
+	return !errors.Is(err, ErrRefused) || answered(err, protocol.RespSystemError) || errors.Is(err, cluster.ErrStopping)
 }
 
 func serverError(request int32, server string, answer *protocol.Command) error {
 	return &ServerError{
 		Request: protocol.ReqName(request), Server: server, Code: int(answer.Code), Name: protocol.RespName(answer.Code), Remark: answer.Remark,
+		detail: cluster.Detail(answer),
 	}
 }
 

@@ -23,7 +23,7 @@ func (c *Client) beat(again bool) {
 				k.Greeted.Store(0)
 			}
 			if err := c.greet(c.ctx, k); err != nil && c.ctx.Err() == nil {
-				failsOver(b, err)
+				b.FailsOver(err)
 				c.o.log.Warn("a broker does not take our heartbeat", "broker", b.Name, "error", err)
 			}
 		}
@@ -60,7 +60,7 @@ func (c *Client) unregister(h *protocol.UnregisterClientRequest) {
 	defer cancel()
 	var telling sync.WaitGroup
 	for _, b := range c.routes.All() {
-		if k := b.Conn(); k != nil {
+		for _, k := range b.Conns() {
 			telling.Go(func() {
 				select { // a heartbeat that still names the group must not come later
 				case k.Greeting <- struct{}{}:

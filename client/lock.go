@@ -20,14 +20,14 @@ const (
 func (m *member) lock(ctx context.Context, b *cluster.Broker, lanes []*lane) error {
 	ctx, cancel := context.WithTimeout(ctx, m.c.o.timeout)
 	defer cancel()
-	k, err := m.known(ctx, b)
+	k, err := b.Greeted(ctx)
 	if err != nil {
 		return err
 	}
 	asked := time.Now() // the server's time runs from when it answers: ours is over first
 	answer, err := m.c.links.Ask(ctx, k, protocol.ReqLockBatchMq, cluster.NoHeader{}, m.lockBody(lanes))
 	if err != nil {
-		failsOver(b, err)
+		b.FailsOver(err)
 		return err
 	}
 	var got protocol.LockBatchResponse

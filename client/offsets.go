@@ -60,9 +60,9 @@ func (l *lane) at(ctx context.Context, t time.Time) (int64, error) {
 
 // offset asks the broker for a number. All answers to such questions have the same field.
 func (l *lane) offset(ctx context.Context, code int32, h cluster.Header) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, l.m.c.patienceWith(l.b))
+	ctx, cancel := context.WithTimeout(ctx, l.b.Patience())
 	defer cancel()
-	answer, err := l.m.c.askLeader(ctx, l.b, l.m.known, code, h)
+	answer, err := l.b.Ask(ctx, code, h)
 	if err != nil {
 		return 0, err
 	}

@@ -49,7 +49,7 @@ func (l *lane) pull() {
 
 // reconnect pulls when that has to wait for the broker first.
 func (l *lane) reconnect(from int64, epoch int) {
-	k, err := l.m.known(l.ctx, l.b)
+	k, err := l.b.Greeted(l.ctx)
 	if err != nil {
 		l.failed(epoch, err)
 		return
@@ -235,7 +235,7 @@ func (l *lane) failed(epoch int, err error) {
 	if first {
 		l.m.c.o.log.Warn("cannot pull; it is tried again until it works", "queue", l.queue, "error", err)
 	}
-	failsOver(l.b, err)
+	l.b.FailsOver(err)
 	l.m.c.routes.Soon(l.key.Topic)
 	time.AfterFunc(rest/2+time.Duration(rand.Int64N(int64(rest/2))), l.pull)
 }

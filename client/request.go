@@ -108,19 +108,27 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
-	k, err := b.Link(ctx)
-	if err != nil {
-		return err
-	}
 	pc.to = cluster.Place{Broker: b, ID: 0}
-	answer, err := k.Call(ctx, p.request(pc))
-	switch {
-	case err != nil:
-		return fmt.Errorf("reply to %s: %w: %w", request.ID(), ErrUncertain, cluster.Unanswered(err))
-	case answer.Code != protocol.RespSuccess:
+	for { // a second copy does no harm: nobody waits for it
+		err = b.Repeat(ctx, pc.reply)
+		if !answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // else who asked may not have found the new leader yet
+			break
+		}
+	}
+	if err != nil && pc.doubt {
+		return fmt.Errorf("reply to %s: %w: %w", request.ID(), ErrUncertain, err)
+	}
+	return err
+}
+
+// reply sends a reply once.
+func (pc *parcel) reply(ctx context.Context, k *cluster.Link) error {
+	answer, err := k.Call(ctx, pc.p.request(pc))
+	if err == nil && answer.Code != protocol.RespSuccess {
 		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
-	return nil
+	pc.doubt = pc.doubt || err != nil
+	return cluster.Unanswered(err)
 }
 
 // replied takes a reply that a server passes on, and gives it to who waits for it.

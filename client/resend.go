@@ -59,7 +59,11 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 }
 
 func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
-	k, err := c.routes.Link(ctx, topic, d.Broker)
+	b, err := c.routes.Of(ctx, topic, d.Broker)
+	if err != nil {
+		return err
+	}
+	k, err := b.Proven(ctx)
 	if err != nil {
 		return err
 	}

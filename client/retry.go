@@ -97,7 +97,7 @@ func (l *lane) sendBackOnce(d *Delivery, level int32, anew bool) error {
 	m := l.m
 	ctx, cancel := context.WithTimeout(l.ctx, m.c.o.timeout)
 	defer cancel()
-	k, err := m.known(ctx, l.b)
+	k, err := l.b.Greeted(ctx)
 	if err != nil {
 		return err
 	}

@@ -134,7 +134,7 @@ func popWithin(ctx context.Context, hold time.Duration) time.Duration {
 func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration) ([]*Delivery, error) {
 	p, news := s.takeUp(true)
 	if p == nil {
-		k, err := r.m.known(ctx, s.Broker)
+		k, err := s.Greeted(ctx)
 		if err != nil {
 			return nil, s.trouble(ctx, err)
 		}
@@ -154,7 +154,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 			return nil, ctx.Err()
 		}
 	}
-	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused || leaderless(p.err) {
+	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused || errors.Is(p.err, cluster.ErrLeaderless) {
 		return nil, s.trouble(ctx, p.err)
 	}
 	s.Works()
@@ -188,7 +188,7 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 // trouble notes that a broker does not answer, unless that is because ctx has ended. Where the topic is may have changed as well.
 func (s *source) trouble(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
-		failsOver(s.Broker, err)
+		s.FailsOver(err)
 		s.Failed(time.Now())
 		s.r.m.c.routes.Soon(s.sub.Topic)
 	}
@@ -227,7 +227,7 @@ func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Dura
 // ask has a source tell when there is something.
 func (s *source) ask(ctx context.Context, hold time.Duration) {
 	m := s.r.m
-	k, err := m.known(ctx, s.Broker)
+	k, err := s.Greeted(ctx)
 	if err != nil {
 		s.told(s.trouble(ctx, err))
 		return

@@ -82,25 +82,16 @@ func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	for _, p := range r.Read {
 		if p.Broker != last {
 			last = p.Broker
-			_, err := m.known(ctx, last)
+			_, err := last.Greeted(ctx)
 			problems = append(problems, err)
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// known gives a connection to a broker that knows our groups.
-func (m *member) known(ctx context.Context, b *cluster.Broker) (*cluster.Link, error) {
-	k, err := b.Link(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return k, m.c.greet(ctx, k)
-}
-
 // memberIDs asks a broker who is in the group.
 func (m *member) memberIDs(ctx context.Context, b *cluster.Broker) ([]string, error) {
-	k, err := m.known(ctx, b)
+	k, err := b.Greeted(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -131,7 +122,7 @@ func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, q
 
 // assignment asks a broker which queues are ours.
 func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
-	k, err := m.known(ctx, b)
+	k, err := b.Greeted(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
@@ -118,10 +119,10 @@ func (p *Producer) end(ctx context.Context, half *parcel, sent Sent, d Decision)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.c.patienceWith(half.to.Broker)) // what was decided is told, even if nobody waits any more
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.Patience()) // what was decided is told, even if nobody waits any more
 	defer cancel()
 	p.c.tracer.ended(p, half, d)
-	_, err = p.c.askLeader(ctx, half.to.Broker, p.c.producerLink, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
+	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
 		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
 	})
@@ -184,21 +185,31 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 	}
 }
 
-// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate].
+// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate]; it comes with [ErrUncertain] if a leader
+// failed during the call, and may have recalled the message in time.
 func (p *Producer) Recall(ctx context.Context, handle string) error {
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil {
 		return invalid("Recall: handle %q: %w", handle, err)
 	}
-	k, err := p.c.routes.Link(ctx, h.Topic, h.Broker)
+	b, err := p.c.routes.Of(ctx, h.Topic, h.Broker)
 	if err != nil {
 		return err
 	}
-	_, err = p.c.links.Call(ctx, k.Addr, protocol.ReqRecallMessage, &protocol.RecallMessageRequest{
-		ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker,
-	}, nil)
-	if b := p.c.routes.Broker(h.Broker); b != nil {
-		failsOver(b, err) // it is not repeated: the answer to a second one would be that it is too late
+	request := &protocol.RecallMessageRequest{ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker}
+	ctx, cancel := context.WithTimeout(ctx, b.Patience())
+	defer cancel()
+	doubt := false
+	err = b.Repeat(ctx, func(ctx context.Context, k *cluster.Link) error {
+		_, err := p.c.links.Ask(ctx, k, protocol.ReqRecallMessage, request, nil)
+		doubt = doubt || err != nil && mayBeStored(err)
+		return err
+	})
+	switch {
+	case doubt && errors.Is(err, cluster.ErrRecalled): // by the attempt that got no answer
+		return nil
+	case doubt && errors.Is(err, ErrTooLate):
+		return fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	return err
 }

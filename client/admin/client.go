@@ -35,26 +35,35 @@ type Options struct {
 
 // Client administrates the brokers that a server knows.
 type Client struct {
-	server string
-	o      Options
-	ns     namespace.Name
-	access protocol.Credentials
+	servers []string
+	o       Options
+	ns      namespace.Name
+	access  protocol.Credentials
 
 	mu      sync.Mutex
 	conns   map[string]*remoting.Client
-	brokers []Broker // once they are known
+	server  string            // of servers, the one that is asked
+	brokers []Broker          // once they are known, unless some are replicated
+	names   map[string]string // of replicated brokers, by each address at which they were seen
+	leaders map[string]string // their last addresses, by name
 }
 
 // Connect connects to a server: host:port of a name server or of a broker, or several, separated by semicolons, of which the first
-// that answers is taken. "" stands for the environment variable NAMESRV_ADDR.
+// that answers is taken until it fails. "" stands for the environment variable NAMESRV_ADDR.
 func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = 5 * time.Second
 	}
 	c := &Client{o: o, access: protocol.Credentials{AccessKey: o.AccessKey, SecretKey: o.SecretKey}, conns: map[string]*remoting.Client{}}
 	c.ns, servers = namespace.Name(o.Namespace), cmp.Or(servers, os.Getenv("NAMESRV_ADDR"))
-	var problems []error
 	for server := range strings.FieldsFuncSeq(servers, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
+		if !slices.Contains(c.servers, server) {
+			c.servers = append(c.servers, server)
+		}
+	}
+	c.names, c.leaders = map[string]string{}, map[string]string{}
+	var problems []error
+	for _, server := range c.servers {
 		c.server = server
 		_, err := c.conn(ctx, server)
 		if err == nil {
@@ -132,6 +141,30 @@ func (c *Client) call(ctx context.Context, addr string, code int32, h header, bo
 // callFor is call with a time to wait.
 func (c *Client) callFor(
 	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, right ...int32,
+) (answer *protocol.Command, err error) {
+	if !repeatable(code) {
+		if addr, err = c.proven(ctx, addr); err != nil {
+			return nil, err
+		}
+		return c.callOnce(ctx, timeout, addr, code, h, body, right...)
+	}
+	doubt := false // an attempt that failed may have been served
+	err = c.follow(ctx, addr, func(addr string) error {
+		if _, err := c.conn(ctx, addr); err != nil {
+			return err
+		}
+		answer, err = c.callOnce(ctx, timeout, addr, code, h, body, right...)
+		if doubt && doneBefore(code, answer, err) {
+			answer, err = new(protocol.Command), nil
+		}
+		doubt = doubt || detailOf(err) != protocol.DetailNoLeader
+		return err
+	})
+	return answer, err
+}
+
+func (c *Client) callOnce(
+	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, right ...int32,
 ) (*protocol.Command, error) {
 	conn, err := c.conn(ctx, addr)
 	if err != nil {
@@ -150,7 +183,7 @@ func (c *Client) callFor(
 	if answer.Code == protocol.RespSuccess || slices.Contains(right, answer.Code) {
 		return answer, nil
 	}
-	return nil, &Error{Request: code, Server: addr, Code: answer.Code, Remark: strings.Join(strings.Fields(answer.Remark), " ")}
+	return nil, &Error{Request: code, Server: addr, Code: answer.Code, Remark: strings.Join(strings.Fields(answer.Remark), " "), detail: answer.Detail()}
 }
 
 // callInto is call for an answer whose body is JSON.
@@ -162,5 +195,6 @@ func (c *Client) callInto(ctx context.Context, addr string, code int32, h header
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
 		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)
 	}
+	c.learn(answer.Replicated(), into)
 	return nil
 }

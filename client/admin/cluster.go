@@ -32,7 +32,7 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		return known, nil
 	}
 	var info protocol.ClusterInfo
-	err := c.callInto(ctx, c.server, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
+	err := c.callInto(ctx, anyServer, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
 	switch {
 	case answered(err, protocol.RespRequestCodeNotSupported):
 		self, err := c.self(ctx)
@@ -49,11 +49,13 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		}
 	}
 	if len(known) == 0 {
-		return nil, fmt.Errorf("no broker is registered with %s", c.server)
+		return nil, fmt.Errorf("no broker is registered with %s", c.nameServer())
 	}
 	slices.SortFunc(known, func(a, b Broker) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name)) })
 	c.mu.Lock()
-	c.brokers = known
+	if len(c.leaders) == 0 {
+		c.brokers = known
+	}
 	c.mu.Unlock()
 	return known, nil
 }
@@ -71,11 +73,11 @@ func master(addrs map[int64]string) string {
 
 // self describes a server that is a broker, but no name server.
 func (c *Client) self(ctx context.Context) (Broker, error) {
-	config, err := c.Config(ctx, c.server)
+	config, err := c.Config(ctx, c.nameServer())
 	if err != nil {
 		return Broker{}, err
 	}
-	return Broker{Cluster: config["brokerClusterName"], Name: config["brokerName"], Addr: c.server}, nil
+	return Broker{Cluster: config["brokerClusterName"], Name: config["brokerName"], Addr: c.nameServer()}, nil
 }
 
 // Route tells where a topic is.
@@ -107,7 +109,7 @@ func compareQueues(a, b Queue) int {
 // Route asks where a topic is. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
-	err := c.callInto(ctx, c.server, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	err := c.callInto(ctx, anyServer, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
 	if answered(err, protocol.RespRequestCodeNotSupported) {
 		return c.ownRoute(ctx, topic)
 	}
@@ -135,7 +137,7 @@ func (c *Client) ownRoute(ctx context.Context, topic string) (Route, error) {
 	if err != nil {
 		return Route{}, err
 	}
-	config, err := c.topicConfig(ctx, c.server, topic)
+	config, err := c.topicConfig(ctx, c.nameServer(), topic)
 	if err != nil {
 		return Route{}, err
 	}

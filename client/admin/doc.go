@@ -14,7 +14,10 @@
 // # What it does not
 //
 // It keeps nothing but connections, decides nothing, prints nothing, and sends no heartbeats: to the server it is neither a producer
-// nor a consumer, and no group is rebalanced because of it. It does not try again.
+// nor a consumer, and no group is rebalanced because of it.
+//
+// It tries again only where another server may do better: at the next name server, and for up to four timeouts at the new leader of a MetaQ
+// cluster. A request that would store or consume a message twice waits for that leader, and is made once.
 //
 // # Goroutines
 //
@@ -22,7 +25,7 @@
 //
 // # Files
 //
-//	client.go    connections and calls; errors.go, namespace.go
+//	client.go    connections and calls; failover.go, errors.go, namespace.go
 //	cluster.go   brokers and routes
 //	topics.go, groups.go, offsets.go, messages.go, track.go, trace.go, transactions.go, runtime.go, clients.go    what it can do
 package admin

@@ -17,6 +17,8 @@ type Error struct {
 	Server  string // address of the server that was asked
 	Code    int32  // code of the answer
 	Remark  string // of the answer
+
+	detail string // see protocol.FieldDetail
 }
 
 // Error names the code, its number and the remark.

@@ -4,15 +4,29 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 )
 
 // get asks a broker for a list that the classic protocol has no word for: by HTTP, which is served on the same port. what
 // is the name of its path.
-func (c *Client) get(ctx context.Context, b Broker, what string, query url.Values, into any) error {
+func (c *Client) get(ctx context.Context, b Broker, what string, query url.Values, into any) (err error) {
+	_ = c.follow(ctx, b.Addr, func(addr string) error {
+		b.Addr = addr
+		err = c.getOnce(ctx, b, what, query, into)
+		if _, unanswered := errors.AsType[net.Error](err); unanswered {
+			return err
+		}
+		return nil
+	})
+	return err
+}
+
+func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.Values, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
 	defer cancel()
 	scheme := "http://"

@@ -56,7 +56,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		return t
 	}
 	var names protocol.TopicList
-	err = c.callInto(ctx, c.server, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
+	err = c.callInto(ctx, anyServer, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
 	if err != nil && !answered(err, protocol.RespRequestCodeNotSupported) {
 		return nil, err
 	}
@@ -186,7 +186,7 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 			return fmt.Errorf("delete topic %s on %s: %w", name, b.Name, err)
 		}
 	}
-	_, err = c.call(ctx, c.server, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
+	_, err = c.call(ctx, anyServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
 	if answered(err, protocol.RespRequestCodeNotSupported) {
 		return nil
 	}

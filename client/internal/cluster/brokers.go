@@ -14,6 +14,7 @@ type Broker struct {
 	conn  atomic.Pointer[Link]
 
 	failover atomic.Pointer[failover] // nil: it is not replicated
+	movedAt  atomic.Int64             // when its address changed last (unix ns)
 
 	until   atomic.Int64 // it is left alone so long (unix ns), and after that until a single message got through
 	pause   atomic.Int64 // how long it was left alone the last time (ns)
@@ -57,11 +58,20 @@ func (b *Broker) Link(ctx context.Context) (*Link, error) {
 	return conn, nil
 }
 
+// Greeted is Link to a broker that knows our groups.
+func (b *Broker) Greeted(ctx context.Context) (*Link, error) {
+	k, err := b.Link(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return k, b.links.o.Greet(ctx, k)
+}
+
 // moved takes a new address.
 func (b *Broker) moved(addr string) {
 	if old := b.addr.Swap(&addr); old != nil && *old != addr {
 		b.conn.Store(nil)
-		b.abandon(*old)
+		b.movedAt.Store(time.Now().UnixNano())
 	}
 }
 

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -21,20 +22,40 @@ type failover struct {
 
 	turn  chan struct{} // taken by who asks
 	asked time.Time
+
+	watched []*Link // guarded by the mutex of the Links
 }
 
-// replicate notes that a broker is replicated. The caller holds the lock.
-func (r *Routes) replicate(name string) {
-	if b := r.brokers[name]; b != nil && !b.Replicated() {
-		b.failover.Store(&failover{routes: r, turn: make(chan struct{}, 1)})
+// replicate notes that brokers are replicated. The caller holds the lock.
+func (r *Routes) replicate(names []string) {
+	for _, name := range names {
+		if b := r.brokers[name]; b != nil && !b.Replicated() {
+			b.failover.Store(&failover{routes: r, turn: make(chan struct{}, 1)})
+			b.conn.Store(nil) // it is not watched yet
+		}
 	}
 }
 
 // Replicated tells whether another node takes over when that of b fails.
 func (b *Broker) Replicated() bool { return b.failover.Load() != nil }
 
-// Suspect says that the node of b does not serve. It tells whether b is replicated; then the next Link looks for it.
-func (b *Broker) Suspect() bool {
+// FailsOver tells whether another node of b may do what has failed with err, and has it looked for.
+func (b *Broker) FailsOver(err error) bool {
+	return err != nil && (!errors.Is(err, ErrRefused) || errors.Is(err, ErrLeaderless) || errors.Is(err, ErrStopping)) &&
+		!errors.Is(err, context.Canceled) && !errors.Is(err, ErrClosed) && b.suspect()
+}
+
+// JustMoved asks where b is, and tells whether it has come there so recently that other clients may still be looking for it.
+func (b *Broker) JustMoved(ctx context.Context) bool {
+	if !b.suspect() {
+		return false
+	}
+	b.relocate(ctx, b.failover.Load())
+	return ctx.Err() == nil && time.Since(time.Unix(0, b.movedAt.Load())) < 3*b.links.o.Timeout
+}
+
+// suspect says that the node of b does not serve. It tells whether b is replicated; then the next Link looks for it.
+func (b *Broker) suspect() bool {
 	f := b.failover.Load()
 	if f != nil {
 		f.suspect.Store(true)
@@ -50,8 +71,11 @@ func (b *Broker) follow(ctx context.Context, f *failover) (*Link, error) {
 	for {
 		b.relocate(ctx, f)
 		addr := b.Address()
-		k, err := b.links.Get(ctx, addr)
+		try, cancel := context.WithTimeout(ctx, probeTime) // dialling goes on
+		k, err := b.links.Get(try, addr)
+		cancel()
 		if err == nil {
+			b.watch(f, k)
 			if b.conn.Store(k); b.Address() != addr {
 				b.conn.Store(nil)
 			}
@@ -71,12 +95,7 @@ func (b *Broker) relocate(ctx context.Context, f *failover) {
 	case <-ctx.Done():
 		return
 	}
-	if !f.suspect.Load() {
-		return
-	}
-	select {
-	case <-time.After(relocatePause - time.Since(f.asked)):
-	case <-ctx.Done():
+	if !f.suspect.Load() || !pause(ctx, relocatePause-time.Since(f.asked)) {
 		return
 	}
 	if addrs, _ := f.routes.registered(ctx); addrs[b.Name] != "" {
@@ -86,19 +105,19 @@ func (b *Broker) relocate(ctx context.Context, f *failover) {
 	f.suspect.Store(false)
 }
 
-// abandon closes the connection to the node that a suspect has left, so that nobody goes on waiting for answers there.
-func (b *Broker) abandon(addr string) {
-	f := b.failover.Load()
-	if f == nil || !f.suspect.Load() {
-		return
+// awaitsElection tells, after a pause, whether name servers that do not answer are asked again: they are nodes of a cluster, and no route is known to go on with.
+func (r *Routes) awaitsElection(topic string, since time.Time) bool {
+	r.mu.RLock()
+	known := r.by[topic] != nil
+	r.mu.RUnlock()
+	return !known && time.Since(since) < failoverTimeouts*r.links.o.Timeout && slices.ContainsFunc(r.All(), (*Broker).Replicated) && pause(r.links.ctx, relocatePause)
+}
+
+// pause waits, and tells whether ctx has lasted.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
-	b.links.mu.Lock()
-	defer b.links.mu.Unlock()
-	if k := b.links.by[addr]; k != nil && b.links.ctx.Err() == nil {
-		f.routes.running.Go(func() {
-			if <-k.ready; k.err == nil {
-				_ = k.Close() // it has no error to give
-			}
-		})
-	}
+	return ctx.Err() == nil
 }

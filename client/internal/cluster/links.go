@@ -17,8 +17,10 @@ type Options struct {
 	remoting.ClientOptions
 	Access protocol.Credentials
 	Log    *slog.Logger
-	// Refusal makes the error for an answer that says no. TOPIC_NOT_EXIST has to match [ErrNoTopic].
+	// Refusal makes the error for an answer that says no. It matches [ErrRefused] and its [Detail]; TOPIC_NOT_EXIST has to match [ErrNoTopic].
 	Refusal func(request int32, server string, answer *protocol.Command) error
+	// Greet tells the server of a connection who we are, unless it knows.
+	Greet func(context.Context, *Link) error
 }
 
 // Links are the connections, one to each address.
@@ -171,8 +173,7 @@ func (l *Links) CallInto(ctx context.Context, addr string, code int32, h Header,
 		return err
 	}
 	if route, ok := into.(*routeAnswer); ok {
-		name, _ := answer.Ext.Get(protocol.FieldReplicated)
-		route.replicated, into = string(name), &route.TopicRouteData
+		route.replicated, into = answer.Replicated(), &route.TopicRouteData
 	}
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
 		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)

@@ -55,10 +55,13 @@ func (r *Routes) Ping(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// Ping asks a broker something that changes nothing. Whatever it answers, it has read what was written to k before.
+// Ping asks a broker something that changes nothing. If there is no error, it has read what was written to k before.
 func (l *Links) Ping(ctx context.Context, k *Link) error {
 	ctx, cancel := remoting.Within(ctx, l.o.Timeout)
 	defer cancel()
-	_, err := k.Call(ctx, l.Request(protocol.ReqGetMaxOffset, &protocol.GetMaxOffsetRequest{Topic: []byte(message.TopicAutoCreate)}, nil))
+	a, err := k.Call(ctx, l.Request(protocol.ReqGetMaxOffset, &protocol.GetMaxOffsetRequest{Topic: []byte(message.TopicAutoCreate)}, nil))
+	if err == nil && a.Detail() == protocol.DetailNoLeader {
+		return l.o.Refusal(protocol.ReqGetMaxOffset, k.Addr, a)
+	}
 	return Unanswered(err)
 }

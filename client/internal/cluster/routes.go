@@ -150,6 +150,9 @@ func (r *Routes) question(topic string, age time.Duration) *question {
 
 func (r *Routes) ask(topic string, q *question) {
 	data, template, err := r.fetch(topic)
+	for began := time.Now(); errors.Is(err, ErrNoServer) && r.awaitsElection(topic, began); {
+		data, template, err = r.fetch(topic)
+	}
 	r.mu.Lock()
 	before := r.by[topic]
 	switch {
@@ -172,7 +175,7 @@ func (r *Routes) ask(topic string, q *question) {
 // routeAnswer is what a name server says of a topic.
 type routeAnswer struct {
 	protocol.TopicRouteData
-	replicated string // see protocol.FieldReplicated
+	replicated []string // see protocol.FieldReplicated
 }
 
 // fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.
@@ -308,8 +311,8 @@ func (r *Routes) All() []*Broker {
 	return slices.Collect(maps.Values(r.brokers))
 }
 
-// Link gives the connection to a certain broker of a topic.
-func (r *Routes) Link(ctx context.Context, topic, broker string) (*Link, error) {
+// Of gives a certain broker of a topic.
+func (r *Routes) Of(ctx context.Context, topic, broker string) (*Broker, error) {
 	if _, err := r.Get(ctx, topic); err != nil {
 		return nil, err
 	}
@@ -317,5 +320,5 @@ func (r *Routes) Link(ctx context.Context, topic, broker string) (*Link, error) 
 	if b == nil {
 		return nil, fmt.Errorf("%s: %w: broker %s is not there", topic, ErrNoQueue, broker)
 	}
-	return b.Link(ctx)
+	return b, nil
 }
