@@ -22,6 +22,7 @@ type room struct {
 var floors = []room{
 	{path: "message", floor: 0},
 	{path: "internal/stats", floor: 0},
+	{path: "internal/placement", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "internal/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/doctest", floor: 0, onlyBy: "nobody"}, // tests only
@@ -93,7 +94,8 @@ var floors = []room{
 	{path: "internal/grpcdoor", floor: 6},
 	{path: "internal/doortest", floor: 6, onlyBy: "nobody"}, // tests only
 
-	{path: "internal/server", floor: 7},
+	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
+	{path: "internal/server", floor: 7, step: 31},
 	{path: "internal/doctor", floor: 7, onlyBy: "cmd"},
 
 	{path: ".", floor: 8},

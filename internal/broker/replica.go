@@ -58,6 +58,11 @@ func (b *Broker) Leader() Leader {
 	return *b.replica.leader.Load()
 }
 
+// InTerm has all that is written with the context refused once the current leadership is over.
+func (b *Broker) InTerm(ctx context.Context) context.Context {
+	return b.store.InTerm(ctx, b.store.Term())
+}
+
 // AddDuty adds a duty to a replica, before Run.
 func (b *Broker) AddDuty(d Duty) { b.replica.duties = append(b.replica.duties, d) }
 

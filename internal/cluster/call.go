@@ -11,13 +11,16 @@ import (
 // callTime bounds the work on a request.
 const callTime = 30 * time.Second
 
-// What a request asks for. The last three are the leader's.
+// What a request asks for. All but the first two are for the control shard's leader.
 const (
 	opState      = "state"
 	opStatus     = "status"
 	opAdmit      = "admit"
 	opMoveLeader = "move-leader"
 	opRemove     = "remove"
+	opAdd        = "add"
+	opReplace    = "replace"
+	opRebalance  = "rebalance"
 )
 
 var errNoLeader = errors.New("the cluster has no leader, or that is changing: try again, or see `metaq cluster status`")
@@ -25,20 +28,35 @@ var errNoLeader = errors.New("the cluster has no leader, or that is changing: tr
 type request struct {
 	Op        string `json:"op"`
 	Node      string `json:"node,omitempty"` // the address of the one that it is about
+	By        string `json:"by,omitempty"`   // the address of its replacement
+	Shard     string `json:"shard,omitempty"`
+	Shards    int    `json:"shards,omitempty"`
+	Again     bool   `json:"again,omitempty"` // it was pending
 	DryRun    bool   `json:"dryRun,omitempty"`
 	Forwarded bool   `json:"forwarded,omitempty"`
 }
 
 type answer struct {
-	Result any    `json:"result,omitempty"`
-	Error  string `json:"error,omitempty"`
+	Result  any    `json:"result,omitempty"`
+	Error   string `json:"error,omitempty"`
+	Pending bool   `json:"pending,omitempty"` // of Error
 }
+
+// pending says how far a request has come that has to be repeated.
+type pending string
+
+func (p pending) Error() string { return string(p) }
 
 // Operator administers a cluster through any of its nodes.
 type Operator struct {
 	Address, Secret string
-	Dial            DialFunc // default a net.Dialer's
+	Dial            DialFunc     // default a net.Dialer's
+	Shard           string       // whose lead MoveLeader moves; default the control shard
+	Progress        func(string) // is told what a change waits for; may be nil
 }
+
+// Operator administers the cluster through this node.
+func (n *Node) Operator() Operator { return n.at(n.Self().Address) }
 
 // at is how this node reaches the one at an address.
 func (n *Node) at(address string) Operator {
@@ -53,14 +71,44 @@ func (o Operator) Status(ctx context.Context) (s Status, err error) {
 
 // MoveLeader returns when the node at an address leads; "" means any other one. It says what was done or, in a dry run, would be.
 func (o Operator) MoveLeader(ctx context.Context, to string, dryRun bool) (outcome string, err error) {
-	err = o.call(ctx, request{Op: opMoveLeader, Node: to, DryRun: dryRun}, &outcome)
-	return outcome, err
+	return o.await(ctx, request{Op: opMoveLeader, Node: to, Shard: o.Shard, DryRun: dryRun})
 }
 
 // Remove returns when the node at an address is no member any more. It says what was done or, in a dry run, would be.
 func (o Operator) Remove(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
-	err = o.call(ctx, request{Op: opRemove, Node: node, DryRun: dryRun}, &outcome)
-	return outcome, err
+	return o.await(ctx, request{Op: opRemove, Node: node, DryRun: dryRun})
+}
+
+// Add returns when a node that was started with --join is a member and has its share of the shards.
+func (o Operator) Add(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, request{Op: opAdd, Node: node, DryRun: dryRun})
+}
+
+// Replace removes a node as soon as another one is a member, which may have the same address.
+func (o Operator) Replace(ctx context.Context, node, by string, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, request{Op: opReplace, Node: node, By: by, DryRun: dryRun})
+}
+
+// Rebalance returns when there are so many shards (0: as now), and their replicas and leads are spread evenly.
+func (o Operator) Rebalance(ctx context.Context, shards int, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, request{Op: opRebalance, Shards: shards, DryRun: dryRun})
+}
+
+// await repeats a request while it is pending, also over the elections that it causes.
+func (o Operator) await(ctx context.Context, r request) (outcome string, err error) {
+	var last pending
+	for again := true; again; again = pause(ctx, urgentSurvey) {
+		err = o.call(ctx, r, &outcome)
+		if p, ok := errors.AsType[pending](err); ok {
+			if p != last && o.Progress != nil {
+				o.Progress(string(p))
+			}
+			last, r.Again = p, true
+		} else if err == nil || !r.Again || ctx.Err() == nil && err.Error() != errNoLeader.Error() {
+			return outcome, err
+		}
+	}
+	return "", fmt.Errorf("it is not finished, so repeat the command: %w", last)
 }
 
 // call sends a request on a connection of its own.
@@ -73,6 +121,9 @@ func (o Operator) call(ctx context.Context, r request, result any) error {
 	a := answer{Result: result}
 	if err := within(ctx, c, func() error { return exchange(c, r, &a) }); err != nil || a.Error == "" {
 		return err
+	}
+	if a.Pending {
+		return pending(a.Error)
 	}
 	return errors.New(a.Error)
 }
@@ -89,7 +140,7 @@ func (n *Node) serveCall(_ uint64, c net.Conn) {
 	result, err := n.answer(ctx, r)
 	a := answer{Result: result}
 	if err != nil {
-		a = answer{Error: err.Error()}
+		a = answer{Error: err.Error(), Pending: errors.As(err, new(pending))}
 	}
 	_ = writeJSON(c, a) // the caller notices
 }
@@ -101,7 +152,7 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 	case len(own.Voters) == 0:
 		return nil, errStarting
 	case r.Op == opStatus:
-		return n.status(ctx), nil
+		return n.Status(ctx), nil
 	case own.Leader != own.Self.ID:
 		return n.forward(ctx, r)
 	case !own.Leading:
@@ -112,6 +163,12 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		return n.moveLeader(ctx, r)
 	case r.Op == opRemove:
 		return n.remove(ctx, r)
+	case r.Op == opAdd:
+		return n.add(ctx, r)
+	case r.Op == opReplace:
+		return n.replace(ctx, r)
+	case r.Op == opRebalance:
+		return n.rebalance(ctx, r)
 	}
 	return nil, fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
 }

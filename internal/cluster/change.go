@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/placement"
 )
 
 // admit takes the node at an address one step further: to a learner, or from that to a voter, in place of any that had its address.
@@ -39,7 +43,7 @@ func (n *Node) change(ctx context.Context, from *state, voters, learners []uint6
 	if !from.Leading {
 		return errNoLeader
 	}
-	if err := n.shard.Load().ChangeMembers(voters, learners); err != nil {
+	if err := n.control.shard.Load().ChangeMembers(voters, learners); err != nil {
 		return err
 	}
 	voters, learners = slices.Sorted(slices.Values(voters)), slices.Sorted(slices.Values(learners))
@@ -60,10 +64,16 @@ func noMember(address string) error {
 }
 
 func (n *Node) remove(ctx context.Context, r request) (string, error) {
-	nodes := n.status(ctx).Nodes
+	status, l := n.Status(ctx), n.opts.Layout()
+	nodes := status.Nodes
 	rest := slices.DeleteFunc(slices.Clone(nodes), func(s NodeStatus) bool { return s.Address == r.Node })
 	spare, summary := tolerance(rest)
+	if len(l.Shards) > 0 {
+		summary = summarize(rest, min(spare, placement.Replicas/2))
+	}
 	switch {
+	case len(rest) == len(nodes) && r.Again:
+		return fmt.Sprintf("%s is removed. Now %s", r.Node, status.Summary), nil
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
 	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && s.Up }):
@@ -71,8 +81,12 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
 	case r.DryRun:
-		return fmt.Sprintf("%s would be removed. Then %s", r.Node, summary), nil
-	case r.Node == n.Self().Address:
+		return outcome(l.Changes(n.without(l, r.Node)), "%s would be removed. Then %s", r.Node, summary), nil
+	}
+	if err := n.drain(ctx, r.Node); err != nil {
+		return "", err
+	}
+	if r.Node == n.Self().Address {
 		if _, err := n.moveLeader(ctx, request{}); err != nil {
 			return "", err
 		}
@@ -87,11 +101,17 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 }
 
 func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
-	self := n.Self()
+	self, names := n.Self(), n.opts.Layout().Grow(n.control.name, 1).Names()
+	if r.Shard = cmp.Or(r.Shard, names[0]); !slices.Contains(names, r.Shard) {
+		return "", fmt.Errorf("there is no shard %s: name one of %s", r.Shard, strings.Join(names, ", "))
+	}
+	if len(names) > 1 {
+		return n.prefer(ctx, r)
+	}
 	if r.Node == self.Address {
 		return r.Node + " leads already", nil
 	}
-	to, err := successor(n.status(ctx).Nodes, r.Node)
+	to, err := successor(n.Status(ctx).Nodes, r.Node)
 	if err != nil || r.DryRun {
 		return fmt.Sprintf("the lead would move from %s to %s", self.Address, to.Address), err
 	}
@@ -100,7 +120,7 @@ func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
 		case to.ID:
 			return fmt.Sprintf("the lead has moved from %s to %s", self.Address, to.Address), nil
 		case self.ID:
-			if err := n.shard.Load().MoveLead(to.ID); err != nil && n.state().Leading {
+			if err := n.control.shard.Load().MoveLead(to.ID); err != nil && n.state().Leading {
 				return "", fmt.Errorf("move the lead to %s: %w", to.Address, err)
 			}
 		case 0:

@@ -8,8 +8,11 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
 )
 
 // retryPause is the time between two looks at something that is waited for.
@@ -31,7 +34,7 @@ func (n *Node) Form(ctx context.Context) (Record, error) {
 		}
 	case r.Opened && !n.opts.HasData:
 		return Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start with an empty data folder to get a new copy")
-	case !slices.Contains(n.opts.Join, r.Self.Address):
+	case !n.discovers() && !slices.Contains(n.opts.Join, r.Self.Address):
 		return Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
 	}
 	for {
@@ -63,8 +66,13 @@ func (n *Node) resume(ctx context.Context) (done bool, err error) {
 
 // enter joins the cluster that others have, or founds it if it is this node's turn.
 func (n *Node) enter(ctx context.Context) (done bool, err error) {
+	var tooFew error
+	if n.discovers() {
+		tooFew = n.discover(ctx)
+		n.report(n.opts.Join[0], tooFew)
+	}
 	var answers, members []sighting
-	for _, s := range n.survey(ctx, n.opts.Join...) {
+	for _, s := range n.survey(ctx, n.named()...) {
 		if s.err == nil && s.Cluster == "" {
 			s.err = n.checkFounder(&s)
 		}
@@ -81,7 +89,7 @@ func (n *Node) enter(ctx context.Context) (done bool, err error) {
 		return false, err
 	case len(members) > 0:
 		return n.adopt(address, members)
-	case len(answers) == len(n.opts.Join):
+	case len(answers) == len(n.named()) && tooFew == nil:
 		return n.found(address, answers)
 	}
 	return false, nil
@@ -92,7 +100,10 @@ func (n *Node) checkFounder(s *sighting) error {
 	if s.Self.ID == 0 {
 		return errStarting
 	}
-	return cmp.Or(n.opts.Shared.check(s.Shared), Shared{"join": strings.Join(n.opts.Join, ",")}.check(Shared{"join": strings.Join(s.Join, ",")}))
+	plan := func(s *state) Shared {
+		return Shared{"join": strings.Join(s.Join, ","), "shards": strconv.Itoa(s.WantedShards)}
+	}
+	return cmp.Or(n.opts.Shared.check(s.Shared), plan(n.state()).check(plan(&s.state)))
 }
 
 // findSelf returns the address at which this process has answered, if any.
@@ -110,7 +121,11 @@ func (n *Node) findSelf(answers []sighting) (address string, err error) {
 			address = s.address
 		}
 	}
-	if address == "" && len(answers) == len(n.opts.Join) {
+	switch {
+	case address != "" || len(answers) < len(n.named()):
+	case n.discovers():
+		n.opts.Throttled.Warn("the name in --join does not stand for this node yet", "join", n.opts.Join[0])
+	default:
 		return "", errors.New("no address of --join leads to this node: add its own host and broker port")
 	}
 	return address, nil
@@ -140,7 +155,7 @@ func (n *Node) adopt(address string, members []sighting) (done bool, err error) 
 	n.learn(s.Self, s.Known)
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
 	return true, n.commit(func(r *Record) {
-		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes = address, s.Cluster, s.Founders, s.SegmentBytes
+		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
 	})
 }
 
@@ -166,5 +181,16 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 		n.learn(s.Self, nil)
 	}
 	n.opts.Log.Info("founding the cluster", "as", address)
-	return true, n.commit(func(r *Record) { r.Self.Address, r.Cluster, r.Founders = address, rand.Text(), ids })
+	return true, n.commit(func(r *Record) {
+		r.Self.Address, r.Cluster, r.Founders, r.FirstShards = address, rand.Text(), ids, n.firstShards(founders)
+	})
+}
+
+// firstShards is Record.FirstShards. Data keep their one shard, and so does a cluster with a release that knows no more.
+func (n *Node) firstShards(founders []sighting) int {
+	shards := cmp.Or(n.opts.Shards, min(len(founders), placement.MaxShards))
+	if shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData || s.Replicas == nil }) {
+		return 0
+	}
+	return shards
 }

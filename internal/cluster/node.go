@@ -10,17 +10,27 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/raftlog"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
 // Options say how a node is made.
 type Options struct {
-	Join      []string // host:port of nodes, this one among them
+	Join      []string // host:port of nodes, this one among them; or one DNS name for all
+	Nodes     int      // how many that name has to stand for before a cluster is founded
+	Resolver  Resolver // default the machine's
 	Secret    string   // empty: only loopback is reached and served
 	Advertise string   // see Member
 	Version   string   // of the program
 	Shared    Shared
 	Dial      DialFunc // default a net.Dialer's
+
+	Shard  string // the name of the control shard
+	Shards int    // how many a cluster gets that empty nodes found; 0: one for each node
+	// Layout reads that from the control shard, and SaveLayout stores the next one if that is still its Version. They are called only after Attach.
+	Layout     func() placement.Layout
+	SaveLayout func(context.Context, placement.Layout) error
 
 	Record  Record             // as it was saved last; zero in a new folder
 	Save    func(Record) error // durably and atomically
@@ -32,67 +42,70 @@ type Options struct {
 
 // Node is one process of a cluster. Form, Copy, Attach and Run are called in this order; all else by any goroutine.
 type Node struct {
-	opts    Options
-	process string                 // random: tells this process from one on a copy of its folder
-	record  atomic.Pointer[Record] // replaced under mu
-	shard   atomic.Pointer[shard.Shard]
-	ready   chan struct{}
+	*tasks
+	opts     Options
+	process  string                 // random: tells this process from one on a copy of its folder
+	record   atomic.Pointer[Record] // replaced under mu
+	view     atomic.Pointer[view]   // replaced under mu
+	join     atomic.Pointer[[]string]
+	control  *Replica
+	stopping atomic.Bool
+	ready    chan struct{}
 
-	saved    Record            // as on the disk
-	problems map[string]string // that were logged last, by address
+	saving sync.Mutex // guards saved; before mu
+	saved  Record     // as on the disk
 
 	changing sync.Mutex // held from reading the members to proposing the next ones
 
-	life    context.Context
-	end     context.CancelFunc
-	running sync.WaitGroup
-
-	mu       sync.Mutex // guards the following, and the start of goroutines
+	mu       sync.Mutex // guards the following
 	handlers map[string]func(uint64, net.Conn)
-	outboxes map[route]*outbox
+	replicas map[string]*Replica // that are attached, without control
+	copied   map[string]int64    // bytes of the copies that are under way, by shard
+	problems map[string]string   // that were logged last, by address
 }
 
 // New makes a node. It has to be given its connections ([Node.Accept]) from now on.
 func New(o Options) *Node {
-	o.Join = slices.Sorted(slices.Values(o.Join))
-	n := &Node{
-		opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record, problems: map[string]string{}, outboxes: map[route]*outbox{},
+	if o.Resolver == nil {
+		o.Resolver = net.DefaultResolver
 	}
-	n.handlers = map[string]func(uint64, net.Conn){purposeRaft: n.receive, purposeSnapshot: n.serveSnapshot}
-	n.life, n.end = context.WithCancel(context.Background())
+	if o.Layout == nil {
+		o.Layout = func() placement.Layout { return placement.Layout{} }
+	}
+	n := &Node{
+		tasks: newTasks(context.Background()), opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record,
+		replicas: map[string]*Replica{}, copied: map[string]int64{}, problems: map[string]string{},
+	}
+	n.control, n.handlers = n.NewReplica(o.Shard), map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch}
+	if n.join.Store(new([]string)); !n.discovers() {
+		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
+	}
+	n.view.Store(&view{map[uint64]peer{}, make(chan struct{})})
 	o.Record.Self.Advertise = o.Advertise
 	n.record.Store(&o.Record)
 	return n
 }
 
-// Attach gives the node its shard, opened as [Node.Form] said.
+// Attach gives the node its control shard, opened as [Node.Form] said.
 func (n *Node) Attach(s *shard.Shard) error {
 	if err := n.commit(func(r *Record) { r.Opened, r.SegmentBytes = true, s.Log().SegmentBytes() }); err != nil {
 		return err
 	}
-	n.shard.Store(s)
+	n.control.Attach(s)
 	return nil
 }
 
-// Ready is closed when the node first knows a leader and has a vote that counts.
+// Send is that of the control shard's [Replica].
+func (n *Node) Send(m raftlog.Message) { n.control.Send(m) }
+
+// Ready is closed when the node first knows a leader and has a vote that counts, in each shard that it should keep.
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Close ends all connections but those of Dial, and waits for their goroutines. It may be called twice.
 func (n *Node) Close() error {
-	n.mu.Lock()
-	n.end()
-	n.mu.Unlock()
-	n.running.Wait()
+	n.stop()
+	n.control.stop()
 	return nil
-}
-
-// spawn runs f in a goroutine, unless the node is closed.
-func (n *Node) spawn(f func()) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.life.Err() == nil {
-		n.running.Go(f)
-	}
 }
 
 // pause waits, and says whether ctx goes on.

@@ -13,6 +13,7 @@ type Member struct {
 	ID        uint64 `json:"id"`                  // of its replica; random
 	Address   string `json:"address"`             // as in --join; it never changes
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
+	Learner   bool   `json:"learner,omitempty"`   // it copies every shard, and never votes
 }
 
 // Record is what a node keeps on its disk. See docs/formats/README.md.
@@ -24,6 +25,17 @@ type Record struct {
 	Opened       bool     `json:"opened,omitempty"`   // the shard's folder was made
 	Admitted     bool     `json:"admitted,omitempty"` // the node has been a voter: it never asks for that again
 	Known        []Member `json:"known,omitempty"`    // all that it has heard of; the log says which of them are members
+
+	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
+	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
+}
+
+// Holding is what a node has of a shard.
+type Holding struct {
+	Port      int    `json:"port"`
+	Advertise string `json:"advertise,omitempty"` // what clients are told instead
+	Held      bool   `json:"held,omitempty"`      // it has a replica, in the folder of the shard's name
+	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one
 }
 
 func (r *Record) find(id uint64) (Member, bool) {
@@ -57,7 +69,7 @@ func (n *Node) Member(id uint64) (Member, bool) { return n.record.Load().find(id
 
 // Members are the voters and learners whose addresses are known, in the order of those. There are none before [Node.Attach].
 func (n *Node) Members() (members []Member) {
-	for _, id := range n.state().members() {
+	for _, id := range n.control.state().members() {
 		if m, ok := n.Member(id); ok {
 			members = append(members, m)
 		}
@@ -88,8 +100,10 @@ func (n *Node) learn(m Member, others []Member) {
 	}
 }
 
-// commit changes the record: on the disk first, so that other nodes hear nothing that a crash takes back. It belongs to the goroutine of Form and Run.
+// commit changes the record: on the disk first, so that other nodes hear nothing that a crash takes back.
 func (n *Node) commit(change func(*Record)) error {
+	n.saving.Lock()
+	defer n.saving.Unlock()
 	r := *n.record.Load()
 	change(&r)
 	if !reflect.DeepEqual(r, n.saved) {

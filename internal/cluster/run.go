@@ -22,6 +22,10 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	watching.Go(func() { n.watchLeader(ctx) })
+	watching.Go(func() { n.awaitReady(ctx) })
+	watching.Go(func() { n.gossip(ctx) })
+	watching.Go(func() { n.spread(ctx) })
+	watching.Go(func() { _ = n.control.Run(ctx) }) // it never moves
 	for surveyed := (time.Time{}); pause(ctx, urgentSurvey); {
 		own := n.state()
 		if err := n.commit(func(r *Record) { r.Admitted = r.Admitted || slices.Contains(own.Voters, r.Self.ID) }); err != nil {
@@ -40,14 +44,10 @@ func (n *Node) Run(ctx context.Context) error {
 
 func (s *state) serves() bool { return s.Leader != 0 && s.votes(s.Self.ID) && !s.InDoubt }
 
-// watchLeader logs who leads, and says when the node is ready.
+// watchLeader logs who leads.
 func (n *Node) watchLeader(ctx context.Context) {
-	ready := sync.OnceFunc(func() { close(n.ready) })
 	for leader := uint64(0); pause(ctx, retryPause); {
-		own := n.state()
-		if own.serves() && own.Admitted {
-			ready()
-		}
+		own := n.control.state()
 		if own.Leader == leader {
 			continue
 		}

@@ -23,34 +23,51 @@ func (n *Node) Copy(ctx context.Context, o shard.Options) error {
 	if n.opts.HasData || slices.Contains(o.Voters, o.ID) {
 		return nil
 	}
+	return n.control.Copy(ctx, o)
+}
+
+// Copy returns when the replica's folder has a snapshot of the leader, or ctx has ended.
+func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
+	n := r.node
+	defer r.noteCopied(0)
 	for wait := retryPause; ; wait = min(2*wait, maxCopyPause) {
-		err := n.copyOnce(ctx, o)
+		err := r.copyOnce(ctx, o)
 		if err == nil {
 			return nil
 		}
-		n.opts.Throttled.Warn("the leader's data are not copied yet; it is tried again", "error", err)
+		n.opts.Throttled.Warn("the leader's data are not copied yet; it is tried again", "shard", r.name, "error", err)
 		if !pause(ctx, wait) {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-func (n *Node) copyOnce(ctx context.Context, o shard.Options) error {
+// noteCopied lets operators see how many bytes have arrived.
+func (r *Replica) noteCopied(bytes int64) {
+	r.node.mu.Lock()
+	defer r.node.mu.Unlock()
+	r.node.copied[r.name] = bytes
+}
+
+func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
+	n := r.node
 	for _, s := range n.survey(ctx, n.everywhere()...) {
 		err := n.obstacle(&s)
 		if n.report(s.address, err); err != nil {
 			continue
 		}
+		s.replicaState = s.replica(r.name)
 		if n.learn(s.Self, s.Known); !s.Leading {
 			continue
 		}
-		c, err := n.Dial(ctx, s.Self.ID, purposeSnapshot)
+		c, err := n.Dial(ctx, s.Self.ID, r.purpose(purposeSnapshot))
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 		progress := func(bytes int64) {
-			n.opts.Throttled.Info("copying the leader's data", "leader", s.address, "bytes", bytes, "log_bytes", s.Applied-s.LogStart)
+			r.noteCopied(bytes)
+			n.opts.Throttled.Info("copying the leader's data", "shard", r.name, "leader", s.address, "bytes", bytes, "log_bytes", s.Applied-s.LogStart)
 		}
 		to, err := shard.OpenCopy(o)
 		if err != nil {
@@ -64,9 +81,10 @@ func (n *Node) copyOnce(ctx context.Context, o shard.Options) error {
 	return errNoLeader
 }
 
-func (n *Node) serveSnapshot(from uint64, c net.Conn) {
+func (r *Replica) serveSnapshot(from uint64, c net.Conn) {
+	n := r.node
 	defer c.Close()
-	if err := n.shard.Load().WriteSnapshot(n.life, &transfer{conn: c}, commitlog.Span{}); err != nil {
+	if err := r.shard.Load().WriteSnapshot(r.life, &transfer{conn: c}, commitlog.Span{}); err != nil {
 		m, _ := n.Member(from)
 		n.opts.Throttled.Warn("a new node has not got its copy", "node", m.Address, "error", err)
 	}

@@ -5,17 +5,32 @@ import (
 	"context"
 	"fmt"
 	"slices"
+
+	"github.com/metaqio/metaq/internal/placement"
 )
 
 const roleLeader, roleFollower, roleLearner = "leader", "follower", "learner"
 
-// Status is a cluster as one of its nodes sees it.
+// Status is a cluster as one of its nodes sees it. Leader, Term and Nodes are those of the control shard, which is on all nodes.
 type Status struct {
-	Leader   string       `json:"leader"` // its address; empty if there is none
-	Term     uint64       `json:"term"`
-	Survives int          `json:"survives"` // how many more voters may fail; negative if too many have
-	Summary  string       `json:"summary"`  // the same in words
-	Nodes    []NodeStatus `json:"nodes"`
+	Leader   string        `json:"leader"` // its address; empty if there is none
+	Term     uint64        `json:"term"`
+	Survives int           `json:"survives"` // how many more nodes may fail before any shard stops; negative if too many have
+	Summary  string        `json:"summary"`  // the same in words
+	Nodes    []NodeStatus  `json:"nodes"`
+	Shards   []ShardStatus `json:"shards"` // the control shard first
+}
+
+// ShardStatus is how a shard is.
+type ShardStatus struct {
+	Name      string       `json:"name"`
+	Leader    string       `json:"leader"`              // the node's address; empty if there is none
+	Preferred string       `json:"preferred,omitempty"` // where the lead returns to
+	Term      uint64       `json:"term"`
+	Survives  int          `json:"survives"`
+	Waiting   string       `json:"waiting,omitempty"` // why it is not where it should be
+	Lost      bool         `json:"lost,omitempty"`    // all nodes are up, and none has it
+	Nodes     []NodeStatus `json:"nodes"`
 }
 
 // NodeStatus is how a member is.
@@ -23,73 +38,141 @@ type NodeStatus struct {
 	Member
 	Role        string `json:"role"`
 	Up          bool   `json:"up"`
-	CatchingUp  bool   `json:"catchingUp"`  // its vote does not count yet
-	BehindBytes int64  `json:"behindBytes"` // of applied log, compared with the node that is furthest
+	CatchingUp  bool   `json:"catchingUp"`        // its vote does not count yet
+	BehindBytes int64  `json:"behindBytes"`       // of applied log, compared with the node that is furthest
+	Port        int    `json:"port,omitempty"`    // of the shard, unless that is the control shard
+	Leaving     bool   `json:"leaving,omitempty"` // its removal has begun
 	Version     string `json:"version,omitempty"`
 	Problem     string `json:"problem,omitempty"`
 }
 
+// InSync says that the node has a vote, and that it counts.
+func (s *NodeStatus) InSync() bool { return s.counts() && s.Role != roleLearner }
+
 func (s *NodeStatus) counts() bool { return s.Up && !s.CatchingUp }
 
-func (n *Node) status(ctx context.Context) Status {
-	own := n.state()
-	st := Status{Term: own.Term}
+// Status asks all nodes how they are.
+func (n *Node) Status(ctx context.Context) Status {
+	own, l := n.state(), n.opts.Layout()
+	ids, found := own.members(), map[uint64]sighting{}
 	var addresses []string
-	for _, id := range own.members() {
+	for _, id := range ids {
 		m, _ := own.find(id)
-		node := NodeStatus{Member: m, Role: roleFollower}
-		if slices.Contains(own.Learners, id) {
-			node.Role = roleLearner
-		}
-		st.Nodes, addresses = append(st.Nodes, node), append(addresses, m.Address)
+		addresses = append(addresses, m.Address)
 	}
-	found, furthest, leader := n.survey(ctx, addresses...), int64(0), new(state)
-	for i, s := range found {
-		node, err := &st.Nodes[i], n.obstacle(&s)
-		if err == nil && s.Self.ID != node.ID {
-			err = errReplaced
+	for i, s := range n.survey(ctx, addresses...) {
+		if s.err = n.obstacle(&s); s.err == nil && s.Self.ID != ids[i] {
+			s.err = errReplaced
 		}
-		if node.Up = err == nil; node.Up {
-			node.CatchingUp, node.Version, furthest, err = s.InDoubt, s.Version, max(furthest, s.Applied), s.checkClock()
-		}
-		if node.Up && s.Leading && node.ID == own.Leader {
-			node.Role, st.Leader, leader = roleLeader, node.Address, &found[i].state
-		}
-		if err != nil {
-			node.Problem = err.Error()
-		}
+		found[ids[i]] = s
 	}
-	for i, s := range found {
-		if node := &st.Nodes[i]; node.Up {
-			node.BehindBytes = furthest - s.Applied
-			if err := s.checkGap(leader); err != nil {
-				node.CatchingUp, node.Problem = true, err.Error()
-			}
+	control := n.shardStatus(n.control.name, own.replicaState, found)
+	for i, node := range control.Nodes {
+		control.Nodes[i].Leaving = slices.Contains(l.Leaving, node.ID)
+	}
+	st, weakest := Status{Leader: control.Leader, Term: control.Term, Survives: control.Survives, Nodes: control.Nodes, Shards: []ShardStatus{control}}, ""
+	for i := range l.Shards {
+		s := &l.Shards[i]
+		if i > 0 {
+			st.Shards = append(st.Shards, n.shardStatus(s.Name, n.newest(s, found), found))
+			st.Shards[i].Lost = lost(s, found)
+		}
+		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.lacks(n.view.Load(), s)
+		if spare := st.Shards[i].Survives; spare < st.Survives {
+			st.Survives, weakest = spare, ", because of shard "+s.Name
 		}
 	}
-	slices.SortStableFunc(st.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
-	st.Survives, st.Summary = tolerance(st.Nodes)
+	st.Summary = summarize(st.Nodes, st.Survives) + weakest
 	return st
 }
 
-// tolerance says how many more voters may fail.
-func tolerance(nodes []NodeStatus) (spare int, summary string) {
-	voters, up := 0, 0
+// newest is the replica of a shard that knows its members best; if none answers, what the layout says.
+func (n *Node) newest(shard *placement.Shard, found map[uint64]sighting) replicaState {
+	best := replicaState{Voters: n.votersOf(shard)}
+	for _, s := range found {
+		if r := s.replica(shard.Name); s.err == nil && (r.Term > best.Term || r.Term == best.Term && !best.Leading && (r.Leading || r.Applied > best.Applied)) {
+			best = r
+		}
+	}
+	return best
+}
+
+// lost says that no member has a shard, nor is about to found it.
+func lost(shard *placement.Shard, found map[uint64]sighting) bool {
+	for id, s := range found {
+		if h := s.Shards[shard.Name]; s.err != nil || h.Held || h.Epoch < shard.Epoch && slices.Contains(shard.Founders, id) {
+			return false
+		}
+	}
+	return true
+}
+
+// shardStatus is how the members are that one replica knows.
+func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sighting) ShardStatus {
+	st, furthest, leader := ShardStatus{Name: name, Term: known.Term}, int64(0), new(state)
+	for id, s := range found {
+		if r := s.of(name); s.err == nil {
+			if furthest = max(furthest, r.Applied); r.Leading && id == known.Leader {
+				st.Leader, leader = s.address, r
+			}
+		}
+	}
+	for _, id := range known.members() {
+		m, _ := n.Member(id)
+		s, member := found[id]
+		r, node := s.of(name), NodeStatus{Member: m, Role: roleFollower, Port: s.Shards[name].Port}
+		if slices.Contains(known.Learners, id) {
+			node.Role = roleLearner
+		} else if leader.Leading && id == known.Leader {
+			node.Role = roleLeader
+		}
+		switch {
+		case !member:
+			s.err = errReplaced
+		case s.err != nil:
+		case len(r.Voters) == 0:
+			s.err = errNoReplica
+		default:
+			gap := r.checkGap(leader)
+			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || gap != nil, s.Version, furthest-r.Applied
+			s.err = cmp.Or(gap, s.checkClock())
+		}
+		if s.err != nil {
+			node.Problem = s.err.Error()
+		}
+		st.Nodes = append(st.Nodes, node)
+	}
+	slices.SortStableFunc(st.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
+	st.Survives, _ = tolerance(st.Nodes)
+	return st
+}
+
+func countVoters(nodes []NodeStatus) (ready, all int) {
 	for _, s := range nodes {
 		if s.Role == roleLearner {
 			continue
 		}
-		if voters++; s.counts() {
-			up++
+		if all++; s.counts() {
+			ready++
 		}
 	}
-	switch spare = up - (voters/2 + 1); {
-	case spare < 0:
-		summary = fmt.Sprintf("the cluster needs %d more to serve", -spare)
-	case spare == 0:
-		summary = "the cluster stops serving if one of them fails"
-	default:
-		summary = fmt.Sprintf("the cluster survives the failure of %d", spare)
+	return ready, all
+}
+
+// tolerance says how many more voters may fail.
+func tolerance(nodes []NodeStatus) (spare int, summary string) {
+	ready, all := countVoters(nodes)
+	spare = ready - (all/2 + 1)
+	return spare, summarize(nodes, spare)
+}
+
+func summarize(nodes []NodeStatus, spare int) string {
+	verdict := fmt.Sprintf("survives the failure of %d", spare)
+	if spare < 0 {
+		verdict = fmt.Sprintf("needs %d more to serve", -spare)
+	} else if spare == 0 {
+		verdict = "stops serving if one of them fails"
 	}
-	return spare, fmt.Sprintf("%d of %d voters are ready: %s", up, voters, summary)
+	ready, all := countVoters(nodes)
+	return fmt.Sprintf("%d of %d voters are ready: the cluster %s", ready, all, verdict)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -15,6 +16,7 @@ const openTime = 5 * time.Second
 const (
 	purposeRaft     = "raft"
 	purposeSnapshot = "snapshot"
+	purposeWatch    = "watch"
 	purposeCall     = "call" // the only one that needs no more than the secret
 )
 
@@ -88,7 +90,7 @@ func exchange(c net.Conn, out, in any) error {
 }
 
 // Handle has serve called, in a goroutine of its own, with each stream that a node of the cluster opens for a purpose. serve owns the stream;
-// [Node.Close] closes it at the latest, and waits for serve.
+// [Node.Close] closes it at the latest, and waits for serve. With nil the purpose is served no more.
 func (n *Node) Handle(purpose string, serve func(from uint64, c net.Conn)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -158,12 +160,14 @@ func (n *Node) handler(h hello) (func(uint64, net.Conn), error) {
 	serve := n.handlers[h.Purpose]
 	n.mu.Unlock()
 	switch r := n.record.Load(); {
-	case n.shard.Load() == nil:
+	case n.control.shard.Load() == nil:
 		return nil, errStarting
 	case h.Cluster != r.Cluster:
 		return nil, errForeign
 	case h.To != r.Self.ID:
 		return nil, errReplaced
+	case serve == nil && strings.Contains(h.Purpose, "/"):
+		return nil, errNoReplica
 	case serve == nil:
 		return nil, fmt.Errorf("it serves no streams for %q: run the same release of metaq everywhere", h.Purpose)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -18,10 +19,11 @@ const (
 )
 
 var (
-	errStarting = errors.New("it is starting, or waits for the other nodes")
-	errForeign  = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
-	errStranded = errors.New("retention has deleted entries that it lacks: stop it, empty its data folder and start it again")
-	errReplaced = errors.New("a node with another data folder has its address now")
+	errStarting  = errors.New("it is starting, or waits for the other nodes")
+	errNoReplica = errors.New("its replica of the shard is not open yet")
+	errForeign   = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
+	errStranded  = errors.New("retention has deleted entries that it lacks: stop it, empty its data folder and start it again")
+	errReplaced  = errors.New("a node with another data folder has its address now")
 )
 
 // state is what a node says of itself.
@@ -34,7 +36,17 @@ type state struct {
 	HasData bool      `json:"hasData"`
 	Clock   time.Time `json:"clock"`
 
-	// Once its shard is open.
+	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
+
+	replicaState                         // of the control shard, once that is open
+	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open
+	Copied       map[string]int64        `json:"copied,omitempty"`
+	Stopping     bool                    `json:"stopping,omitempty"`
+}
+
+// replicaState is what a node says of one of its replicas.
+type replicaState struct {
+	Full     bool     `json:"full,omitempty"` // its disk takes no writes
 	Term     uint64   `json:"term"`
 	Leader   uint64   `json:"leader"`
 	Leading  bool     `json:"leading"` // and it has applied what earlier leaders left
@@ -49,19 +61,48 @@ type state struct {
 
 func (n *Node) state() *state {
 	o := &n.opts
-	s := &state{Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: o.Join, Shared: o.Shared, HasData: o.HasData, Clock: time.Now()}
-	if sh := n.shard.Load(); sh != nil {
+	s := &state{
+		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.named(), Shared: o.Shared, HasData: o.HasData, Clock: time.Now(),
+		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards,
+	}
+	s.Replicas = map[string]replicaState{n.control.name: s.replicaState}
+	for _, r := range n.others() {
+		s.Replicas[r.name] = r.state()
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s.Copied = maps.Clone(n.copied)
+	return s
+}
+
+func (r *Replica) state() (s replicaState) {
+	if sh := r.shard.Load(); sh != nil {
 		led := sh.LeadingTerm() // before the members, which are then at least those of its beginning
-		r := sh.Status()
-		s.Term, s.Leader, s.InDoubt, s.Applied = r.Term, r.Leader, r.InDoubt, int64(sh.Applied())
+		now := sh.Status()
+		s.Term, s.Leader, s.InDoubt, s.Applied, s.Full = now.Term, now.Leader, now.InDoubt, int64(sh.Applied()), sh.Full()
 		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
-		s.Leading = led == r.Term && r.Leader == s.Self.ID
-		s.Voters, s.Learners, s.Outgoing = r.Voters, r.Learners, r.Outgoing
+		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
+		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing
 	}
 	return s
 }
 
-func (s *state) members() []uint64 {
+// replica is zero for a shard that is not open on the node.
+func (s *state) replica(shard string) replicaState {
+	if s.Replicas == nil { // its release knows only one
+		return s.replicaState
+	}
+	return s.Replicas[shard]
+}
+
+// of is the state with another shard in the place of the control shard.
+func (s *state) of(shard string) *state {
+	other := *s
+	other.replicaState = s.replica(shard)
+	return &other
+}
+
+func (s replicaState) members() []uint64 {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Voters, s.Learners, s.Outgoing))))
 }
 
@@ -86,7 +127,7 @@ type sighting struct {
 
 // everywhere lists all addresses at which members may be.
 func (n *Node) everywhere() []string {
-	addresses := slices.Clone(n.opts.Join)
+	addresses := slices.Clone(n.named())
 	for _, m := range n.record.Load().Known {
 		addresses = append(addresses, m.Address)
 	}
@@ -140,8 +181,10 @@ func (s *sighting) checkClock() error {
 	return fmt.Errorf("its clock is %s apart, by which delays and retention shift when the lead moves: synchronize the clocks", s.skew.Round(maxSkew))
 }
 
-// report logs what is wrong with a node, when that changes. It belongs to the goroutine of Form and Run.
+// report logs what is wrong with a node, when that changes.
 func (n *Node) report(address string, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	switch before := n.problems[address]; {
 	case errors.Is(err, context.Canceled), errors.Is(err, errStarting):
 	case err == nil && before != "":

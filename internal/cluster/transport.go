@@ -61,37 +61,37 @@ func (o *outbox) take() (messages []raftlog.Message) {
 }
 
 // Send queues a message for another replica, or drops it. It does not block.
-func (n *Node) Send(m raftlog.Message) {
-	r := route{m.To(), m.IsHeartbeat()}
-	n.mu.Lock()
-	o, known := n.outboxes[r]
+func (r *Replica) Send(m raftlog.Message) {
+	way := route{m.To(), m.IsHeartbeat()}
+	r.mu.Lock()
+	o, known := r.outboxes[way]
 	if !known {
 		o = &outbox{filled: make(chan struct{}, 1)}
-		n.outboxes[r] = o
+		r.outboxes[way] = o
 	}
-	n.mu.Unlock()
+	r.mu.Unlock()
 	if !known {
-		n.spawn(func() { n.deliver(r.to, o) })
+		r.spawn(func() { r.deliver(way.to, o) })
 	}
 	o.put(m)
 }
 
-// deliver connects whenever there is something to send, until the node is closed.
-func (n *Node) deliver(to uint64, o *outbox) {
+// deliver connects whenever there is something to send, until the replica is closed.
+func (r *Replica) deliver(to uint64, o *outbox) {
 	for {
 		select {
-		case <-n.life.Done():
+		case <-r.life.Done():
 			return
 		case <-o.filled:
 		}
-		c, err := n.Dial(n.life, to, purposeRaft)
+		c, err := r.node.Dial(r.life, to, r.purpose(purposeRaft))
 		if err == nil {
-			err = write(n.life, c, o)
+			err = write(r.life, c, o)
 		}
-		n.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)
+		r.node.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)
 		for o.take() != nil {
 		}
-		pause(n.life, redialPause)
+		pause(r.life, redialPause)
 	}
 }
 
@@ -132,11 +132,11 @@ func hearPulse(c net.Conn) (err error) {
 }
 
 // receive gives the messages of a stream to the shard.
-func (n *Node) receive(from uint64, c net.Conn) {
+func (r *Replica) receive(from uint64, c net.Conn) {
 	defer c.Close()
-	ctx, end := context.WithCancel(n.life)
+	ctx, end := context.WithCancel(r.life)
 	defer end()
-	n.spawn(func() {
+	r.spawn(func() {
 		defer end()
 		for pause(ctx, pulseTime) {
 			if _, err := c.Write([]byte{0}); err != nil {
@@ -144,17 +144,17 @@ func (n *Node) receive(from uint64, c net.Conn) {
 			}
 		}
 	})
-	if err := n.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)); errors.Is(err, raftlog.ErrMessage) {
-		n.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)
+	if err := r.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)); errors.Is(err, raftlog.ErrMessage) {
+		r.node.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)
 	}
 }
 
 // read reads no further while the shard is behind, so TCP holds the sender back.
-func (n *Node) read(ctx context.Context, from uint64, r *bufio.Reader) error {
-	s, self := n.shard.Load(), n.Self().ID
+func (r *Replica) read(ctx context.Context, from uint64, in *bufio.Reader) error {
+	s, self := r.shard.Load(), r.node.Self().ID
 	for {
 		for window := receiveWindow; window > 0; {
-			m, err := readMessage(r)
+			m, err := readMessage(in)
 			if err != nil {
 				return err
 			}

@@ -19,6 +19,9 @@ import (
 // ClusterFormat is the format of a data folder that belongs to a cluster.
 const ClusterFormat = 4
 
+// ShardsFormat is that of one with several shards.
+const ShardsFormat = 5
+
 // clusterName cannot be that of a shard.
 const clusterName = "node+cluster"
 
@@ -87,10 +90,13 @@ func hidden(field func(*Settings) *string) binding {
 // validateJoin is the part of Validate that concerns a cluster.
 func (s Settings) validateJoin(fail func(format string, args ...any)) {
 	if len(s.Join) == 0 {
+		if s.Shards > 1 {
+			fail("shards: a single server has one; more need a cluster (--join)")
+		}
 		return
 	}
-	if len(s.Join) == 1 {
-		fail("join: %s is one address: name each node, this one too", s.Join[0])
+	if _, err := netip.ParseAddrPort(s.Join[0]); len(s.Join) == 1 && err == nil {
+		fail("join: %s is one address: name each node, this one too, or give a DNS name for all", s.Join[0])
 	}
 	if s.BrokerPort <= 0 {
 		fail("broker-port: the nodes of a cluster reach each other on it, so it cannot be %d: give the port that --join names for this node", s.BrokerPort)

@@ -22,7 +22,8 @@ func TestJoinComesFromEverySource(t *testing.T) {
 
 func TestAJoinThatCannotWorkIsRefused(t *testing.T) {
 	for given, want := range map[string]string{
-		"join=a:1":                   "name each node",
+		"shards=2":                   "need a cluster",
+		"join=127.0.0.1:1":           "name each node",
 		"join=a,b":                   "not host:port",
 		"join=a:1,a:1":               "named twice",
 		"join=a:1,0.0.0.0:1":         "0.0.0.0:1 is no address",

@@ -39,6 +39,8 @@ type Settings struct {
 
 	// The cluster.
 	Join              []string // host:port of nodes; none: the server is alone
+	JoinNodes         int
+	Shards            int // of a new cluster; 0: one for each node
 	ClusterSecret     string
 	ClusterSecretFile string
 

@@ -1,6 +1,10 @@
 package daemon
 
-import "time"
+import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
 
 // A Setting is one row of Table.
 type Setting struct {
@@ -82,8 +86,16 @@ var Table = []Setting{
 
 	{
 		Name: "join", Group: "Cluster", Unit: "`host:port,…`",
-		Help:    "Broker addresses of the nodes of a cluster, this one included. See [Clusters](cluster.md).",
+		Help:    "Broker addresses of the nodes of a cluster, this one included, or one DNS name for all. See [Clusters](cluster.md).",
 		binding: addresses(func(s *Settings) *[]string { return &s.Join }),
+	}, {
+		Name: "join-nodes", Group: "Cluster", Default: "3",
+		Help:    "Number of nodes that a single DNS name in `join` must stand for before a new cluster forms.",
+		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 2, 64),
+	}, {
+		Name: "shards", Group: "Cluster", Default: "1", Unit: "0 = one per node",
+		Help:    "Shards of a cluster that empty nodes form. Later, add shards with `metaq cluster rebalance`.",
+		binding: integer(func(s *Settings) *int { return &s.Shards }, 0, placement.MaxShards),
 	}, {
 		Name: "cluster-secret-file", Group: "Cluster",
 		Help:    "File with the secret by which nodes know each other. `metaq cluster secret` makes one; nodes on loopback need none.",

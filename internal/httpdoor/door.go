@@ -28,6 +28,8 @@ type Options struct {
 	Broker *broker.Broker
 	// Connections counts the connections of all ports.
 	Connections func() remoting.Stats
+	// Ready says why the node's other shards are not ready; may be nil.
+	Ready func() error
 	// Version is that of the program.
 	Version string
 	// Started is when the process began.

@@ -78,7 +78,13 @@ func (d *Door) health(w http.ResponseWriter, _ *http.Request) {
 	writeState(w, d.opts.Broker.Shard().Failure())
 }
 
-func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.opts.Broker.Ready()) }
+func (d *Door) ready(w http.ResponseWriter, _ *http.Request) {
+	err := d.opts.Broker.Ready()
+	if err == nil && d.opts.Ready != nil {
+		err = d.opts.Ready()
+	}
+	writeState(w, err)
+}
 
 func (d *Door) unknown(w http.ResponseWriter, r *http.Request) {
 	var paths []string

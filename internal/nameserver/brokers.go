@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,7 +60,7 @@ func (s *Server) isSelf(h *protocol.RegisterBrokerRequest, ext *protocol.Ext) bo
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.local != nil && s.local.Name == h.BrokerName && s.local.BrokerID == h.BrokerId
+	return slices.ContainsFunc(s.locals, func(l *localBroker) bool { return l.Name == h.BrokerName && l.BrokerID == h.BrokerId })
 }
 
 // registered is the answer to a registration.
@@ -278,7 +279,7 @@ func (s *Server) deleteTopic(c Conn, cmd *protocol.Command) *protocol.Command {
 		return invalid(cmd, err)
 	}
 	s.mu.Lock()
-	n := s.table.deleteTopic(h.Topic, h.ClusterName, s.local)
+	n := s.table.deleteTopic(h.Topic, h.ClusterName, s.locals)
 	s.mu.Unlock()
 	s.log.Info("topic removed from routes", "topic", h.Topic, "cluster", h.ClusterName, "brokers", n, "by", c.Remote())
 	if n > 0 {
@@ -287,16 +288,16 @@ func (s *Server) deleteTopic(c Conn, cmd *protocol.Command) *protocol.Command {
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
-// deleteTopic removes a topic from all brokers, or from those of a cluster, except what the local one has.
-func (t *table) deleteTopic(topic, cluster string, local *localBroker) (n int) {
+// deleteTopic removes a topic from all brokers, or from those of a cluster, except what the local ones have.
+func (t *table) deleteTopic(topic, cluster string, locals []*localBroker) (n int) {
 	e := t.topics[topic]
 	if e == nil {
 		return 0
 	}
 	var names []string
 	for _, q := range e.queues {
-		if local != nil && q.broker.name == local.Name {
-			if _, has := local.shapes[topic]; has {
+		if i := slices.IndexFunc(locals, func(l *localBroker) bool { return l.Name == q.broker.name }); i >= 0 {
+			if _, has := locals[i].shapes[topic]; has {
 				continue
 			}
 		}

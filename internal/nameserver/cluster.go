@@ -3,6 +3,7 @@ package nameserver
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/protocol"
 )
@@ -26,22 +27,35 @@ func (m *member) haAddress(c Conn) string {
 	return m.local.HAAddress(c)
 }
 
-// localAddress is the address of the broker of this process for c; empty when there is none. The caller holds the lock.
-func (s *Server) localAddress(c Conn) string {
-	if s.local == nil {
-		return ""
+// ofLocals joins something of each local broker with commas. For a single one that allocates nothing. The caller holds the lock.
+func (s *Server) ofLocals(f func(*Local) string) string {
+	if len(s.locals) == 1 {
+		return f(s.locals[0].Local)
 	}
-	return s.local.Address(c)
+	parts := make([]string, len(s.locals))
+	for i, l := range s.locals {
+		parts[i] = f(l.Local)
+	}
+	return strings.Join(parts, ",")
+}
+
+func (s *Server) localNames() string { return s.ofLocals(func(l *Local) string { return l.Name }) }
+
+// localAddress is ofLocals for the addresses that c is told.
+func (s *Server) localAddress(c Conn) string {
+	return s.ofLocals(func(l *Local) string { return l.Address(c) })
 }
 
 // clusterInfo answers 106.
 func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	local := s.localAddress(c)
-	if local != "" && s.local.ToolAddress != nil && cmd.Language == protocol.LanguageJava {
-		local = s.local.ToolAddress(c)
-	}
+	local := s.ofLocals(func(l *Local) string {
+		if addr := l.Address(c); addr == "" || l.ToolAddress == nil || cmd.Language != protocol.LanguageJava {
+			return addr
+		}
+		return l.ToolAddress(c)
+	})
 	info := protocol.ClusterInfo{BrokerAddrTable: map[string]protocol.BrokerData{}, ClusterAddrTable: map[string][]string{}}
 	for _, name := range slices.Sorted(maps.Keys(s.table.brokers)) {
 		b := s.table.brokers[name]
@@ -54,7 +68,7 @@ func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 	}
 	answer := s.withBody(cmd, protocol.AppendJSON(nil, &info))
 	if s.share != nil && local != "" {
-		answer.Ext.Set(protocol.FieldReplicated, s.local.Name)
+		answer.Ext.Set(protocol.FieldReplicated, s.localNames())
 	}
 	return answer
 }

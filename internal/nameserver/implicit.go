@@ -24,20 +24,25 @@ func (l *localBroker) noteDeleted(topic string, now time.Time) {
 
 // implicitRoute is the route of a topic that is not in the table, see Local.Implicit; nil if it has none. The caller holds the lock.
 func (s *Server) implicitRoute(c Conn, topic string) *protocol.TopicRouteData {
-	l := s.local
-	if l == nil || l.Implicit == nil {
-		return nil
-	}
-	t, b, addr := l.Implicit(topic), s.table.brokers[l.Name], l.Address(c)
 	justDeleted := func(d deletion) bool { return d.topic == topic && s.now().Sub(d.at) < deletedFor }
-	if t == nil || b == nil || addr == "" || slices.ContainsFunc(l.deleted, justDeleted) {
+	if len(s.locals) == 0 || s.locals[0].Implicit == nil || slices.ContainsFunc(s.locals[0].deleted, justDeleted) {
 		return nil
 	}
-	return &protocol.TopicRouteData{
-		BrokerDatas:       []protocol.BrokerData{b.data(addr)},
-		QueueDatas:        []protocol.QueueData{{BrokerName: l.Name, Perm: t.Perm, ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums}},
-		FilterServerTable: map[string][]string{},
+	t := s.locals[0].Implicit(topic)
+	if t == nil {
+		return nil
 	}
+	r, addresses := &protocol.TopicRouteData{FilterServerTable: map[string][]string{}}, s.localAddress(c)
+	for _, l := range s.locals {
+		if b := s.table.brokers[l.Name]; b != nil && l.Address(c) != "" {
+			r.BrokerDatas = append(r.BrokerDatas, b.data(addresses))
+			r.QueueDatas = append(r.QueueDatas, protocol.QueueData{BrokerName: l.Name, Perm: t.Perm, ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums})
+		}
+	}
+	if len(r.BrokerDatas) == 0 {
+		return nil
+	}
+	return r
 }
 
 // getImplicitRoute is getRoute for such a topic.

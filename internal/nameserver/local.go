@@ -15,15 +15,19 @@ type localBroker struct {
 	deleted []deletion // the oldest first
 }
 
-// setLocal puts the broker of this process into the table, in place of the one before (nil: there was none) and of any replica that
-// registered with the same name and id.
-func (t *table) setLocal(before, l *localBroker) {
-	if before != nil {
-		t.removeLocal(before)
+// shown is what the broker has of a topic; nil if that is nothing.
+func (l *Local) shown(c *protocol.TopicConfig) *protocol.TopicConfig {
+	if c == nil || l.Show == nil {
+		return c
 	}
-	if l == nil {
-		return
+	if own := *c; l.Show(&own) {
+		return &own
 	}
+	return nil
+}
+
+// addLocal puts a broker of this process into the table, in place of any replica that registered with the same name and id.
+func (t *table) addLocal(l *localBroker, shard int) {
 	b := t.brokers[l.Name]
 	if b == nil {
 		b = &broker{name: l.Name}
@@ -35,7 +39,7 @@ func (t *table) setLocal(before, l *localBroker) {
 		t.detach(b, same)
 	}
 	i, _ := b.at(l.BrokerID)
-	b.members = slices.Insert(b.members, i, &member{id: l.BrokerID, local: l.Local})
+	b.members = slices.Insert(b.members, i, &member{id: l.BrokerID, local: l.Local, shard: shard})
 	t.members++
 	t.generation++
 }
@@ -55,8 +59,10 @@ func (t *table) removeLocal(l *localBroker) {
 func (t *table) setLocalTopics(l *localBroker, list []protocol.TopicConfig) {
 	named := make(map[string]struct{}, len(list))
 	for i := range list {
-		named[list[i].TopicName] = struct{}{}
-		t.setLocalTopic(l, list[i].TopicName, &list[i])
+		if c := l.shown(&list[i]); c != nil {
+			named[c.TopicName] = struct{}{}
+			t.setLocalTopic(l, c.TopicName, c)
+		}
 	}
 	for name := range l.shapes {
 		if _, still := named[name]; !still {

@@ -1,6 +1,7 @@
 package nameserver
 
 import (
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -28,7 +29,7 @@ type encodedRoute struct {
 // A routeForm is what the body depends on besides the table.
 type routeForm struct {
 	standard bool   // standard JSON, else as RocketMQ's old library writes it
-	local    string // address of the broker of this process for the client that asks; empty: not shown
+	local    string // see Server.localAddress; empty: not shown
 }
 
 // maxForms bounds the forms kept of one route; clients that reach us by more than a few addresses are rare.
@@ -95,7 +96,7 @@ func (t *table) route(name, orderConf, local string, actingMaster bool) *protoco
 	return r
 }
 
-// data tells a broker's addresses; local is the one of the broker of this process, which is left out when it is empty.
+// data tells a broker's addresses; local is from Server.localAddress. A local broker without one is left out.
 func (b *broker) data(local string) protocol.BrokerData {
 	d := protocol.BrokerData{
 		BrokerAddrs: make(map[int64]string, len(b.members)), BrokerName: b.name, Cluster: b.cluster,
@@ -106,7 +107,9 @@ func (b *broker) data(local string) protocol.BrokerData {
 		case m.local == nil:
 			d.BrokerAddrs[m.id] = m.addr
 		case local != "":
-			d.BrokerAddrs[m.id] = local
+			if addr := strings.Split(local, ",")[m.shard]; addr != "" {
+				d.BrokerAddrs[m.id] = addr
+			}
 		}
 	}
 	return d
@@ -158,10 +161,8 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	if e == nil {
 		return s.getImplicitRoute(c, cmd, &h, form)
 	}
-	if s.local != nil {
-		if _, has := e.at(s.local.Name); has {
-			form.local = s.local.Address(c)
-		}
+	if slices.ContainsFunc(e.queues, func(q queues) bool { return q.broker.isLocal() }) {
+		form.local = s.localAddress(c)
 	}
 	if zoned(&h) {
 		return s.getZoneRoute(cmd, &h, form)
@@ -178,7 +179,7 @@ func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	}
 	answer := s.withBody(cmd, body)
 	if s.share != nil && form.local != "" {
-		answer.Ext.Set(protocol.FieldReplicated, s.local.Name)
+		answer.Ext.Set(protocol.FieldReplicated, s.localNames())
 	}
 	return answer
 }

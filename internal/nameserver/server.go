@@ -43,7 +43,7 @@ type Server struct {
 	kv       kvConfig
 	settings Settings
 	changed  map[string]string // settings that differ from Options.Settings, as they are in the file
-	local    *localBroker
+	locals   []*localBroker    // the broker of this process, then the other shards of its cluster; replaced under localMu too
 
 	configured, overrides map[string]string // see Configure
 }
@@ -147,12 +147,33 @@ func (s *Server) Closed(c Conn) {
 // SetLocal makes l the broker of this process, in place of the one before, and asks it for its topics. It may be called again, for instance
 // with another id.
 func (s *Server) SetLocal(l Local) {
-	b := &localBroker{Local: &l, shapes: map[string]shape{}}
+	s.localMu.Lock()
+	defer s.localMu.Unlock()
 	s.mu.Lock()
-	s.table.setLocal(s.local, b)
-	s.local = b
+	for _, old := range s.locals {
+		s.table.removeLocal(old)
+	}
+	s.locals = nil
 	s.mu.Unlock()
-	s.LocalChanged()
+	s.addLocal(&l)
+}
+
+// AddShard adds a broker that shares its topics with that of SetLocal: what is said to have changed there has changed here.
+func (s *Server) AddShard(l Local) {
+	s.localMu.Lock()
+	defer s.localMu.Unlock()
+	s.addLocal(&l)
+}
+
+// addLocal needs localMu held.
+func (s *Server) addLocal(l *Local) {
+	b := &localBroker{Local: l, shapes: map[string]shape{}}
+	list, _ := l.Topics()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.table.addLocal(b, len(s.locals))
+	s.table.setLocalTopics(b, list)
+	s.locals = append(s.locals, b)
 }
 
 // LocalChanged says that any of the local broker's topics may have changed: it is asked for all of them. For single topics there is
@@ -160,16 +181,13 @@ func (s *Server) SetLocal(l Local) {
 func (s *Server) LocalChanged() {
 	s.localMu.Lock()
 	defer s.localMu.Unlock()
-	s.mu.RLock()
-	l := s.local
-	s.mu.RUnlock()
-	if l == nil {
+	if len(s.locals) == 0 {
 		return
 	}
-	list, _ := l.Topics()
+	list, _ := s.locals[0].Topics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.local == l {
+	for _, l := range s.locals {
 		s.table.setLocalTopics(l, list)
 	}
 }
@@ -182,12 +200,11 @@ func (s *Server) LocalTopicChanged(name string, topic func(name string) *protoco
 	c := topic(name)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.local == nil {
-		return
+	for _, l := range s.locals {
+		s.table.setLocalTopic(l, name, l.shown(c))
 	}
-	s.table.setLocalTopic(s.local, name, c)
-	if c == nil {
-		s.local.noteDeleted(name, s.now())
+	if c == nil && len(s.locals) > 0 {
+		s.locals[0].noteDeleted(name, s.now())
 	}
 }
 

@@ -49,6 +49,7 @@ type member struct {
 	id    int64
 	addr  string // unless local
 	local *Local // when it is the broker of this process
+	shard int    // then its place in Server.locals
 
 	ha            string
 	filterServers []string

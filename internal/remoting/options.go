@@ -26,6 +26,8 @@ type Options struct {
 	HTTP2 func(net.Conn)
 	// Peer, when set, gets connections that begin with PeerPreface. It owns them, and must not block.
 	Peer func(net.Conn)
+	// Beside is another server of the process. This one shares its limit of connections, and its counts of bytes, frames and passes.
+	Beside *Server
 
 	// MaxFrame is the longest frame in bytes, as protocol.FrameSize measures it. The default is what the protocol's own
 	// servers have: 16 MiB and the word that says so.

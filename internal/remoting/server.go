@@ -21,13 +21,13 @@ var (
 // protocol driven.
 type Server struct {
 	opts      Options
-	limit     atomic.Pointer[connLimit]
+	limit     *atomic.Pointer[connLimit]
 	loops     []*loop
 	counters  *counters
 	throttles throttles
-	partial   atomic.Int64 // bytes of buffers of unfinished frames
-	out       atomic.Int64 // bytes of answers that peers have not taken
-	open      atomic.Int64 // connections
+	partial   atomic.Int64  // bytes of buffers of unfinished frames
+	out       atomic.Int64  // bytes of answers that peers have not taken
+	open      *atomic.Int64 // connections
 	next      atomic.Uint32
 
 	pausing atomic.Bool // there are paused sessions
@@ -69,10 +69,14 @@ func New(o Options) (*Server, error) {
 		return nil, fmt.Errorf("make server: %w", errNoWorker)
 	}
 	srv := &Server{
-		opts: o.withDefaults(), counters: new(counters),
+		opts: o.withDefaults(), counters: new(counters), limit: new(atomic.Pointer[connLimit]), open: new(atomic.Int64),
 		routines: make(map[*routine]struct{}),
 	}
-	srv.SetMaxConns(srv.opts.MaxConns)
+	if o.Beside != nil {
+		srv.counters, srv.limit, srv.open = o.Beside.counters, o.Beside.limit, o.Beside.open
+	} else {
+		srv.SetMaxConns(srv.opts.MaxConns)
+	}
 	srv.running, srv.quit = context.WithCancel(context.Background())
 	if o.NoLoop {
 		return srv, nil

@@ -166,9 +166,17 @@ func correction(_ context.Context, r *request) *protocol.Command {
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 
-// GET_BROKER_HA_STATUS (907): a master without slaves, and where its log ends.
-func haStatus(_ context.Context, r *request) *protocol.Command {
-	return r.json(protocol.AppendJSON(nil, &protocol.HARuntimeInfo{
-		Master: true, MasterCommitLogMaxOffset: r.d.b.Info().LogMax, HaConnectionInfo: []protocol.HAConnectionInfo{},
-	}))
+// GET_BROKER_HA_STATUS (907): the leader as a master, and its followers as slaves.
+func haStatus(ctx context.Context, r *request) *protocol.Command {
+	info := protocol.HARuntimeInfo{Master: true, MasterCommitLogMaxOffset: r.d.b.Info().LogMax, HaConnectionInfo: []protocol.HAConnectionInfo{}}
+	if r.d.opts.Followers != nil {
+		for _, f := range r.d.opts.Followers(ctx) {
+			f.SlaveAckOffset = max(info.MasterCommitLogMaxOffset-f.Diff, 0)
+			f.TransferFromWhere = f.SlaveAckOffset
+			if info.HaConnectionInfo = append(info.HaConnectionInfo, f); f.InSync {
+				info.InSyncSlaveNums++
+			}
+		}
+	}
+	return r.json(protocol.AppendJSON(nil, &info))
 }

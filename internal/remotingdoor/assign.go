@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
@@ -39,29 +40,39 @@ func queryAssignment(_ context.Context, r *request) *protocol.Command {
 
 // queuesOf lists the queues of a topic on all brokers that the name server knows, in the order in which clients sort them.
 func (r *request) queuesOf(topic string) (list []popping.QueueOf) {
-	add := func(name string, queues int32) {
-		for i := range queues {
-			list = append(list, popping.QueueOf{Broker: name, ID: i})
+	all, own := r.routeOf(topic), []string{r.d.b.Config().Name}
+	if shards := r.d.b.Config().Shards; shards != nil {
+		own = shards()
+	}
+	if t, ok := r.d.b.Topic(topic); ok && (all == nil || r.d.opts.Control != nil) { // only the control shard's leader keeps their routes up to date
+		all = slices.DeleteFunc(all, func(q protocol.QueueData) bool { return slices.Contains(own, q.BrokerName) })
+		if home := admin.HomeOf(&t); home != "" {
+			own = []string{home}
+		}
+		for _, name := range own {
+			all = append(all, protocol.QueueData{BrokerName: name, ReadQueueNums: t.ReadQueues, Perm: t.Perm})
 		}
 	}
+	slices.SortFunc(all, func(a, b protocol.QueueData) int { return strings.Compare(a.BrokerName, b.BrokerName) })
+	for _, q := range all {
+		for i := int32(0); q.Perm&4 != 0 && i < q.ReadQueueNums; i++ {
+			list = append(list, popping.QueueOf{Broker: q.BrokerName, ID: i})
+		}
+	}
+	return list
+}
+
+// routeOf is what this node's name server has of a topic; nil if nothing.
+func (r *request) routeOf(topic string) []protocol.QueueData {
 	if ns := r.d.opts.NameServer; ns != nil {
 		ask := protocol.Command{Code: protocol.ReqGetRouteinfoByTopic, Language: r.Language, Version: r.Version}
 		ask.Ext.Set("topic", topic)
 		var route protocol.TopicRouteData
 		if a := ns.Serve(r.s, &ask); a != nil && a.Code == protocol.RespSuccess && protocol.ParseJSON(a.Body, &route) == nil {
-			slices.SortFunc(route.QueueDatas, func(a, b protocol.QueueData) int { return strings.Compare(a.BrokerName, b.BrokerName) })
-			for _, q := range route.QueueDatas {
-				if q.Perm&4 != 0 {
-					add(q.BrokerName, q.ReadQueueNums)
-				}
-			}
-			return list
+			return route.QueueDatas
 		}
 	}
-	if t, ok := r.d.b.Topic(topic); ok {
-		add(r.d.b.Config().Name, t.ReadQueues)
-	}
-	return list
+	return nil
 }
 
 // SET_MESSAGE_REQUEST_MODE (401): whether the members of a group that ask (400) pull a topic or pop it.

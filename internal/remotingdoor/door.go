@@ -40,6 +40,14 @@ type Options struct {
 	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
 	// Dial opens a stream to [Door.Accept] of another node. It is set if, and only if, the broker has other replicas.
 	Dial func(ctx context.Context, node uint64) (net.Conn, error)
+	// Leader is set where the node has no replica of the door's shard, and never names this node. Broker is then any other, and serves nothing.
+	Leader func() broker.Leader
+	// Control gives a frame to [Door.ServeShared] of the control shard's leader. It is set for the other shards of a cluster.
+	Control func(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error)
+	// Settle waits for those to have a change. It is set for the control shard.
+	Settle func(context.Context)
+	// Followers lists the other replicas that are up, without their offsets (GET_BROKER_HA_STATUS); may be nil.
+	Followers func(context.Context) []protocol.HAConnectionInfo
 	// Hold is how long a request then waits for a leader, or for the answer of one that was replaced; 2 s when zero.
 	Hold time.Duration
 	// Started is when the process began.
@@ -67,6 +75,9 @@ func New(o Options) *Door {
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.table = d.handlers()
 	if o.Dial != nil {
+		if o.Leader == nil {
+			d.opts.Leader = o.Broker.Leader
+		}
 		d.replica = &replica{hold: cmp.Or(o.Hold, defaultHold), proxies: map[*proxy]struct{}{}}
 		d.replica.running.Go(d.follow)
 	}

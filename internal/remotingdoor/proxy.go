@@ -202,7 +202,7 @@ func (p *proxy) attached() bool { return p.local != nil || p.hop != nil }
 
 // advance does what can be done now. REQUIRES: a pass that has not been submitted.
 func (p *proxy) advance() {
-	leader := p.w.d.b.Leader()
+	leader := p.w.d.opts.Leader()
 	if leader.Here && leader.Term != p.w.loop.Term() { // it has changed since the pass began
 		leader = broker.Leader{}
 		p.later()

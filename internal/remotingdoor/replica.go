@@ -27,7 +27,7 @@ type replica struct {
 // follow has all connections follow each change of leaders, until the door is closed.
 func (d *Door) follow() {
 	for r := d.replica; ; {
-		changed := d.b.Leader().Changed
+		changed := d.opts.Leader().Changed
 		r.mu.Lock()
 		for p := range r.proxies {
 			p.soon()

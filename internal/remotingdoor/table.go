@@ -77,6 +77,7 @@ func (d *Door) handlers() map[int32]handler {
 	addAdministration(t)
 	addPointless(t)
 	d.addNameServer(t)
+	d.share(t)
 	return t
 }
 
@@ -112,7 +113,7 @@ func addAdministration(t map[int32]handler) {
 // addNameServer adds the codes of the name server in the same process.
 func (d *Door) addNameServer(t map[int32]handler) {
 	ns := d.opts.NameServer
-	if ns == nil {
+	if ns == nil || d.opts.Control != nil { // the leader of another shard may know old routes
 		return
 	}
 	for _, code := range ns.Codes() {

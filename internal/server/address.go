@@ -57,11 +57,13 @@ func (a *addresses) route(reached netip.Addr) string {
 }
 
 // public is route for those who pass the address on or compare it with store hosts: loopback would be of no use to them.
-func (a *addresses) public(reached netip.Addr) string {
+func (a *addresses) public(reached netip.Addr) string { return a.route(a.outside(reached)) }
+
+func (a *addresses) outside(reached netip.Addr) netip.Addr {
 	if reached.IsLoopback() {
-		reached = a.storeHost().Addr()
+		return a.storeHost().Addr()
 	}
-	return a.route(reached)
+	return reached
 }
 
 // run keeps the store host up to date until ctx ends.

@@ -15,22 +15,18 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
-// resignTime is how long a leader that is to stop waits for another one. With drainTime it leaves half of daemon.GracePeriod.
+// resignTime is how long a leader that is to stop waits for another one. The rest of daemon.GracePeriod is for requests and the last sync.
 const resignTime = 3 * time.Second
 
 // acceptPause follows a connection that could not be accepted.
 const acceptPause = 50 * time.Millisecond
 
 var errEmbedded = errors.New("join: an embedded server cannot be a node of a cluster; run `metaq server --join`")
-
-// deadlineListener is a listener whose Accept can be interrupted.
-type deadlineListener interface {
-	net.Listener
-	SetDeadline(time.Time) error
-}
 
 // openAll opens the parts, in a cluster once that has formed.
 func (n *Server) openAll(ctx context.Context, folder string) (err error) {
@@ -45,7 +41,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 		}
 		return n.open(folder)
 	}
-	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(deadlineListener)
+	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(shards.Listener)
 	if !ok {
 		return errEmbedded
 	}
@@ -83,6 +79,8 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	return cluster.New(cluster.Options{
 		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place, HasData: len(files) > 0,
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
+		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return shards.Layout(n.broker) },
+		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
 			"program's data format": strconv.Itoa(daemon.FormatVersion),
@@ -98,7 +96,11 @@ func (n *Server) savePlace(folder string, r cluster.Record) error {
 			return fmt.Errorf("make data folder: %w", err)
 		}
 	} else if r.Cluster != "" {
-		if err := n.data.Raise(daemon.ClusterFormat); err != nil {
+		format := daemon.ClusterFormat
+		if r.FirstShards > 0 || len(r.Shards) > 0 {
+			format = daemon.ShardsFormat
+		}
+		if err := n.data.Raise(format); err != nil {
 			return err
 		}
 	}
@@ -106,7 +108,7 @@ func (n *Server) savePlace(folder string, r cluster.Record) error {
 }
 
 // acceptNodes serves other nodes until stop is called, and turns clients away: there is no broker yet.
-func (n *Server) acceptNodes(ln deadlineListener) (stop func()) {
+func (n *Server) acceptNodes(ln shards.Listener) (stop func()) {
 	stopped := make(chan struct{})
 	var accepting sync.WaitGroup
 	accepting.Go(func() {
@@ -150,25 +152,18 @@ func (n *Server) peers() func(net.Conn) {
 
 // attend says when the node is ready and, when ctx ends, gives its lead away while it still serves.
 func (n *Server) attend(ctx context.Context) error {
-	defer n.resign(context.WithoutCancel(ctx))
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTime)
+		defer cancel()
+		n.cluster.Resign(ctx)
+	}()
 	select {
 	case <-ctx.Done():
 		return nil
 	case <-n.cluster.Ready():
 	}
+	if has, set := len(n.Shards()), n.opts.Settings.Shards; set != 0 && set != has {
+		n.log.Warn("shards is not used: it is for a new cluster of empty nodes, and `metaq cluster rebalance --shards` adds more", "shards", set, "used", has)
+	}
 	return n.whileReady(ctx, func(ctx context.Context) error { <-ctx.Done(); return nil })
-}
-
-func (n *Server) resign(ctx context.Context) {
-	s := n.broker.Shard()
-	if s.Status().Leader != n.place.Self.ID {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, resignTime)
-	defer cancel()
-	if err := s.Resign(ctx); err != nil {
-		n.log.Warn("the lead was not handed over before the stop", "error", err)
-		return
-	}
-	n.log.Info("the lead was handed over before the stop")
 }

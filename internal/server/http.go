@@ -5,7 +5,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/httpdoor"
-	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // refusedEvery is how often a line is logged about clients that are turned away.
@@ -20,8 +19,9 @@ func (n *Server) openHTTP() {
 		}
 	}
 	n.http = httpdoor.New(httpdoor.Options{
-		Broker: n.broker, Connections: func() remoting.Stats { return n.remote.Stats() }, Version: n.opts.Version, Started: n.started,
+		Broker: n.broker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
 		Address: address, Config: httpConfig(n.opts.Settings), Log: daemon.Throttle(n.log, refusedEvery),
+		Ready: func() error { return n.host.Ready() },
 	})
 }
 

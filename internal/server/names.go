@@ -35,6 +35,9 @@ func (n *Server) openNames(dir string) (err error) {
 		Address:     func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) },
 		ToolAddress: func(c nameserver.Conn) string { return n.addresses.public(c.Local().Addr()) },
 	}
+	if n.cluster != nil {
+		local.Show = n.localShard(local.Name).Show
+	}
 	if len(n.opts.Settings.Nameservers) > 0 {
 		n.registrar, err = nameserver.NewRegistrar(nameserver.RegistrarOptions{
 			Nameservers: n.opts.Settings.Nameservers, Broker: local, Log: n.log,

@@ -16,7 +16,7 @@ const readyAgain = time.Second
 // writeReady writes the ready file, and gives what takes it away. On a disk that takes nothing the server serves without it, and it comes when there is room.
 func (n *Server) writeReady(ctx context.Context) (func() error, error) {
 	write := func() (func() error, error) {
-		return daemon.WriteReady(n.opts.Settings.ReadyFile, n.listeners.Addresses())
+		return daemon.WriteReady(n.opts.Settings.ReadyFile, n.Addresses())
 	}
 	remove, err := write()
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) && !errors.Is(err, syscall.EROFS) {

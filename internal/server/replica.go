@@ -68,7 +68,7 @@ func (n *Server) sharer() func(before, after nameserver.State) error {
 // openReplica connects the parts with the cluster.
 func (n *Server) openReplica() {
 	n.replica.file = n.names.State()
-	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: n.register})
+	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: func(ctx context.Context) error { return register(ctx, n.registrar) }})
 	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.door.Accept(c, n.remote) })
 }
 
@@ -87,15 +87,15 @@ func (n *Server) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// register keeps the leader registered with other name servers.
-func (n *Server) register(ctx context.Context) error {
-	if n.registrar == nil {
+// register keeps the leader registered with other name servers, if there are any.
+func register(ctx context.Context, r *nameserver.Registrar) error {
+	if r == nil {
 		return nil
 	}
 	for _, d := range []time.Duration{time.Second, 5 * time.Second} { // the last leader may unregister late, and take our id with it
-		defer time.AfterFunc(d, n.registrar.Changed).Stop()
+		defer time.AfterFunc(d, r.Changed).Stop()
 	}
-	return n.registrar.Run(ctx)
+	return r.Run(ctx)
 }
 
 // followLog puts the settings of the log into force until ctx ends. It takes the place of runOverrides: a node never stores what only it has.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
@@ -24,6 +25,7 @@ type member struct {
 	port *os.File // stays open, so that the address is ours over restarts
 	addr string
 	stop func()
+	join []*member // besides those that it is started with
 }
 
 func newMember(t *testing.T) *member {
@@ -39,14 +41,15 @@ func newMember(t *testing.T) *member {
 // startMembers runs one node alone, or several as a cluster.
 func startMembers(t *testing.T, all ...*member) {
 	var join []string
-	for _, m := range all {
+	for _, m := range slices.Concat(all, all[0].join) {
 		join = append(join, m.addr)
 	}
+	join = slices.Compact(slices.Sorted(slices.Values(join)))
 	opened := make(chan error, len(all))
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
-		if len(all) > 1 {
-			values["join"] = strings.Join(join, ",")
+		if len(join) > 1 {
+			values["join"], values["shards"] = strings.Join(join, ","), "0"
 		}
 		s, err := Settings(values)
 		require.NoError(t, err)
@@ -60,6 +63,9 @@ func startMembers(t *testing.T, all ...*member) {
 			m.Server = n
 			if opened <- err; err == nil {
 				err = errors.Join(n.Run(ctx), n.Close())
+			}
+			if errors.Is(err, cluster.ErrRemoved) {
+				err = nil
 			}
 			ended <- err
 		}()

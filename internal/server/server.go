@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -18,8 +19,10 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/httpdoor"
 	"github.com/metaqio/metaq/internal/nameserver"
+	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
@@ -59,6 +62,7 @@ type Server struct {
 	cluster *cluster.Node  // nil without the setting join
 	place   cluster.Record // in it, at the start
 	replica replica
+	host    *shards.Host // nil without a cluster
 
 	addresses *addresses
 	broker    *broker.Broker
@@ -194,9 +198,14 @@ func Settings(values map[string]string) (daemon.Settings, error) {
 func (n *Server) Address() string { return n.Addresses()[daemon.ListenerBroker] }
 
 // Addresses are those of the open listeners, by name (daemon.ListenerBroker, …).
-func (n *Server) Addresses() map[string]string { return n.listeners.Addresses() }
+func (n *Server) Addresses() map[string]string {
+	all := n.listeners.Addresses()
+	maps.Copy(all, n.host.Addresses())
+	return all
+}
 
-func (n *Server) open(data string) (err error) {
+// brokerOptions are those of any shard in the data folder.
+func (n *Server) brokerOptions(data, name string) broker.Options {
 	s := n.opts.Settings
 	durability := shard.Sync
 	if s.Durability == daemon.DurabilityAsync {
@@ -206,14 +215,36 @@ func (n *Server) open(data string) (err error) {
 	if young == 0 {
 		young = -1
 	}
-	b, rec, err := broker.Open(broker.Options{
+	return broker.Options{
 		Shard: n.replicated(shard.Options{
-			FS: n.opts.Disk, Dir: filepath.Join(data, s.Shard), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
+			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
 			Failed: func(err error) { n.failed <- err },
 		}),
 		Config: n.config(s), YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
-	})
+	}
+}
+
+// doorOptions are those that the doors of all shards have.
+func (n *Server) doorOptions(shard string) remotingdoor.Options {
+	o := remotingdoor.Options{NameServer: nameDoor{n.names}, Describe: n.describe, Started: n.started, Log: n.log}
+	if n.cluster != nil {
+		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
+	}
+	return o
+}
+
+func (n *Server) connectionOptions() remoting.Options {
+	s := n.opts.Settings
+	return remoting.Options{
+		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.http.RefuseHTTP2, Peer: n.peers(),
+		MaxConns: s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
+	}
+}
+
+func (n *Server) open(data string) (err error) {
+	s := n.opts.Settings
+	b, rec, err := broker.Open(n.brokerOptions(data, s.Shard))
 	if err != nil {
 		return fmt.Errorf("open broker: %w", err)
 	}
@@ -229,16 +260,14 @@ func (n *Server) open(data string) (err error) {
 	if err := n.openNames(filepath.Join(data, "nameserver")); err != nil {
 		return err
 	}
-	n.door = remotingdoor.New(remotingdoor.Options{
-		Broker: b, NameServer: nameDoor{n.names}, StoreHost: func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }, Dial: n.dialer(),
-		Settings: func() map[string]string { return n.settings().RocketMQ() }, Describe: n.describe, Set: n.set, Started: n.started, Log: n.log,
-	})
+	door := n.doorOptions(s.Shard)
+	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
+	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
+	door.Settings = func() map[string]string { return n.settings().RocketMQ() }
+	n.door = remotingdoor.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	n.openHTTP()
-	n.remote, err = remoting.New(remoting.Options{
-		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.http.RefuseHTTP2, Peer: n.peers(),
-		MaxConns: s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
-	})
+	n.remote, err = remoting.New(n.connectionOptions())
 	if err != nil {
 		return err
 	}
@@ -248,6 +277,7 @@ func (n *Server) open(data string) (err error) {
 	}
 	if n.cluster != nil {
 		n.openReplica()
+		n.openShards(data)
 	}
 	return nil
 }
@@ -272,9 +302,10 @@ func (n *Server) run(ctx context.Context) error {
 		g.Add("registration", n.registrar.Run)
 	}
 	g.Add("http", n.http.Run)
-	g.Add("connections", n.serveConnections)
+	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.remote, n.log) })
 	if n.cluster != nil {
 		g.Add("cluster", n.cluster.Run)
+		g.Add("shards", n.host.Run)
 		g.Add("readiness", n.attend)
 	}
 	err := g.Run(ctx)
@@ -288,6 +319,9 @@ func (n *Server) run(ctx context.Context) error {
 func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
+	if n.cluster != nil {
+		c.Logs, c.Shards = n.logs, n.Shards
+	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {
 		c.MaxMessageBytes = min(c.MaxMessageBytes, n.broker.Shard().MaxBatch()-daemon.MessageRoom)

@@ -27,6 +27,7 @@ func (n *Server) followSettings() {
 			overrides[name] = o.Value
 		}
 		n.broker.Configure(n.config(s.Settings))
+		n.host.Configure()
 		n.names.Configure(s.Configured.Extra, overrides)
 		n.allTopicsChanged()
 		n.http.Configure(httpConfig(s.Settings))

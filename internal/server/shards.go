@@ -2,31 +2,93 @@ package server
 
 import (
 	"context"
+	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/server/shards"
 )
 
+// openShards makes the host of the shards besides the control shard.
+func (n *Server) openShards(folder string) {
+	connections := n.connectionOptions()
+	connections.Beside = n.remote
+	n.host = shards.New(shards.Options{
+		Node: n.cluster, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
+		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardDoor,
+		Added: n.addRoutes, Register: n.registerShard, Refresh: n.followOverrides, Log: n.log,
+	})
+	n.closers = append(n.closers, n.host.Close)
+}
+
+// shardDoor is what the door of such a shard tells of it.
+func (n *Server) shardDoor(shard string) remotingdoor.Options {
+	o, own := n.doorOptions(shard), n.cluster.Holding(shard)
+	o.StoreHost = func(*remoting.Session) netip.AddrPort { // an advertised port is as far from the first as the real one
+		first := n.addresses.storeHost()
+		return netip.AddrPortFrom(first.Addr(), first.Port()+uint16(own.Port)-n.addresses.bound.Port())
+	}
+	o.Settings = func() map[string]string {
+		s := n.settings()
+		s.Shard, s.BrokerPort = shard, own.Port
+		return s.RocketMQ()
+	}
+	return o
+}
+
+// followers lists those of a shard for RocketMQ's tools.
+func (n *Server) followers(ctx context.Context, shard string) (list []protocol.HAConnectionInfo) {
+	for _, s := range n.cluster.Status(ctx).Shards {
+		for _, node := range s.Nodes {
+			if s.Name == shard && node.Up && node.ID != n.cluster.Self().ID {
+				list = append(list, protocol.HAConnectionInfo{Addr: node.Address, Diff: node.BehindBytes, InSync: node.InSync()})
+			}
+		}
+	}
+	return list
+}
+
+// logs are those on this node's disk.
+func (n *Server) logs() (list []*commitlog.Log) {
+	for _, b := range n.Brokers() {
+		list = append(list, b.Shard().Log())
+	}
+	return list
+}
+
+// connections counts those of all ports.
+func (n *Server) connections() remoting.Stats {
+	s := n.remote.Stats()
+	n.host.AddConnections(&s)
+	return s
+}
+
 // Shards names all shards, the control shard first.
-func (n *Server) Shards() []string { return []string{n.opts.Settings.Shard} }
+func (n *Server) Shards() []string { return append([]string{n.opts.Settings.Shard}, n.host.Names()...) }
 
 // Brokers are those of the shards that have a replica on this node, the control shard's first.
-func (n *Server) Brokers() []*broker.Broker { return []*broker.Broker{n.broker} }
+func (n *Server) Brokers() []*broker.Broker {
+	return append([]*broker.Broker{n.broker}, n.host.Brokers()...)
+}
 
 // Borrow gives this node's broker of a shard, nil if it has none. That stays open until release is called.
 func (n *Server) Borrow(shard string) (b *broker.Broker, release func()) {
 	if shard == n.opts.Settings.Shard {
-		b = n.broker
+		return n.broker, func() {}
 	}
-	return b, func() {}
+	return n.host.Borrow(shard)
 }
 
 // Leader tells who leads a shard.
 func (n *Server) Leader(shard string) broker.Leader {
-	if shard != n.opts.Settings.Shard {
-		return broker.Leader{}
+	if shard == n.opts.Settings.Shard {
+		return n.broker.Leader()
 	}
-	return n.broker.Leader()
+	return n.host.Leader(shard)
 }
 
 // Settle waits a moment for all shards to have what was changed in the control shard.
-func (n *Server) Settle(context.Context) {}
+func (n *Server) Settle(ctx context.Context) { n.host.Settle(ctx) }

@@ -31,6 +31,7 @@ var topicAttributes = map[string]attribute{
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
 	"reserve.time":                    {min: -1, max: 1<<63 - 1},
 	"lite.topic.expiration":           {min: -1, max: 43200},
+	sending.AttributeShard:            {text: true},
 	dedup.AttributeMode:               {text: true},
 	dedup.AttributeTime:               {text: true},
 	dedup.AttributeCount:              {text: true},

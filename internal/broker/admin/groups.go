@@ -91,7 +91,7 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool)
 		}
 		a.f.Store.Shard.RUnlock()
 	}
-	return a.f.Store.Do(ctx, commands...)
+	return a.f.Store.Do(ctx, a.f.Registry.WithTombstones(commands)...)
 }
 
 // remember keeps the settings of a group that is about to be deleted for its members, and warns of them. REQUIRES: Registry.Changing.

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -38,13 +39,16 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 			return err
 		}
 	}
-	attributes, err := changeAttributes(old.Attributes, t.Attributes, !ok)
+	attributes, err := changeAttributes(old.Attributes, a.stillToDo(&old, t.Attributes), !ok)
 	if err != nil {
 		return err
 	}
 	t.Attributes = attributes
 	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && old.Attributes[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
 		return refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", t.Name)
+	}
+	if err := a.placeTopic(&t, &old, ok); err != nil {
+		return err
 	}
 	if err := a.checkDedup(&t); err != nil {
 		return err
@@ -107,7 +111,7 @@ func (a *Admin) unread(t *entry.Topic) (n int64) {
 // isOwnTopic says whether the broker itself depends on the topic as it is.
 func (a *Admin) isOwnTopic(name string) bool {
 	c := a.f.Store.Config()
-	return name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster)
+	return name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster) || slices.Contains(a.f.Registry.Shards(), name)
 }
 
 // DeleteTopic removes a topic, its queues, its offsets and the pop retry topics of its groups.
@@ -132,7 +136,7 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 	}
 	a.f.Store.Shard.RUnlock()
 	defer a.f.Pulling.Forget("", name)
-	return a.f.Store.Do(ctx, commands...)
+	return a.f.Store.Do(ctx, a.f.Registry.WithTombstones(commands)...)
 }
 
 // checkDedup checks the attributes by which a topic's messages are stored once.

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -63,6 +64,9 @@ type Config struct {
 	DiskStopUse     float64                                   // share of the disk above which sends are refused
 	RetentionPeriod time.Duration                             // between two looks at the disk and the age of the log
 	StoreHost       func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
+
+	Logs   func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
+	Shards func() []string         // the names of all shards of the cluster; nil: the same
 }
 
 // Defaults of a broker as RocketMQ's clients expect them.

@@ -82,7 +82,7 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string) (refused, e
 	if len(commands) == 0 {
 		return refused, nil
 	}
-	return refused, reg.store.Do(ctx, commands...)
+	return refused, reg.create(ctx, commands...)
 }
 
 // haveGroups says whether groups are there, with their retry topics.

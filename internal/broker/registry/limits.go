@@ -10,6 +10,9 @@ import (
 
 // CheckTopics refuses a topic that would be one too many, besides more that are about to be made. REQUIRES: changing is held, and the topic is not there.
 func (reg *Registry) CheckTopics(name string, more int) error {
+	if err := reg.checkGone(name); err != nil {
+		return err
+	}
 	reg.store.Shard.RLock()
 	n := reg.store.Topics.Len()
 	reg.store.Shard.RUnlock()

@@ -11,6 +11,7 @@ import (
 type Registry struct {
 	// Changing is held by who changes topics or groups, because that means looking first.
 	Changing sync.Mutex
+	Sharing  Sharing
 
 	store   *store.Store
 	deleted map[string]Deleted // guarded by Changing

@@ -69,7 +69,7 @@ func (reg *Registry) ensureTopic(ctx context.Context, t entry.Topic) error {
 	if _, ok := reg.store.Topic(t.Name); ok {
 		return nil
 	}
-	return reg.store.Do(ctx, &entry.PutTopic{Topic: t})
+	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
 // FromTemplate makes a topic like another one for a client, if it is missing and may be made, with so many queues at most;
@@ -102,7 +102,7 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 		return err
 	}
 	reg.store.Log.Info("topic created by a send", "topic", name, "queues", queues, "client", client.String())
-	return reg.store.Do(ctx, &entry.PutTopic{Topic: entry.Topic{
+	return reg.create(ctx, &entry.PutTopic{Topic: entry.Topic{
 		Name: name, ReadQueues: queues, WriteQueues: queues, Perm: template.Perm &^ 1, MultiTag: template.MultiTag,
 	}})
 }
@@ -124,7 +124,7 @@ func (reg *Registry) EnsureQueues(ctx context.Context, name string, n int32) err
 		return nil
 	}
 	t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), max(t.WriteQueues, n)
-	return reg.store.Do(ctx, &entry.PutTopic{Topic: t})
+	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
 // queueless is the commands that give queues to the topics that earlier versions made without any. REQUIRES: the state lock, shared.

@@ -134,10 +134,7 @@ func (s *Service) expired(use diskUse) (before message.Position, why string) {
 	c := s.store.Config()
 	segments := s.store.Shard.Log().Segments()
 	total, most := sizes(segments)
-	needed := use.above(c.DiskMaxUse)
-	if needed > most {
-		needed = 0
-	}
+	needed := shareOf(use.above(c.DiskMaxUse), most, s.neighbours())
 	now := s.store.Ages.Look()
 	ages := now.OfSegments(segments)
 	for i := range max(len(segments)-1, 0) { // the newest stays
@@ -173,6 +170,9 @@ func (r *retention) tellFull(use diskUse) {
 	limit := r.s.store.Config().DiskMaxUse
 	needed := use.above(limit)
 	total, most := sizes(r.s.store.Shard.Log().Segments())
+	for _, other := range r.s.neighbours() {
+		total, most = total+other.total, most+other.most
+	}
 	if needed <= most || time.Since(r.full) < fullAgain {
 		return
 	}

@@ -48,7 +48,7 @@ func (p *Pass) learn(name []byte) *destination {
 	}
 	d := &destination{
 		name: []byte(t.Name), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
-		odd: t.Name[0] == '%' || sendForbidden(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
+		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
 	d.ruled = d.rules != rules{}
 	if len(p.known) >= store.MaxKnown {
@@ -91,10 +91,21 @@ func sendForbidden(topic string) bool {
 	return message.SendForbidden(topic) || topic == message.TopicTimer
 }
 
+// AttributeShard names the one shard of a cluster that has a topic's queues. Without it each has some.
+const AttributeShard = "shard"
+
+func (p *Pass) elsewhere(t *topic.Topic) bool {
+	home := t.Attributes[AttributeShard]
+	return home != "" && home != p.store.Config().Name
+}
+
 // oddDestination is destination for topics with a meaning of their own.
 func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) {
 	if sendForbidden(d.topic.Name) && !r.internal {
 		return nil, refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", d.topic.Name)
+	}
+	if p.elsewhere(d.topic) && !r.internal {
+		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
 	}
 	name, ok := message.GroupOfRetryTopic(d.topic.Name)
 	if !ok || r.internal {

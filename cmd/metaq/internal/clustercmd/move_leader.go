@@ -12,20 +12,19 @@ import (
 
 func newMoveLeader() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "move-leader [NODE]",
-		Short:   "Give the lead to another node",
-		Long:    "Gives the lead to a node, by default the follower that is least behind, and waits until it leads.",
-		Example: "  metaq cluster move-leader\n  metaq cluster move-leader b:10911 --dry-run",
+		Use:   "move-leader [NODE]",
+		Short: "Give the lead to another node",
+		Long: "Gives the lead of a shard to a node, by default the follower that is least behind, and waits until it leads.\n" +
+			"With several shards, that node is the preferred leader until the next rebalance.",
+		Example: "  metaq cluster move-leader\n  metaq cluster move-leader b:10911 --shard broker-c --dry-run",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
 	}
 	node, dryRun := addOperatorFlags(cmd), cli.DryRunFlag(cmd)
+	shard := cmd.Flags().String("shard", "", "`NAME` of the shard, if it is not the first")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return node.run(cmd, func(ctx context.Context, o cluster.Operator, _ cluster.Status) error {
-			outcome, err := o.MoveLeader(ctx, strings.Join(args, ""), *dryRun)
-			if err == nil {
-				cli.Done(cmd, "%s", outcome)
-			}
-			return err
+		return node.change(cmd, func(ctx context.Context, o cluster.Operator) (string, error) {
+			o.Shard = *shard
+			return o.MoveLeader(ctx, strings.Join(args, ""), *dryRun)
 		})
 	}
 	return cmd

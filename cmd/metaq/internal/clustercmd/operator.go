@@ -22,11 +22,16 @@ type operatorFlags struct {
 	timeout            time.Duration
 }
 
-func addOperatorFlags(cmd *cobra.Command) *operatorFlags {
+func addOperatorFlags(cmd *cobra.Command) *operatorFlags { return addFlags(cmd, time.Minute) }
+
+// addMoveFlags is for commands that wait while data are copied.
+func addMoveFlags(cmd *cobra.Command) *operatorFlags { return addFlags(cmd, 24*time.Hour) }
+
+func addFlags(cmd *cobra.Command, timeout time.Duration) *operatorFlags {
 	f := &operatorFlags{}
 	cmd.Flags().StringVarP(&f.server, "server", "s", cmp.Or(os.Getenv(cli.ServerVariable), "127.0.0.1:9876"), "`ADDRESS` of any node; several are separated by ;")
 	cmd.Flags().StringVar(&f.secretFile, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", time.Minute, "for the whole command")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, "for the whole command")
 	return f
 }
 
@@ -48,4 +53,16 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, cluster
 		errs = append(errs, fmt.Errorf("server %s: %w", o.Address, err))
 	}
 	return errors.Join(errs...)
+}
+
+// change is run for a change, with its progress and its outcome on standard error.
+func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, cluster.Operator) (string, error)) error {
+	return f.run(cmd, func(ctx context.Context, o cluster.Operator, _ cluster.Status) error {
+		o.Progress = func(step string) { cli.Done(cmd, "%s", step) }
+		outcome, err := fn(ctx, o)
+		if err == nil {
+			cli.Done(cmd, "%s", outcome)
+		}
+		return err
+	})
 }

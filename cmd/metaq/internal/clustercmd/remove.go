@@ -14,22 +14,16 @@ func newRemove() *cobra.Command {
 		Use:   "remove NODE",
 		Short: "Take a node out of the cluster",
 		Long: "Takes a node out of the cluster for good; it stops if it runs. A majority of the others has to be up.\n" +
-			"To add or replace a node, start it with --join and an empty data folder.",
+			"Its shards move to the other nodes first.",
 		Example: "  metaq cluster remove c:10911 --dry-run\n  metaq cluster remove c:10911 --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	node, yes, dryRun := addOperatorFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
+	node, yes, dryRun := addMoveFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := cli.Confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
 			return err
 		}
-		return node.run(cmd, func(ctx context.Context, o cluster.Operator, _ cluster.Status) error {
-			outcome, err := o.Remove(ctx, args[0], *dryRun)
-			if err == nil {
-				cli.Done(cmd, "%s", outcome)
-			}
-			return err
-		})
+		return node.change(cmd, func(ctx context.Context, o cluster.Operator) (string, error) { return o.Remove(ctx, args[0], *dryRun) })
 	}
 	return cmd
 }

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"context"
 	"errors"
+	"net"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -15,31 +16,69 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status",
 		Short:   "Show who leads, who is behind, and what failure is survived",
-		Long:    "Shows the nodes that were started with --join, as one of them sees them. The exit code is 1 when it has no leader.",
+		Long:    "Shows the nodes that were started with --join, as one of them sees them. The exit code is 1 when a shard has no leader.",
 		Example: "  metaq cluster status\n  metaq cluster status --output json | jq .survives",
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	node, output := addOperatorFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return node.run(cmd, func(_ context.Context, _ cluster.Operator, status cluster.Status) error {
-			g := cli.Grid{Header: []any{"NODE", "ROLE", "STATE", "BYTES BEHIND", "VERSION", "PROBLEM"}}
-			for _, n := range status.Nodes {
-				state, behind := "ready", strconv.FormatInt(n.BehindBytes, 10)
-				if !n.Up {
-					state, behind = "down", "-"
-				} else if n.CatchingUp {
-					state = "catching up"
-				}
-				g.Add(cli.OrDash(n.Address), n.Role, state, behind, cli.OrDash(n.Version), cli.OrDash(n.Problem))
-			}
-			if err := cli.Print(cmd, *output, status, g); err != nil {
+			if err := cli.Print(cmd, *output, status, statusGrid(status)); err != nil {
 				return err
 			}
-			if cli.Done(cmd, "%s", status.Summary); status.Leader == "" {
+			led := status.Leader != ""
+			for _, s := range status.Shards {
+				if led = led && s.Leader != ""; s.Lost {
+					cli.Done(cmd, "no node has %s any more: `metaq cluster rebalance` begins it anew, empty", s.Name)
+				} else if s.Waiting != "" {
+					cli.Done(cmd, "%s %s", s.Name, s.Waiting)
+				}
+			}
+			if cli.Done(cmd, "%s", status.Summary); !led {
 				return errors.New("there is no leader: one is elected as soon as a majority of the voters is ready and connected")
 			}
 			return nil
 		})
 	}
 	return cmd
+}
+
+// statusGrid has a row for each replica.
+func statusGrid(status cluster.Status) cli.Grid {
+	g := cli.Grid{Header: []any{"NODE", "ROLE", "STATE", "BYTES BEHIND", "VERSION", "PROBLEM"}}
+	if len(status.Shards) < 2 {
+		for _, n := range status.Nodes {
+			g.Add(statusRow(n)...)
+		}
+		return g
+	}
+	g.Header = append([]any{"SHARD", "PORT"}, g.Header...)
+	for _, s := range status.Shards {
+		for _, n := range s.Nodes {
+			port := ""
+			if n.Port != 0 {
+				port = strconv.Itoa(n.Port)
+			} else if s.Name == status.Shards[0].Name {
+				_, port, _ = net.SplitHostPort(n.Address)
+			}
+			if n.Address == s.Preferred && n.Address != s.Leader {
+				n.Role += " (preferred)"
+			}
+			g.Add(append([]any{s.Name, cli.OrDash(port)}, statusRow(n)...)...)
+		}
+	}
+	return g
+}
+
+func statusRow(n cluster.NodeStatus) []any {
+	state, behind := "ready", strconv.FormatInt(n.BehindBytes, 10)
+	switch {
+	case !n.Up:
+		state, behind = "down", "-"
+	case n.CatchingUp:
+		state = "catching up"
+	case n.Leaving:
+		state = "leaving"
+	}
+	return []any{cli.OrDash(n.Address), n.Role, state, behind, cli.OrDash(n.Version), cli.OrDash(n.Problem)}
 }

@@ -1,0 +1,85 @@
+package admin
+
+import (
+	"context"
+	"hash/crc32"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/dedup"
+)
+
+// HomeOf names the one shard that has a topic's queues; "" if all have some.
+func HomeOf(t *entry.Topic) string { return t.Attributes[sending.AttributeShard] }
+
+func setHome(t *entry.Topic, shard string) {
+	attributes := map[string]string{sending.AttributeShard: shard}
+	maps.Copy(attributes, t.Attributes)
+	t.Attributes = attributes
+}
+
+func deduplicates(t *entry.Topic) bool {
+	s, err := dedup.ParseSettings(t.Attributes)
+	return err == nil && s.On
+}
+
+// placeTopic checks the home of a topic. A new one that deduplicates gets one, because clients retry on another shard if they can.
+func (a *Admin) placeTopic(t, old *entry.Topic, exists bool) error {
+	shards := a.f.Registry.Shards()
+	if len(shards) == 0 {
+		shards = []string{a.f.Store.Config().Name}
+	}
+	switch home := HomeOf(t); {
+	case home != "" && !slices.Contains(shards, home):
+		return refusal.New(refusal.InvalidParameter, "topic %s: there is no shard %q (attribute shard); there are %s", t.Name, home, strings.Join(shards, ", "))
+	case home != "" && t.Name[0] == '%':
+		return refusal.New(refusal.InvalidParameter, "topic %s: retries and dead letters stay on the shard of their message (attribute shard)", t.Name)
+	case len(shards) == 1:
+	case home != "" && exists && home != HomeOf(old):
+		return refusal.New(refusal.InvalidParameter, "topic %s may have messages on other shards than %s: the attribute shard is set when a topic is created", t.Name, home)
+	case home != "" || !deduplicates(t):
+	case exists:
+		a.f.Store.Log.Warn("a topic deduplicates on each shard by itself: a send that is retried on another one is stored twice", "topic", t.Name)
+	default:
+		setHome(t, shards[crc32.ChecksumIEEE([]byte(t.Name))%uint32(len(shards))])
+	}
+	return nil
+}
+
+// PinTopics keeps those topics on this shard that more shards would break: they are ordered, compacted or deduplicated, or have a single queue.
+func (a *Admin) PinTopics(ctx context.Context) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	topics, _, _ := a.f.Registry.Topics()
+	system := a.SystemTopics()
+	var commands []entry.Command
+	for _, t := range topics {
+		byKey := t.Order || t.Attributes[sending.AttributeMessageType] == sending.TypeFIFO || t.Attributes[entry.AttributeCleanup] == entry.Compaction
+		if (byKey || deduplicates(&t) || t.WriteQueues == 1) && HomeOf(&t) == "" && t.Name[0] != '%' && !slices.Contains(system, t.Name) {
+			setHome(&t, a.f.Store.Config().Name)
+			commands = append(commands, &entry.PutTopic{Topic: t, Actor: a.caller.Actor()})
+		}
+	}
+	return a.f.Store.DoAll(ctx, commands...)
+}
+
+// stillToDo leaves out the changes of attributes that are made already, if there are several shards: tools send the same request to each.
+func (a *Admin) stillToDo(old *entry.Topic, changes map[string]string) map[string]string {
+	if old.Name == "" || len(a.f.Registry.Shards()) == 0 {
+		return changes
+	}
+	changes = maps.Clone(changes)
+	for name := range topicAttributes {
+		value, set := old.Attributes[name]
+		if !set {
+			delete(changes, "-"+name)
+		} else if changes["+"+name] == value {
+			delete(changes, "+"+name)
+		}
+	}
+	return changes
+}

@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// What operators ask of the control shard's leader. A request that takes long answers that it is pending, and is repeated: each does what is left.
+
+// outcome is a sentence, and the changes of the layout below it.
+func outcome(changes []string, format string, args ...any) string {
+	return strings.Join(append([]string{fmt.Sprintf(format, args...)}, changes...), "\n  ")
+}
+
+// joined returns the node that runs at an address once it is a member.
+func (n *Node) joined(ctx context.Context, address string) (Member, error) {
+	s, own := n.survey(ctx, address)[0], n.state()
+	switch err := n.obstacle(&s); {
+	case s.err != nil:
+		return s.Self, pending(fmt.Sprintf("start %[1]s with an empty data folder and --join %[1]s,%s (%v)", address, own.Self.Address, s.err))
+	case err != nil && len(s.Voters) > 0:
+		return s.Self, fmt.Errorf("%s cannot be added: %w", address, err)
+	case s.Self.Address != "" && s.Self.Address != address:
+		return s.Self, fmt.Errorf("the node at %s calls itself %s: name it as its --join does", address, s.Self.Address)
+	case err != nil || !s.serves() || !slices.Contains(own.members(), s.Self.ID):
+		return s.Self, pending(fmt.Sprintf("%s is copied to %s (%d %%)", n.control.name, address, s.percentOf(n.control.name, own.replicaState)))
+	}
+	return s.Self, nil
+}
+
+func checkAddress(address string) error {
+	if host, port, err := net.SplitHostPort(address); err != nil || host == "" || port == "" {
+		return fmt.Errorf("%q is not the host:port of a node's broker port", address)
+	}
+	return nil
+}
+
+// add waits for a node, which joins by itself, and for its share of the shards. It calls off its removal.
+func (n *Node) add(ctx context.Context, r request) (string, error) {
+	if err := checkAddress(r.Node); err != nil {
+		return "", err
+	}
+	if l := n.opts.Layout(); r.DryRun {
+		return outcome(l.Changes(l.Balance(append(n.hosts(l), r.Node))), "%s would be a member", r.Node), nil
+	}
+	m, err := n.joined(ctx, r.Node)
+	if err != nil {
+		return "", err
+	}
+	l := n.opts.Layout()
+	next := l.Clone()
+	next.Leaving = slices.DeleteFunc(next.Leaving, func(id uint64) bool { return id == m.ID })
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s is a member. Now %s", r.Node, n.Status(ctx).Summary), nil
+}
+
+// replace removes a node once another one has joined.
+func (n *Node) replace(ctx context.Context, r request) (string, error) {
+	if err := checkAddress(r.By); err != nil {
+		return "", err
+	}
+	switch l := n.opts.Layout(); {
+	case !r.Again && !slices.ContainsFunc(n.Members(), func(m Member) bool { return m.Address == r.Node }):
+		return "", noMember(r.Node)
+	case r.By == r.Node:
+		return n.add(ctx, r)
+	case r.DryRun:
+		both := append(n.hosts(l), r.By)
+		next := l.Balance(both)
+		next = next.Balance(slices.DeleteFunc(both, func(a string) bool { return a == r.Node }))
+		return outcome(l.Changes(next), "%s would be added, and then %s removed", r.By, r.Node), nil
+	}
+	if _, err := n.joined(ctx, r.By); err != nil {
+		return "", err
+	}
+	return n.remove(ctx, r)
+}
+
+// without is the layout in which the node at an address keeps nothing.
+func (n *Node) without(l placement.Layout, address string) placement.Layout {
+	id := n.voterAt(address)
+	if len(l.Shards) == 0 || id == 0 || slices.Contains(l.Leaving, id) {
+		return l
+	}
+	l.Leaving = append(slices.Clone(l.Leaving), id)
+	return n.plan(l, 0)
+}
+
+// drain returns nil when no shard but the control shard needs the node at an address.
+func (n *Node) drain(ctx context.Context, address string) error {
+	l := n.opts.Layout()
+	return cmp.Or(n.replaceLayout(ctx, l, n.without(l, address)), n.settled())
+}
+
+// rebalance adds shards, and spreads replicas and leads evenly.
+func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
+	l, status := n.opts.Layout(), n.Status(ctx)
+	now := max(len(l.Shards), 1)
+	switch r.Shards = cmp.Or(r.Shards, now); {
+	case r.Shards < now || r.Shards > placement.MaxShards:
+		return "", fmt.Errorf("%d to %d shards are possible, not %d: a shard cannot be taken away", now, placement.MaxShards, r.Shards)
+	case r.Shards == 1:
+		return "there is one shard, on all nodes; --shards adds more", nil
+	}
+	next := n.plan(l, r.Shards)
+	for i, s := range status.Shards {
+		if s.Lost && i < len(next.Shards) {
+			n.foundShard(&next.Shards[i])
+		}
+	}
+	changes := l.Changes(next)
+	unready := slices.IndexFunc(status.Nodes, func(s NodeStatus) bool { return !s.Learner && !s.InSync() })
+	switch {
+	case len(changes) > 0 && unready >= 0:
+		return "", fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", status.Nodes[unready].Address)
+	case r.DryRun:
+		return outcome(changes, "%d of %d shards would change", len(changes), r.Shards), nil
+	}
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%d shards are spread over %d nodes", r.Shards, len(next.Shards[0].Nodes)), nil
+}
+
+// prefer is moveLeader where there are several shards: the lead follows the layout.
+func (n *Node) prefer(ctx context.Context, r request) (string, error) {
+	l, shards := n.opts.Layout(), n.Status(ctx).Shards
+	next := l.Clone()
+	s := next.Find(r.Shard)
+	now := shards[slices.Index(l.Names(), r.Shard)]
+	if r.Node != "" && n.voterAt(r.Node) != 0 && !slices.Contains(s.Nodes, r.Node) {
+		return "", fmt.Errorf("%s does not keep shard %s: name one of %s", r.Node, s.Name, strings.Join(s.Nodes, ", "))
+	}
+	done := r.Node + " leads already"
+	if s.Preferred = r.Node; r.Node == "" || r.Node != now.Leader {
+		to, err := successor(slices.DeleteFunc(now.Nodes, func(o NodeStatus) bool { return !slices.Contains(s.Nodes, o.Address) }), r.Node)
+		if err != nil || r.DryRun {
+			return fmt.Sprintf("the lead would move from %s to %s", now.Leader, to.Address), err
+		}
+		s.Preferred, done = to.Address, fmt.Sprintf("the lead has moved from %s to %s", now.Leader, to.Address)
+	}
+	if r.DryRun {
+		return done, nil
+	}
+	if err := n.replaceLayout(ctx, l, next); err != nil {
+		return "", err
+	}
+	for again := true; again; again = pause(ctx, publishTime) {
+		if id, _, _ := n.Leader(s.Name); id == n.voterAt(s.Preferred) {
+			return done, nil
+		}
+	}
+	return "", fmt.Errorf("%s has not taken the lead: see `metaq cluster status`", s.Preferred)
+}

@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// The leader of each shard brings its members and its lead to where the layout wants them. Each step starts from what is, so any leader can go on.
+
+// A lead is offered to its preferred node after a pause. That doubles while the same process keeps losing it, as one with a bad disk does.
+const (
+	minReturnPause, maxReturnPause = 500 * time.Millisecond, time.Minute
+	// maxLag is about how far the preferred node may be behind: sends wait while it catches up.
+	maxLag = 2 * pulseTime
+)
+
+// Run follows the layout until ctx ends, or returns [ErrMoved].
+func (r *Replica) Run(ctx context.Context) error {
+	var back handBack
+	for n := r.node; pause(ctx, retryPause); {
+		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
+		switch s := l.Find(r.name); {
+		case s == nil:
+		case own.Leading:
+			if r != n.control {
+				r.reconcile(own, v, s)
+			}
+			if p, ok := v.peers[n.voterAt(s.Preferred)]; ok && back.due(own, p.of(r.name), l.Version, time.Now()) && r.shard.Load().MoveLead(p.Self.ID) == nil {
+				back.offered(time.Now())
+				n.opts.Log.Info("the lead goes to the preferred node", "shard", r.name, "node", s.Preferred)
+			}
+		case r != n.control && !n.Wants(r.name) && r.dismissed(v):
+			return ErrMoved
+		}
+	}
+	return nil
+}
+
+// dismissed says that the shard's leader does without this replica.
+func (r *Replica) dismissed(v *view) bool {
+	id, _ := v.leader(r.name)
+	if id == 0 {
+		return false
+	}
+	leader := v.peers[id].replica(r.name)
+	return leader.Leading && !slices.Contains(leader.members(), r.node.Self().ID)
+}
+
+// voterAt is the id of the control shard's voter at an address, or 0.
+func (n *Node) voterAt(address string) uint64 {
+	for _, id := range n.control.state().Voters {
+		if m, _ := n.Member(id); m.Address == address {
+			return id
+		}
+	}
+	return 0
+}
+
+// votersOf are the ids of a shard's nodes, in order; 0 stands for one that is not known.
+func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
+	for _, address := range s.Nodes {
+		ids = append(ids, n.voterAt(address))
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once.
+func (r *Replica) reconcile(own replicaState, v *view, s *placement.Shard) {
+	voters := r.node.votersOf(s)
+	var learners, permanent []uint64
+	for _, id := range r.node.control.state().members() {
+		p, up := v.peers[id]
+		copied := slices.Contains(own.Learners, id) || up && len(p.replica(r.name).Voters) > 0
+		switch m, _ := r.node.Member(id); {
+		case !copied || slices.Contains(own.Voters, id):
+		case slices.Contains(voters, id):
+			learners = append(learners, id)
+		case m.Learner:
+			learners, permanent = append(learners, id), append(permanent, id)
+		}
+	}
+	var err error
+	switch {
+	case !slices.Equal(learners, own.Learners):
+		err = r.shard.Load().ChangeMembers(own.Voters, learners)
+	case !slices.Equal(voters, own.Voters):
+		err = r.shard.Load().ChangeMembers(voters, permanent)
+	}
+	if err != nil {
+		r.node.opts.Throttled.Info("a shard waits to move", "shard", r.name, "reason", err)
+	}
+}
+
+// handBack decides when a leader offers the lead to the preferred node.
+type handBack struct {
+	term    uint64
+	layout  uint64        // its version
+	process string        // of the preferred node
+	pause   time.Duration // after since
+	since   time.Time     // the term began, or the lead was offered
+	offer   time.Time     // the last one
+
+	mark   int64 // what the leader had applied
+	marked time.Time
+}
+
+func (h *handBack) due(own replicaState, preferred *state, layout uint64, now time.Time) bool {
+	if h.term != own.Term {
+		h.term, h.since = own.Term, now
+	}
+	if h.layout != layout || h.process != preferred.Process || now.Sub(h.offer) > 5*maxReturnPause {
+		h.layout, h.process, h.pause = layout, preferred.Process, minReturnPause
+	}
+	if now.Sub(h.marked) > maxLag {
+		h.mark, h.marked = own.Applied, now
+	}
+	return preferred.Self.ID != own.Leader && preferred.serves() && !preferred.Stopping && !preferred.Full &&
+		preferred.Applied >= h.mark && now.Sub(h.since) >= h.pause
+}
+
+func (h *handBack) offered(now time.Time) {
+	h.since, h.offer, h.pause = now, now, min(2*h.pause, maxReturnPause)
+}

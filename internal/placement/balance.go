@@ -1,0 +1,96 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Balance is the layout for some nodes, so that none leads or keeps two shards more than another. What is in order stays where it is.
+func (l Layout) Balance(nodes []string) Layout {
+	if l = l.Clone(); len(l.Shards) == 0 || len(nodes) == 0 {
+		return l
+	}
+	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
+	for i := range l.Shards {
+		s := &l.Shards[i]
+		s.Nodes = slices.DeleteFunc(s.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
+	}
+	l.Shards[0].Nodes = nodes
+	l.spreadLeads(nodes)
+	for i := 1; i < len(l.Shards); i++ {
+		l.fill(&l.Shards[i], nodes)
+	}
+	for l.moveReplica(nodes) {
+	}
+	for _, s := range l.Shards {
+		slices.Sort(s.Nodes)
+	}
+	return l
+}
+
+func (l Layout) leads(node string) (n int) {
+	for _, s := range l.Shards {
+		if s.Preferred == node {
+			n++
+		}
+	}
+	return n
+}
+
+func (l Layout) keeps(node string) (n int) {
+	for _, s := range l.Shards {
+		if slices.Contains(s.Nodes, node) {
+			n++
+		}
+	}
+	return n
+}
+
+func by(load func(node string) int) func(a, b string) int {
+	return func(a, b string) int { return cmp.Compare(load(a), load(b)) }
+}
+
+func without(nodes []string, some ...string) []string {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return slices.Contains(some, n) })
+}
+
+// spreadLeads gives leads to the nodes that have the fewest, if possible to one that needs no copy for it.
+func (l Layout) spreadLeads(nodes []string) {
+	idlest := func(s *Shard) string { return slices.MinFunc(slices.Concat(s.Nodes, nodes), by(l.leads)) }
+	for i := range l.Shards {
+		if s := &l.Shards[i]; !slices.Contains(nodes, s.Preferred) {
+			s.Preferred = idlest(s)
+		}
+	}
+	for moved := true; moved; {
+		moved = false
+		for i := range l.Shards {
+			if s := &l.Shards[i]; l.leads(s.Preferred) > l.leads(idlest(s))+1 {
+				s.Preferred, moved = idlest(s), true
+			}
+		}
+	}
+}
+
+// fill gives a shard the right number of nodes, with its preferred one.
+func (l Layout) fill(s *Shard, nodes []string) {
+	s.Nodes = append(without(s.Nodes, s.Preferred), s.Preferred)
+	for len(s.Nodes) > Replicas {
+		s.Nodes = without(s.Nodes, slices.MaxFunc(without(s.Nodes, s.Preferred), by(l.keeps)))
+	}
+	for len(s.Nodes) < min(Replicas, len(nodes)) {
+		s.Nodes = append(s.Nodes, slices.MinFunc(without(nodes, s.Nodes...), by(l.keeps)))
+	}
+}
+
+// moveReplica moves a follower of each shard where that evens out two nodes, and says whether there was any.
+func (l Layout) moveReplica(nodes []string) (moved bool) {
+	for i := 1; i < len(l.Shards) && len(nodes) > Replicas; i++ {
+		s := &l.Shards[i]
+		from, to := slices.MaxFunc(without(s.Nodes, s.Preferred), by(l.keeps)), slices.MinFunc(without(nodes, s.Nodes...), by(l.keeps))
+		if l.keeps(from) > l.keeps(to)+1 {
+			s.Nodes, moved = append(without(s.Nodes, from), to), true
+		}
+	}
+	return moved
+}

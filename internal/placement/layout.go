@@ -1,0 +1,90 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	// Replicas is how many nodes keep a shard, where there are so many.
+	Replicas = 3
+	// MaxShards bounds the shards of a cluster.
+	MaxShards = 16
+)
+
+// Layout is where the shards should be. Nodes are named by address, so an emptied one takes over what it had. A cluster with one shard has the
+// zero Layout. Its JSON is part of the on-disk format.
+type Layout struct {
+	Shards  []Shard  `json:"shards"`            // the first is the control shard, which is on all nodes
+	Leaving []uint64 `json:"leaving,omitempty"` // ids of the nodes that are being removed
+	Version uint64   `json:"-"`                 // of the record that it was read from
+}
+
+// Shard is where one shard should be.
+type Shard struct {
+	Name      string   `json:"name"`
+	Nodes     []string `json:"nodes"`              // its voters, in order
+	Preferred string   `json:"preferred"`          // the one that leads whenever it can
+	Founders  []uint64 `json:"founders,omitempty"` // ids of the nodes that begin its log
+	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
+}
+
+// Clone is a copy that may be changed.
+func (l Layout) Clone() Layout {
+	l.Shards, l.Leaving = slices.Clone(l.Shards), slices.Clone(l.Leaving)
+	for i := range l.Shards {
+		l.Shards[i].Nodes = slices.Clone(l.Shards[i].Nodes)
+	}
+	return l
+}
+
+// Find gives a shard by name, or nil.
+func (l Layout) Find(name string) *Shard {
+	if i := slices.IndexFunc(l.Shards, func(s Shard) bool { return s.Name == name }); i >= 0 {
+		return &l.Shards[i]
+	}
+	return nil
+}
+
+// Names lists the shards in order.
+func (l Layout) Names() (names []string) {
+	for _, s := range l.Shards {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// Grow is the layout with n shards at least; new ones are on no node yet. They are named after the first: broker-a is followed by broker-b,
+// orders by orders-2.
+func (l Layout) Grow(first string, n int) Layout {
+	l = l.Clone()
+	for i := len(l.Shards); i < n; i++ {
+		name := first
+		if stem, ok := strings.CutSuffix(first, "-a"); ok {
+			name = fmt.Sprintf("%s-%c", stem, 'a'+i)
+		} else if i > 0 {
+			name = fmt.Sprintf("%s-%d", first, i+1)
+		}
+		l.Shards = append(l.Shards, Shard{Name: name})
+	}
+	return l
+}
+
+// Changes says how another layout differs, a line for each shard that does.
+func (l Layout) Changes(next Layout) (lines []string) {
+	for i, s := range next.Shards {
+		switch old, nodes := l.Find(s.Name), strings.Join(s.Nodes, ", "); {
+		case old == nil && i == 0:
+		case old == nil:
+			lines = append(lines, fmt.Sprintf("%s: new on %s; led by %s", s.Name, nodes, s.Preferred))
+		case old.Epoch != s.Epoch:
+			lines = append(lines, fmt.Sprintf("%s: no node has its messages any more, so it begins empty on %s", s.Name, nodes))
+		case !slices.Equal(old.Nodes, s.Nodes):
+			lines = append(lines, fmt.Sprintf("%s: on %s instead of %s; led by %s", s.Name, nodes, strings.Join(old.Nodes, ", "), s.Preferred))
+		case old.Preferred != s.Preferred:
+			lines = append(lines, fmt.Sprintf("%s: led by %s instead of %s", s.Name, s.Preferred, old.Preferred))
+		}
+	}
+	return lines
+}

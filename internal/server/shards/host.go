@@ -1,0 +1,215 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/remotingdoor"
+)
+
+// Options are what a host needs of its node.
+type Options struct {
+	Node     *cluster.Node
+	Control  *broker.Broker
+	Door     *remotingdoor.Door // of the control shard
+	Settings daemon.Settings    // with the ports that are open
+	Listen   func(network, address string) (net.Listener, error)
+
+	// How the parts of a shard are made. The host adds what connects them.
+	Broker      func(shard string) broker.Options
+	DoorOptions func(shard string) remotingdoor.Options
+	Connections remoting.Options
+
+	Added    func(shard string)                                // it has its port now
+	Register func(ctx context.Context, b *broker.Broker) error // runs while b leads
+	Refresh  func()                                            // puts the settings of the control shard's log into force
+	Log      *slog.Logger
+}
+
+// Host has the shards of a node, but for the control shard. A nil Host is that of a single server, and has none.
+type Host struct {
+	opts   Options
+	adding sync.Mutex              // held by who adds units
+	units  atomic.Pointer[[]*unit] // in the order of the layout
+	life   context.Context         // of other nodes' calls
+	end    context.CancelFunc
+}
+
+// New makes a host, before the control shard serves.
+func New(o Options) *Host {
+	h := &Host{opts: o}
+	h.life, h.end = context.WithCancel(context.Background())
+	h.units.Store(new([]*unit))
+	o.Control.Registry.Sharing.Shards = func() []string { return Layout(o.Control).Names() }
+	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
+	o.Node.Handle(callStreams, h.serveCall)
+	return h
+}
+
+// takeOver makes sure that the first route of a new leader has all shards.
+func (h *Host) takeOver(ctx context.Context) error {
+	if err := h.opts.Node.LayOut(ctx); err != nil {
+		return err
+	}
+	return h.addUnits()
+}
+
+// addUnits opens the ports of the shards that are new in the layout.
+func (h *Host) addUnits() error {
+	h.adding.Lock()
+	defer h.adding.Unlock()
+	names := Layout(h.opts.Control).Names()
+	for i := len(h.all()) + 1; i < len(names); i++ {
+		p, err := h.openPort(names[i], i)
+		if err != nil {
+			return fmt.Errorf("open the port of shard %s: %w", names[i], err)
+		}
+		u := &unit{Host: h, name: names[i], port: p, log: h.opts.Log.With("shard", names[i])}
+		h.units.Store(new(append(slices.Clone(h.all()), u)))
+		h.opts.Added(u.name)
+	}
+	return nil
+}
+
+func (h *Host) all() []*unit {
+	if h == nil {
+		return nil
+	}
+	return *h.units.Load()
+}
+
+// Run runs the shards until ctx ends or one cannot go on.
+func (h *Host) Run(ctx context.Context) error {
+	defer h.end()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		for running := 0; ; {
+			changed := layouts.Changed(h.opts.Control.Records)
+			if err := h.addUnits(); err != nil {
+				return err
+			}
+			for _, u := range h.all()[running:] {
+				running++
+				g.Go(func() error { return u.run(ctx) })
+			}
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-changed:
+			}
+		}
+	})
+	return g.Wait()
+}
+
+// Close closes replicas and ports. Run must have ended.
+func (h *Host) Close() (err error) {
+	h.end()
+	for _, u := range h.all() {
+		err = errors.Join(err, u.closeReplica(), u.port.Close())
+	}
+	return err
+}
+
+// Names lists the shards.
+func (h *Host) Names() (names []string) {
+	for _, u := range h.all() {
+		names = append(names, u.name)
+	}
+	return names
+}
+
+// Brokers are those of the open replicas. One may be closed at any time: see Borrow.
+func (h *Host) Brokers() (list []*broker.Broker) {
+	for _, u := range h.all() {
+		if r := u.replica.Load(); r != nil {
+			list = append(list, r.broker)
+		}
+	}
+	return list
+}
+
+// Borrow gives the broker of a shard, which stays open until release is called; nil if there is no replica here.
+func (h *Host) Borrow(shard string) (b *broker.Broker, release func()) {
+	if r := h.borrow(shard); r != nil {
+		return r.broker, r.users.Done
+	}
+	return nil, func() {}
+}
+
+func (h *Host) borrow(shard string) *replica {
+	for _, u := range h.all() {
+		if u.name == shard {
+			return u.lend()
+		}
+	}
+	return nil
+}
+
+// Leader tells who leads a shard.
+func (h *Host) Leader(shard string) broker.Leader {
+	for _, u := range h.all() {
+		if u.name == shard {
+			return u.leader()
+		}
+	}
+	return broker.Leader{}
+}
+
+// Configure gives all brokers the configuration of the control shard.
+func (h *Host) Configure() {
+	for _, u := range h.all() {
+		u.configure()
+	}
+}
+
+// Ready says why a replica on this node can store nothing. One shard without a leader is no reason:
+// it would take all nodes out of a load balancer.
+func (h *Host) Ready() error {
+	if h == nil {
+		return nil
+	}
+	select {
+	case <-h.opts.Node.Ready():
+	default: // a rolling restart must not go on to the next node
+		return refusal.New(refusal.Unavailable, "this node has not caught up in all its shards: see metaq cluster status")
+	}
+	for _, b := range h.Brokers() {
+		if err := b.Ready(); err != nil && !errors.Is(err, refusal.ErrNoLeader) {
+			return fmt.Errorf("shard %s: %w", b.Config().Name, err)
+		}
+	}
+	return nil
+}
+
+// Addresses are those of the shards' ports, by the names of their listeners.
+func (h *Host) Addresses() map[string]string {
+	all := map[string]string{}
+	for _, u := range h.all() {
+		all[u.listener()] = u.port.Addr().String()
+	}
+	return all
+}
+
+// AddConnections adds what the control shard's server does not count.
+func (h *Host) AddConnections(s *remoting.Stats) {
+	for _, u := range h.all() {
+		if srv := u.server.Load(); srv != nil {
+			own := srv.Stats()
+			s.Listeners, s.Partial, s.Pending = append(s.Listeners, own.Listeners...), s.Partial+own.Partial, s.Pending+own.Pending
+		}
+	}
+}

@@ -1,0 +1,41 @@
+package shards
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// Where the control shard keeps the layout. Part of the on-disk format.
+const (
+	layouts   = records.Table[placement.Layout]("cluster")
+	layoutKey = "layout"
+)
+
+// Layout is that of a cluster, as far as this node has applied the control shard's log.
+func Layout(control *broker.Broker) placement.Layout {
+	row, _ := layouts.Get(control.Records, layoutKey)
+	row.Value.Version = row.Version
+	return row.Value
+}
+
+// SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.
+func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout) error {
+	for _, name := range l.Names()[1:] {
+		if _, taken := control.Topic(name); taken && Layout(control).Find(name) == nil {
+			return fmt.Errorf("there is a topic %s, and the new shard needs that name for its own: delete the topic first", name)
+		}
+	}
+	if l.Version == 0 {
+		if _, err := control.Fence(ctx); err != nil { // as long as a node's release is too old, nothing changes
+			return err
+		}
+		if err := control.Admin(&broker.Caller{Protocol: "rebalance"}).PinTopics(ctx); err != nil {
+			return err
+		}
+	}
+	return control.Records.Write(ctx, layouts.Put(layoutKey, l).If(l.Version))
+}

@@ -1,0 +1,169 @@
+package shards
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/shard"
+)
+
+// replica is the open data of a shard.
+type replica struct {
+	link   *cluster.Replica
+	broker *broker.Broker
+	mirror *broker.Mirror
+	failed chan error
+	users  sync.WaitGroup
+}
+
+// failure returns when the shard cannot go on, or ctx ends.
+func (r *replica) failure(ctx context.Context) error {
+	select {
+	case err := <-r.failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+// obtain returns when the replica is open, or ctx has ended. While there are no data, requests are passed on.
+func (u *unit) obtain(ctx context.Context) error {
+	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
+	files, err := o.FS.List(o.Dir)
+	switch held := node.Holding(u.name); {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case len(files) > 0 || node.Founds(u.name):
+		return u.open()
+	case held.Held && !shard.Discarded(o):
+		return fmt.Errorf("the folder %s is gone, with this node's votes: start with an empty data folder to get a new copy of all shards", o.Dir)
+	default:
+		held.Held = false
+		if err := node.Hold(u.name, held); err != nil {
+			return err
+		}
+	}
+	waiting, done := context.WithCancel(ctx)
+	defer done()
+	g, waiting := errgroup.WithContext(waiting)
+	g.Go(func() error { return u.serve(waiting, nil) })
+	u.awaitData(waiting, o)
+	done()
+	if err := g.Wait(); err != nil || ctx.Err() != nil {
+		return err
+	}
+	return u.open()
+}
+
+// awaitData returns when this node has a copy of the shard or is to found it, or ctx has ended.
+func (u *unit) awaitData(ctx context.Context, o shard.Options) {
+	node := u.opts.Node
+	link := node.NewReplica(u.name)
+	defer link.Close()
+	for copied := false; !copied && ctx.Err() == nil && !node.Founds(u.name); {
+		wanted := node.Wants(u.name)
+		meanwhile, end := context.WithCancel(ctx)
+		var copying sync.WaitGroup
+		if wanted {
+			copying.Go(func() { copied = link.Copy(meanwhile, o) == nil; end() })
+		}
+		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || node.Founds(u.name) })
+		end()
+		copying.Wait()
+	}
+}
+
+// awaitLayout returns when something is true of the layout, or ctx has ended.
+func (h *Host) awaitLayout(ctx context.Context, holds func() bool) {
+	for {
+		changed := layouts.Changed(h.opts.Control.Records)
+		if holds() {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (u *unit) open() (err error) {
+	node, o, place := u.opts.Node, u.opts.Broker(u.name), Layout(u.opts.Control).Find(u.name)
+	r := &replica{link: node.NewReplica(u.name), failed: make(chan error, 1)}
+	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = place.Founders, r.link.Send, func(err error) { r.failed <- err }
+	o.Config, o.Log = u.config(), u.log
+	if r.broker, _, err = broker.Open(o); err != nil {
+		r.link.Close()
+		return err
+	}
+	r.mirror = broker.NewMirror(u.opts.Control, r.broker, u.fence)
+	r.broker.Registry.Sharing.Request = func(ctx context.Context, m registry.Missing) error { return u.request(ctx, r.mirror, m) }
+	r.broker.AddDuty(broker.Duty{Begin: r.catchUp, Run: r.mirror.Run})
+	r.broker.AddDuty(broker.Duty{
+		Begin: func(context.Context) error { u.opts.Refresh(); return nil },
+		Run:   func(ctx context.Context) error { return u.opts.Register(ctx, r.broker) },
+	})
+	u.replica.Store(r)
+	u.configure() // it may have changed during recovery
+	held := node.Holding(u.name)
+	held.Held, held.Epoch = true, max(held.Epoch, place.Epoch)
+	if err := node.Hold(u.name, held); err != nil {
+		return err
+	}
+	r.link.Attach(r.broker.Shard())
+	return nil
+}
+
+// catchUp copies what has changed while nobody led. If the control shard is away, messages go on all the same.
+func (r *replica) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTime)
+	defer cancel()
+	_ = r.mirror.Sync(ctx, 0) // its Run tries again, and reports
+	return nil
+}
+
+func (u *unit) config() broker.Config {
+	c := *u.opts.Control.Config()
+	c.Name = u.name
+	return c
+}
+
+func (u *unit) configure() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if r := u.replica.Load(); r != nil {
+		r.broker.Configure(u.config())
+	}
+}
+
+// lend gives the replica, if there is one, until the caller is done as one of its users.
+func (u *unit) lend() *replica {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	r := u.replica.Load()
+	if r != nil {
+		r.users.Add(1)
+	}
+	return r
+}
+
+func (u *unit) closeReplica() error {
+	u.mu.Lock()
+	r := u.replica.Swap(nil)
+	u.mu.Unlock()
+	if r == nil {
+		return nil
+	}
+	r.link.Close()
+	r.users.Wait()
+	return r.broker.Close()
+}

@@ -1,0 +1,102 @@
+package shards
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/message"
+)
+
+// settleTime is how long a change waits for the shards: longer than an election, and shorter than the 3 s that clients wait.
+const settleTime = 2 * time.Second
+
+const tombstones = records.Table[bool](registry.Tombstones)
+
+// Settle waits a moment for all shards to have what the control shard has now. One that does not answer copies it when it is back.
+func (h *Host) Settle(ctx context.Context) {
+	if h != nil {
+		ctx, cancel := context.WithTimeout(ctx, settleTime)
+		defer cancel()
+		_ = h.settle(ctx) // the change is committed in any case
+	}
+}
+
+// settle has all shards copy, and then drops the tombstones that they have seen.
+func (h *Host) settle(ctx context.Context) error {
+	control := h.opts.Control
+	var seen []records.Change
+	for row := range tombstones.Ascend(control.Records, "") {
+		seen = append(seen, tombstones.Delete(row.Key))
+	}
+	at := control.Shard().Applied()
+	var g errgroup.Group
+	for i, name := range Layout(control).Names() {
+		if i > 0 {
+			g.Go(func() error {
+				_, err := h.call(ctx, call{Shard: name, Sync: at})
+				return err
+			})
+		}
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return control.Records.WriteAll(ctx, seen...)
+}
+
+// sweep completes the deletions that nobody waits for, until ctx ends.
+func (h *Host) sweep(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(time.Second):
+		}
+		if tombstones.Len(h.opts.Control.Records) > 0 {
+			_ = h.settle(ctx) // they stay for the next round
+		}
+	}
+}
+
+// sync is a leader's part of settle.
+func (h *Host) sync(ctx context.Context, shard string, at message.Position) error {
+	r := h.borrow(shard)
+	if r == nil {
+		return refusal.ErrFollower
+	}
+	defer r.users.Done()
+	if !r.broker.Leader().Here {
+		return refusal.ErrFollower
+	}
+	defer h.opts.Refresh()
+	return r.mirror.Sync(ctx, at)
+}
+
+// request is registry.Sharing.Request.
+func (h *Host) request(ctx context.Context, mirror *broker.Mirror, m registry.Missing) error {
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	r, err := h.call(ctx, call{Shard: h.controlName(), Missing: &m})
+	if err != nil {
+		return err
+	}
+	return mirror.Sync(ctx, r.At)
+}
+
+func (h *Host) fence(ctx context.Context) (message.Position, error) {
+	r, err := h.call(ctx, call{Shard: h.controlName()})
+	return r.At, err
+}
+
+// askControl is remotingdoor.Options.Control.
+func (h *Host) askControl(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
+	a := &adminCall{Frame: frame, Protocol: by.Protocol, User: by.User, Token: by.Token, Role: by.Role, Addr: by.Addr}
+	r, err := h.call(ctx, call{Shard: h.controlName(), Admin: a})
+	return r.Frame, err
+}
