@@ -144,8 +144,6 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 	return n, rec, nil
 }
 
-func (n *Node) alone() bool { return n.opts.Send == nil }
-
 // recover reads the log from the checkpoint on.
 func (n *Node) recover() (commitlog.Recovery, error) {
 	look := n.opts.Look
@@ -203,6 +201,9 @@ func (n *Node) Propose(pos message.Position, size int) error {
 	}
 	d := desc{pos: pos, term: n.term, size: uint32(size), kind: commitlog.KindMessages}
 	n.staged = append(n.staged, d)
+	if n.alone() {
+		return nil
+	}
 	e := n.prop.Entries[0]
 	e.Data = appendDescriptor(e.Data[:0], pos, size)
 	n.mu.Lock()

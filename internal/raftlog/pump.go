@@ -15,6 +15,9 @@ import (
 func (n *Node) Pump() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.alone() && n.Leading() {
+		return n.commitAlone()
+	}
 	n.clock.pumping = true
 	for {
 		for n.rn.HasReady() {
