@@ -35,6 +35,8 @@ type Poll struct {
 	wakeFD atomic.Int64 // -1 when closed
 	raw    []unix.EpollEvent
 	events []Event
+
+	spinner spinner
 }
 
 // NewPoll makes an empty set. The error is that of the kernel, usually too many open files.
@@ -76,15 +78,21 @@ func (p *Poll) Close() error {
 // Ready returns what is ready now, without blocking and without giving the processor away. The events are valid until
 // the next call of Ready or Block.
 func (p *Poll) Ready() ([]Event, error) {
+	n, err := p.ask()
+	return p.take(n), err
+}
+
+// ask fills raw with what is ready now.
+func (p *Poll) ask() (int, error) {
 	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.ep), uintptr(unsafe.Pointer(&p.raw[0])),
 		uintptr(len(p.raw)), 0, 0, 0)
 	if errno != 0 && errno != unix.EINTR {
-		return nil, os.NewSyscallError("epoll_pwait", errno)
+		return 0, os.NewSyscallError("epoll_pwait", errno)
 	}
 	if errno != 0 {
 		n = 0
 	}
-	return p.take(int(n)), nil
+	return int(n), nil
 }
 
 // Block waits until something is ready, Wake is called or the time is over; less than zero waits without limit. It may

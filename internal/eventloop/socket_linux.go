@@ -91,12 +91,12 @@ func (s *Socket) Close() {
 // Read reads once. n is 0 at the end of the stream when errno is 0; errno is Again when there is nothing to read. b must
 // not be empty.
 func (s *Socket) Read(b []byte) (n int, errno syscall.Errno) {
-	return transfer(unix.SYS_READ, int(s.fd), b)
+	return transfer(unix.SYS_RECVFROM, int(s.fd), b)
 }
 
 // Write writes once, perhaps only a part. errno is Again when there is no room at all. b must not be empty.
 func (s *Socket) Write(b []byte) (n int, errno syscall.Errno) {
-	return transfer(unix.SYS_WRITE, int(s.fd), b)
+	return transfer(unix.SYS_SENDTO, int(s.fd), b)
 }
 
 // CloseWrite tells the peer that nothing more will come.
@@ -119,10 +119,10 @@ func (p *Poll) Conn(s *Socket) (net.Conn, error) {
 	return c, nil
 }
 
-// transfer reads or writes without telling the scheduler: the descriptor never blocks.
+// transfer reads or writes without telling the scheduler: the descriptor never blocks. The calls for sockets skip the kernel's checks for files.
 func transfer(call uintptr, fd int, b []byte) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.RawSyscall(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)))
+		n, _, errno := syscall.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
 		switch errno {
 		case 0:
 			return int(n), 0

@@ -116,7 +116,7 @@ func (l *loop) wait() {
 	l.turn, l.ready = l.ready, l.turn
 	events, err := l.poll.Ready()
 	if err == nil && len(events) == 0 && len(l.turn) == 0 && l.box.sleep() {
-		events, err = l.poll.Block(l.patience())
+		events, err = l.poll.Wait(l.patience())
 		l.box.awake()
 	}
 	if err != nil {

@@ -1,0 +1,53 @@
+package eventloop
+
+import (
+	"runtime"
+	"time"
+)
+
+// A client that sends each request when it has the last answer waits for our thread to be woken every time. So while one socket is ready again and again
+// within moments, and no other is, the thread polls for that long before it sleeps.
+const (
+	spinTime = 100 * time.Microsecond
+	// So many such waits in a row come before a spin. A spin in vain doubles the number: the client may need this very processor.
+	minStreak, maxStreak = 4, 1024
+)
+
+// spinner decides whether a wait begins with polling.
+type spinner struct {
+	token   uint64 // of the socket that was ready last
+	streak  int
+	penalty int // waits beyond minStreak
+}
+
+func (s *spinner) spins() bool { return s.streak >= minStreak+s.penalty }
+
+// note learns from a wait that has ended.
+func (s *spinner) note(events []Event, took time.Duration) {
+	if len(events) == 1 && events[0].Token == s.token && took < spinTime {
+		if s.spins() {
+			s.penalty /= 2
+		} else {
+			s.streak++
+		}
+		return
+	}
+	if s.spins() {
+		s.penalty = min(2*s.penalty+minStreak, maxStreak-minStreak)
+	}
+	if s.streak = 0; len(events) > 0 {
+		s.token = events[0].Token
+	}
+}
+
+// Wait is Block for a server: it polls for a moment first when the next request is about to come.
+func (p *Poll) Wait(limit time.Duration) (events []Event, err error) {
+	start := time.Now()
+	defer func() { p.spinner.note(events, time.Since(start)) }()
+	for spin := p.spinner.spins() && runtime.NumCPU() > 1; spin; spin = time.Since(start) < spinTime {
+		if n, err := p.ask(); n > 0 || err != nil {
+			return p.take(n), err
+		}
+	}
+	return p.Block(limit)
+}
