@@ -62,6 +62,7 @@ const (
 type memo struct {
 	head  []byte
 	slots []slot
+	first guess
 	// fields are lent to the commands that are decoded. Their values are in head, but for those of another length.
 	fields  []Field
 	longer  uint64 // bits of those, in the last command: they are in its frame
@@ -83,6 +84,7 @@ type numbers [4]int32
 type slot struct {
 	start, end int // in head; of strings, the text between the quotes
 	field      int // number of an ext field; below 0 ^i of numbers[i]
+	next       guess
 }
 
 // decode reads b into c if it differs from the memo in values alone. Otherwise c is
@@ -93,12 +95,9 @@ func (m *memo) decode(b []byte, c *Command) bool {
 	m.restore()
 	n := m.numbers
 	shift := 0 // by how much b is ahead of head
-	same := commonPrefix(m.head, b)
-	for i := range m.slots {
+	i, same := m.difference(0, 0, b, &m.first)
+	for i < len(m.slots) {
 		s := &m.slots[i]
-		if s.end < same { // the value, and the byte behind it
-			continue
-		}
 		if s.start > same { // something that is no value differs
 			return false
 		}
@@ -107,12 +106,31 @@ func (m *memo) decode(b []byte, c *Command) bool {
 			return false
 		}
 		shift = end - s.end
-		same = s.end + commonPrefix(m.head[s.end:], b[end:])
+		i, same = m.difference(i+1, s.end, b[end:], &s.next)
 	}
 	c.Code, c.Flag, c.Opaque, c.Version = n[0], n[1], n[2], n[3]
 	c.Language, c.OpaqueMissing, c.Ext.present = m.language, m.noOpaque, m.ext
 	c.Ext.lend(m)
 	return same == len(m.head) && same+shift == len(b)
+}
+
+// A guess is where the next difference was in the header before: up to there, one comparison does as a rule.
+type guess struct{ slot, at int }
+
+// difference says where head, from an index on, first differs from rest, and which is the first slot from i on that does not end before.
+func (m *memo) difference(i, from int, rest []byte, g *guess) (slot, at int) {
+	if n := g.at - from; n > 0 && n <= len(rest) && string(m.head[from:g.at]) == string(rest[:n]) {
+		i, from, rest = g.slot, g.at, rest[n:]
+		if from == len(m.head) || len(rest) == 0 || m.head[from] != rest[0] {
+			return i, from
+		}
+	}
+	at = from + commonPrefix(m.head[from:], rest)
+	for i < len(m.slots) && m.slots[i].end < at { // the value, and the byte behind it
+		i++
+	}
+	*g = guess{i, at}
+	return i, at
 }
 
 // changedValue reads a value that differs from the memo's behind same, and says where it ends.
@@ -232,7 +250,7 @@ func word(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 // when the header has something that clients do not write.
 func (m *memo) learn(b []byte) {
 	head := m.head[:0]
-	m.head = nil
+	m.head, m.first = nil, guess{}
 	m.slots, m.fields, m.longer, m.escaped = m.slots[:0], m.fields[:0], 0, 0
 	m.turn++
 	m.numbers, m.language = numbers{}, LanguageUnknown

@@ -102,38 +102,30 @@ func appendUnicode(dst []byte, r rune) []byte {
 // and a caller who made one up loses nothing.
 func appendUnescaped(dst, raw []byte) []byte {
 	dst = slices.Grow(dst, len(raw)) // no escape is shorter than what it stands for
-	for {
-		dst, raw = appendUntilEscape(dst, raw)
-		switch {
-		case len(raw) < 2:
-			return append(dst, raw...)
-		case len(raw) >= 6 && raw[1] == 'u' && raw[2] == '0' && raw[3] == '0' && raw[4] == '0' && hexValue[raw[5]] < 16: // what separates properties
-			dst, raw = append(dst, hexValue[raw[5]]), raw[6:]
+	out, n, i := dst[:cap(dst)], len(dst), 0
+	for i < len(raw) {
+		if i+8 <= len(raw) {
+			x := word(raw[i : i+8])
+			binary.LittleEndian.PutUint64(out[n:n+8], x)
+			found := zeroBytes(x ^ '\\'*everyByte)
+			if found == 0 {
+				i, n = i+8, n+8
+				continue
+			}
+			before := bits.TrailingZeros64(found) >> 3
+			i, n = i+before, n+before
+		}
+		switch rest := raw[i:]; {
+		case len(rest) >= 6 && string(rest[:5]) == `\u000` && hexValue[rest[5]] < 16: // what separates properties
+			out[n], i, n = hexValue[rest[5]], i+6, n+1
+		case len(rest) < 2 || rest[0] != '\\':
+			out[n], i, n = rest[0], i+1, n+1
 		default:
-			dst, raw = appendMeaning(dst, raw)
+			dst, rest = appendMeaning(out[:n], rest)
+			i, n = len(raw)-len(rest), len(dst)
 		}
 	}
-}
-
-// appendUntilEscape appends what is before the first \, and returns the rest. REQUIRES: dst has room for raw.
-func appendUntilEscape(dst, raw []byte) (out, rest []byte) {
-	for len(raw) >= 8 {
-		x := word(raw)
-		at := len(dst)
-		binary.LittleEndian.PutUint64(dst[at:at+8], x)
-		if found := zeroBytes(x ^ '\\'*everyByte); found != 0 {
-			n := bits.TrailingZeros64(found) >> 3
-			return dst[:at+n], raw[n:]
-		}
-		dst, raw = dst[:at+8], raw[8:]
-	}
-	for i, c := range raw {
-		if c == '\\' {
-			return dst, raw[i:]
-		}
-		dst = append(dst, c)
-	}
-	return dst, nil
+	return out[:n]
 }
 
 // appendMeaning appends what the escape that raw begins with stands for, and returns what follows it.

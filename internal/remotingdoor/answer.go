@@ -14,28 +14,10 @@ import (
 // The hot answers are written by hand: they are the same but for a few numbers, and
 // there are millions of them a second.
 
-// hexPairs are the two digits of every byte.
-var hexPairs = func() (t [256][2]byte) {
-	const digits = "0123456789ABCDEF"
-	for i := range t {
-		t[i] = [2]byte{digits[i>>4], digits[i&15]}
-	}
-	return t
-}()
-
 // appendHostHex is the address part of an offset message id.
 func appendHostHex(dst []byte, host netip.AddrPort) []byte {
 	id := message.AppendOffsetID(nil, host, 0)
 	return append(dst, id[:len(id)-16]...)
-}
-
-func appendHex64(dst []byte, v uint64) []byte {
-	var b [16]byte
-	for i := 14; i >= 0; i -= 2 {
-		b[i], b[i+1] = hexPairs[byte(v)][0], hexPairs[byte(v)][1]
-		v >>= 8
-	}
-	return append(dst, b[:]...)
 }
 
 func itoa(v int64) string { return strconv.FormatInt(v, 10) }
@@ -45,7 +27,7 @@ const jsonTail = `,"serializeTypeCurrentRPC":"JSON","version":513}`
 // appendJSONEnd closes extFields and the header of the JSON answer that begins at dst[at].
 func appendJSONEnd(dst []byte, at int, opaque int32, remark string) []byte {
 	dst = append(dst, `},"flag":1,"language":"JAVA","opaque":`...)
-	dst = strconv.AppendInt(dst, int64(opaque), 10)
+	dst = appendDecimal(dst, int64(opaque))
 	if remark != "" {
 		dst = append(dst, `,"remark":"`...)
 		dst = append(dst, remark...)
@@ -87,9 +69,9 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 		dst = append(beginJSON(dst), c.heads(to).sentHead(conf)...)
 		dst = appendMessageIDs(dst, sent, c.hostHex)
 		dst = append(dst, `","queueId":"`...)
-		dst = strconv.AppendInt(dst, int64(sent.Queue), 10)
+		dst = appendDecimal(dst, int64(sent.Queue))
 		dst = append(dst, `","queueOffset":"`...)
-		dst = strconv.AppendInt(dst, int64(sent.Offset), 10)
+		dst = appendDecimal(dst, int64(sent.Offset))
 		dst = append(dst, '"')
 		if len(key) > 0 {
 			dst = append(dst, `,"transactionId":`...)
@@ -188,17 +170,17 @@ func appendPulled(dst []byte, enc protocol.Encoding, opaque, code int32, r *pull
 		dst = protocol.EndBinary(dst, at)
 	} else {
 		dst = append(beginJSON(dst), `{"code":`...)
-		dst = strconv.AppendInt(dst, int64(code), 10)
+		dst = appendDecimal(dst, int64(code))
 		dst = append(dst, `,"extFields":{"groupSysFlag":"`...)
-		dst = strconv.AppendInt(dst, int64(r.GroupSysFlag), 10)
+		dst = appendDecimal(dst, int64(r.GroupSysFlag))
 		dst = append(dst, `","maxOffset":"`...)
-		dst = strconv.AppendInt(dst, int64(r.Max), 10)
+		dst = appendDecimal(dst, int64(r.Max))
 		dst = append(dst, `","minOffset":"`...)
-		dst = strconv.AppendInt(dst, int64(r.Min), 10)
+		dst = appendDecimal(dst, int64(r.Min))
 		dst = append(dst, `","nextBeginOffset":"`...)
-		dst = strconv.AppendInt(dst, int64(r.Next), 10)
+		dst = appendDecimal(dst, int64(r.Next))
 		dst = append(dst, `","suggestWhichBrokerId":"0","topicSysFlag":"`...)
-		dst = strconv.AppendInt(dst, int64(r.TopicSysFlag), 10)
+		dst = appendDecimal(dst, int64(r.TopicSysFlag))
 		dst = append(dst, '"')
 		dst = appendJSONEnd(dst, at, opaque, remark)
 	}
@@ -213,7 +195,7 @@ func appendOK(dst []byte, opaque int32, enc protocol.Encoding) []byte {
 		dst = protocol.EndBinary(beginBinary(dst, protocol.RespSuccess, opaque, ""), at)
 	} else {
 		dst = append(beginJSON(dst), `{"code":0,"flag":1,"language":"JAVA","opaque":`...)
-		dst = append(strconv.AppendInt(dst, int64(opaque), 10), jsonTail...)
+		dst = append(appendDecimal(dst, int64(opaque)), jsonTail...)
 		protocol.EndHeader(dst, at, protocol.JSON)
 	}
 	protocol.EndFrame(dst, at)

@@ -3,7 +3,6 @@ package shard
 import (
 	"encoding/binary"
 	"fmt"
-	"time"
 
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/raftlog"
@@ -12,7 +11,7 @@ import (
 
 // apply folds a committed entry. It is called by the tail's holder, in log order.
 func (s *Shard) apply(e raftlog.Entry) error {
-	start := time.Now()
+	start := clock()
 	f, own := s.takeProposal(e)
 	var err error
 	switch {
@@ -34,7 +33,7 @@ func (s *Shard) apply(e raftlog.Entry) error {
 	}
 	s.checkpoint.index, s.checkpoint.term = e.Index, e.Term
 	s.Stats.Entries.Add(1)
-	s.Stats.Fold.Observe(time.Since(start))
+	s.Stats.Fold.Observe(clock() - start)
 	if own {
 		for _, b := range f.batches {
 			b.Done(b)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/filter"
-	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -58,7 +57,8 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			return refusal.New(refusal.MessageIllegal, "the batch has more than %d messages", message.MaxBatch)
 		}
 		rec.Flag, rec.Body = flag, body
-		info := scan(props)
+		var info scanned
+		info.read(props)
 		if info.half {
 			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
 		}
@@ -101,9 +101,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			p.noteUnnameable(r, d, tag)
 		}
 		b.Records = dst
-		b.Msgs = append(b.Msgs, shard.Msg{
-			Target: q, Start: int32(start), Size: int32(len(dst) - start), Tag: info.tagHash(props), TimeAt: int32(message.StoreTimeAt(dst[start:])), Watched: len(lights) > 0,
-		})
+		addMsg(b, q, start, info.tagHash(props), len(lights) > 0)
 		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {

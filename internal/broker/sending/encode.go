@@ -65,10 +65,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		p.noteUnnameable(r, d, tag)
 	}
 	b.Records = dst
-	b.Msgs = append(b.Msgs, shard.Msg{
-		Target: target.queues.Queues[rec.QueueID], Start: int32(start), Size: int32(len(dst) - start), Tag: tag,
-		TimeAt: int32(message.StoreTimeAt(dst[start:])), Watched: park.on() || len(lights) > 0,
-	})
+	addMsg(b, target.queues.Queues[rec.QueueID], start, tag, park.on() || len(lights) > 0)
 	unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
 	b.Keys = index(b.Keys, len(b.Msgs)-1, target.keys, unique, dst[props+info.keysAt:props+info.keysAt+info.keysLen])
 	if d.window != nil && !park.half {
@@ -80,6 +77,13 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		sent.due = park.due
 	}
 	return sent, nil
+}
+
+// addMsg describes the last record of a batch, which begins at start.
+func addMsg(b *shard.Batch, to shard.Target, start int, tag int32, watched bool) {
+	b.Msgs = append(b.Msgs, shard.Msg{})
+	m, record := &b.Msgs[len(b.Msgs)-1], b.Records[start:] // filled in place: copying a literal stalls the processor
+	m.Target, m.Start, m.Size, m.Tag, m.TimeAt, m.Watched = to, int32(start), int32(len(record)), tag, int32(message.StoreTimeAt(record)), watched
 }
 
 // index appends the keys by which message number n is to be found.

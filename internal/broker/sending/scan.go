@@ -43,8 +43,14 @@ func (s *scanned) tagHash(props []byte) int32 {
 	return message.TagHash(s.tag(props))
 }
 
-// scan looks at each property once.
+// scan is scanned.read where a copy does not matter.
 func scan(props []byte) (s scanned) {
+	s.read(props)
+	return s
+}
+
+// read looks at each property once. REQUIRES: s is empty.
+func (s *scanned) read(props []byte) {
 	for at := 0; at < len(props); {
 		end := bytes.IndexByte(props[at:], 2)
 		if end < 0 {
@@ -56,7 +62,6 @@ func scan(props []byte) (s scanned) {
 		}
 		at += end + 1
 	}
-	return s
 }
 
 func (s *scanned) property(name, value []byte, at int) {

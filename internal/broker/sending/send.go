@@ -93,7 +93,8 @@ func (p *Pass) Send(r *Request) (Ticket, error) {
 }
 
 func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {
-	info := scan(r.Properties)
+	var info scanned
+	info.read(r.Properties)
 	if !info.half {
 		if err := checkFlags(r); err != nil {
 			return Ticket{}, err
