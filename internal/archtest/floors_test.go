@@ -94,6 +94,11 @@ var floors = []room{
 	{path: "internal/grpcdoor", floor: 6},
 	{path: "internal/doortest", floor: 6, onlyBy: "nobody"}, // tests only
 
+	{path: "internal/problem", floor: 6, step: 11},
+	{path: "internal/apiclient", floor: 6, step: 12},
+	{path: "internal/manage", floor: 6, step: 12},
+	{path: "internal/httpapi", floor: 6, step: 15},
+
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/server", floor: 7, step: 31},
 	{path: "internal/doctor", floor: 7, onlyBy: "cmd"},
@@ -141,6 +146,7 @@ var owners = []owner{
 	{module: "github.com/jackc/pgx/v5", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
 	{module: "github.com/go-sql-driver/mysql", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
 	{module: "modernc.org/sqlite", by: []string{"test/testdb", "examples/*"}, why: "which driver an application has is its choice"},
+	{module: "github.com/danielgtaylor/huma/v2", by: []string{"internal/httpapi"}, why: "use cases have plain types"},
 	{module: "github.com/spf13", by: []string{"cmd/..."}, why: "flags belong to the program"},
 	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/..."}, why: "tables are how the program prints"},
 	{module: "github.com/knadh/koanf", by: []string{"internal/daemon"}, why: "configuration is read in one place"},

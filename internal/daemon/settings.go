@@ -109,6 +109,7 @@ type Settings struct {
 	// Operation.
 	LogLevel       slog.Level
 	MetricsMaxLags int
+	HTTPHosts      string
 	Profiling      bool
 
 	// Extra are RocketMQ's keys that have no row in Table: those of the name server, and deleteWhen.

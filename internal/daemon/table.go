@@ -343,6 +343,10 @@ var Table = []Setting{
 		Help:    "Maximum group and topic pairs in the lag metrics. The pairs with the largest lag are reported.",
 		binding: integer(func(s *Settings) *int { return &s.MetricsMaxLags }, 0, 1_000_000),
 	}, {
+		Name: "http-hosts", Group: "Operation", Reloadable: true,
+		Help:    "Names under which the HTTP API and the console answer while there are no users, separated by commas; `*` allows any. IP addresses, localhost and the server's own names always work.",
+		binding: optionalText(func(s *Settings) *string { return &s.HTTPHosts }),
+	}, {
 		Name: "profiling", Group: "Operation", Default: "false", Reloadable: true,
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",
 		binding: toggle(func(s *Settings) *bool { return &s.Profiling }),

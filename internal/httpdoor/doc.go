@@ -6,6 +6,7 @@
 // come, is told politely that it is not served ([Door.RefuseHTTP2]).
 //
 //	/           what there is
+//	/api/, /console/  given to Options.API
 //	/metrics    Prometheus text or OpenMetrics
 //	/healthz    200 while the process lives and its shard has not failed, else 503 with the reason
 //	/readyz     200 while sends are accepted, else 503 with the reason

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/remoting"
 )
 
@@ -20,8 +21,11 @@ const (
 	answerTime  = 30 * time.Second // until the answer is taken; profiles get their own duration on top
 	idleTime    = 2 * time.Minute  // between requests
 	maxHeader   = 16 << 10
-	endTime     = 2 * time.Second // for requests under way when the server stops
+	endTime     = 2 * time.Second        // for requests under way when the server stops
+	waitTime    = 250 * time.Millisecond // of that, until their contexts end: streams and long polls would go on
 )
+
+var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down")
 
 // Options say what a door tells about.
 type Options struct {
@@ -36,8 +40,11 @@ type Options struct {
 	Started time.Time
 	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
 	Address string
-	Config  Config
-	Log     *slog.Logger
+	// API serves /api/ and, if Console is set, /console/. Nodes serves the connections of ServeNode. Both may be nil.
+	API, Nodes http.HandlerFunc
+	Console    bool
+	Config     Config
+	Log        *slog.Logger
 }
 
 // Config is what may change while a door serves.
@@ -64,8 +71,8 @@ func New(o Options) *Door {
 	d.Configure(o.Config)
 	d.server = &http.Server{
 		Handler: d.routes(), ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
-		MaxHeaderBytes: maxHeader,
-		ErrorLog:       slog.NewLogLogger(d.log.Handler(), slog.LevelDebug), // broken requests of strangers: of no interest to an operator
+		MaxHeaderBytes: maxHeader, ConnContext: markNodes,
+		ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug), // broken requests of strangers: of no interest to an operator
 	}
 	return d
 }
@@ -79,6 +86,9 @@ func (d *Door) ServeConn(c net.Conn) { d.conns.put(c) }
 
 // Run serves connections until ctx ends; requests under way get a moment to finish. It is called once.
 func (d *Door) Run(ctx context.Context) error {
+	requests, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer interrupt(errStopping)
+	d.server.BaseContext = func(net.Listener) context.Context { return requests }
 	ended := make(chan error, 1)
 	go func() { ended <- d.server.Serve(d.conns) }()
 	select {
@@ -86,6 +96,7 @@ func (d *Door) Run(ctx context.Context) error {
 		return err
 	case <-ctx.Done():
 	}
+	defer time.AfterFunc(waitTime, func() { interrupt(errStopping) }).Stop()
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
 	defer cancel()
 	if d.server.Shutdown(stop) != nil {

@@ -17,7 +17,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 )
 
-const profilePath = "/debug/pprof/"
+const (
+	profilePath = "/debug/pprof/"
+	consolePath = "/console/"
+)
 
 // scrapes is how many requests for metrics are served at a time; they share what is collected.
 const scrapes = 8
@@ -30,6 +33,7 @@ var pages = []struct{ Path, Help string }{
 	{transactionsPath, "transactions that nobody has decided yet, as JSON"},
 	{timersPath, "messages that wait for their time, as JSON"},
 	{profilePath, "profiles, for clients on this machine, when the setting profiling is on"},
+	{"/api/v1/openapi.json", "the description of the HTTP API"},
 }
 
 func (d *Door) routes() http.Handler {
@@ -42,7 +46,13 @@ func (d *Door) routes() http.Handler {
 	mux.Handle(timersPath, reading(d.timers))
 	mux.Handle(profilePath, http.HandlerFunc(d.profiles))
 	mux.HandleFunc("/", d.unknown)
-	return d.safely(mux)
+	if d.opts.API != nil {
+		mux.Handle("/api/", d.opts.API)
+	}
+	if d.opts.Console {
+		mux.Handle(consolePath, d.opts.API)
+	}
+	return d.safely(d.apartFromNodes(mux))
 }
 
 // safely answers 500 when a handler panics, and logs it.
@@ -106,7 +116,11 @@ var indexPage = template.Must(template.New("").Parse(`<!doctype html>
 </body></html>
 `))
 
-func (d *Door) index(w http.ResponseWriter, _ *http.Request) {
+func (d *Door) index(w http.ResponseWriter, r *http.Request) {
+	if d.opts.Console && strings.Contains(r.Header.Get("Accept"), "text/html") {
+		http.Redirect(w, r, consolePath, http.StatusFound)
+		return
+	}
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'")

@@ -17,7 +17,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/httpapi"
 	"github.com/metaqio/metaq/internal/httpdoor"
+	"github.com/metaqio/metaq/internal/manage"
 	"github.com/metaqio/metaq/internal/nameserver"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -71,6 +73,8 @@ type Server struct {
 	names     *nameserver.Server
 	registrar *nameserver.Registrar // nil without other name servers
 	http      *httpdoor.Door
+	manage    *manage.Service
+	api       *httpapi.API
 
 	closers []func() error // of what is open, in the order in which it was opened
 }
@@ -301,7 +305,7 @@ func (n *Server) run(ctx context.Context) error {
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
 		g.Add("registration", n.registrar.Run)
 	}
-	g.Add("http", n.http.Run)
+	g.Add("http", n.runHTTP)
 	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.remote, n.log) })
 	if n.cluster != nil {
 		g.Add("cluster", n.cluster.Run)

@@ -31,6 +31,7 @@ func (n *Server) followSettings() {
 		n.names.Configure(s.Configured.Extra, overrides)
 		n.allTopicsChanged()
 		n.http.Configure(httpConfig(s.Settings))
+		n.api.Configure(n.apiConfig(s.Settings))
 		n.remote.SetMaxConns(s.MaxConnections)
 		select {
 		case n.changed <- struct{}{}:

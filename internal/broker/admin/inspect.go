@@ -1,0 +1,135 @@
+package admin
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Now is the time by the broker's clock, in ms.
+func (a *Admin) Now() int64 { return a.f.Store.Now() }
+
+// TopicNames lists all topics, in no order.
+func (a *Admin) TopicNames() []string {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	return slices.AppendSeq(make([]string, 0, a.f.Store.Topics.Len()), a.f.Store.Topics.Names())
+}
+
+// GroupNames lists all consumer groups, in no order.
+func (a *Admin) GroupNames() []string {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	return slices.AppendSeq(make([]string, 0, a.f.Store.Groups.Len()), a.f.Store.Groups.Names())
+}
+
+// Bounds is TopicStats without times, and without the disk. It is empty for a topic that does not exist.
+func (a *Admin) Bounds(topic string) (list []QueueStats) {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	if t := a.f.Store.Queues.Topic([]byte(topic)); t != nil {
+		for _, q := range t.Queues {
+			list = append(list, QueueStats{Queue: q.ID(), Min: q.Min(), Max: q.End()})
+		}
+	}
+	return list
+}
+
+// recordHead is how many bytes of a record have its store time, also with an IPv6 address before it. No record is shorter.
+const recordHead = 76
+
+// StoredAt is when the message at an offset was stored, in ms; 0 if there is none. As a rule it does not read the body.
+func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) int64 {
+	w, ok := a.f.Store.Window(topic, queueID)
+	if at = max(at, w.Low); !ok || at >= w.High {
+		return 0
+	}
+	if e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1)); err == nil && len(e) == 1 && e[0].Size >= recordHead {
+		if head, err := a.f.Store.Shard.Log().Read(nil, e[0].Position, recordHead); err == nil {
+			return int64(binary.BigEndian.Uint64(head[message.StoreTimeAt(head):]))
+		}
+	}
+	stored, _ := w.StoreTime(at) // 0 after an error: retention has just taken it
+	return stored
+}
+
+// Consumes lists the topics in which a group has offsets or, while it has members, those that they divide among them, and its retries.
+func (a *Admin) Consumes(group string) []string {
+	topics, members := a.f.Store.TopicsOf(group), a.f.Clients.Members(group)
+	if len(members) > 0 {
+		topics = slices.DeleteFunc(topics, func(t string) bool { return !message.IsRetryTopic(t) })
+	}
+	for _, m := range members {
+		for _, s := range m.Consumer.Subscriptions {
+			if m.Consumer.Model != clients.Broadcasting {
+				topics = append(topics, s.Topic)
+			}
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
+
+// Broadcasters lists the client ids of the members of a group whose progress the server keeps.
+func (a *Admin) Broadcasters(group string) []string {
+	if g, _ := a.f.Store.Group(group); g.Attributes[clients.AttributeProgress] != "server" {
+		return nil
+	}
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	names := a.f.Store.MembersOf(group)
+	for i, name := range names {
+		_, names[i], _ = store.SplitMember(name)
+	}
+	return names
+}
+
+// Backlog is what a group has not consumed of a queue.
+type Backlog struct {
+	Queue           int32
+	Min, Max        message.QueueOffset
+	Offset          message.QueueOffset // that is committed; -1: none
+	Oldest          message.QueueOffset // that is not consumed; -1: none
+	Messages, Given int64               // that are not consumed, and how many of them members have
+	Client          string              // that pulls the queue
+}
+
+// Backlog tells that for each queue of a topic that is read. It does not read the disk.
+func (a *Admin) Backlog(group, topic string) (list []Backlog) {
+	st := a.f.Store
+	st.Shard.RLock()
+	defer st.Shard.RUnlock()
+	t, queues := st.TopicOf([]byte(topic)), st.Queues.Topic([]byte(topic))
+	if t == nil || queues == nil {
+		return nil
+	}
+	offsets := st.Offsets.Named(group, topic)
+	for _, q := range queues.Queues[:min(int(t.ReadQueues), len(queues.Queues))] {
+		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.Holder(group, topic, q.ID())}
+		next := min(max(b.Offset, b.Min), b.Max)
+		first, out := a.f.Popping.Oldest(group, topic, q.ID())
+		b.Oldest, b.Messages, b.Given = min(next, first), int64(b.Max-next), int64(out)
+		if first < next { // a pop has moved the offset past them, unless it was one in order
+			b.Messages += int64(out)
+		}
+		if b.Client != "" {
+			b.Given += int64(max(min(a.f.Pulling.Pulled(group, topic, q.ID()), b.Max)-next, 0))
+		}
+		if b.Messages == 0 {
+			b.Oldest = -1
+		}
+		list = append(list, b)
+	}
+	return list
+}
+
+// Lent says whether a group has popped a message and not acknowledged it.
+func (a *Admin) Lent(group string, r *message.Record) bool {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	return a.f.Popping.Lent(group, r)
+}

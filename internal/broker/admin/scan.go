@@ -1,0 +1,247 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/waiters"
+	"github.com/metaqio/metaq/message"
+)
+
+// Limits of a scan.
+const (
+	scanBytes = 32 << 20 // of the records that it reads; one is read in any case
+	scanBlock = 64       // index entries that are read at a time
+	scanBack  = 1 << 20  // offsets of a queue that it goes back: compaction leaves holes
+)
+
+// Scan asks for the messages of a topic in the order of the log, so that one position says how far all its queues were read.
+type Scan struct {
+	Topic                   string
+	Queues                  []int32             // none: all
+	From, Until             message.Position    // Until is excluded
+	FromOffset, UntilOffset message.QueueOffset // the same in each queue
+	FromTime                int64               // ms
+	Backward                bool                // from the newest; only Queues and UntilOffset count
+	Filter                  filter.Filter
+	Max                     int           // messages that are examined
+	Wait                    time.Duration // for one to arrive, if there is none
+}
+
+// Scanned says how far a scan has come.
+type Scanned struct {
+	Next     message.Position // the From of the next one
+	More     bool
+	Examined int
+}
+
+// Scan calls visit with each message that passes the filter, until that is false. It leaves out what is lost, and reads within the budget of cold reads.
+func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) bool) (Scanned, error) {
+	st := a.f.Store
+	res := Scanned{Next: max(s.From, st.Shard.Applied())}
+	entries, err := a.awaitEntries(ctx, s)
+	if err != nil || len(entries) == 0 {
+		return res, err
+	}
+	leave, err := st.Budget.Enter(ctx)
+	if err != nil {
+		return res, err
+	}
+	defer leave()
+	read, goOn := 0, true
+	for _, e := range entries {
+		if !goOn || res.Examined == s.Max || read >= scanBytes {
+			res.Next, res.More = e.Position, true
+			break
+		}
+		if res.Examined, res.Next = res.Examined+1, max(res.Next, e.Position+1); !s.Filter.MatchTag(e.Tag) {
+			continue
+		}
+		rec, err := st.Record(e)
+		if store.IsGone(err) {
+			continue
+		}
+		if err := cmp.Or(err, st.Budget.Spend(ctx, int(e.Size))); err != nil {
+			return res, err
+		}
+		read += int(e.Size)
+		goOn = !s.Filter.MatchProperties(rec.Properties) || visit(&rec)
+	}
+	return res, nil
+}
+
+// awaitEntries is scanEntries, after a wait if there are none.
+func (a *Admin) awaitEntries(ctx context.Context, s *Scan) ([]queue.Entry, error) {
+	arrived := make(chan struct{}, 1)
+	if s.Wait > 0 {
+		defer a.watchTopic(s.Topic, arrived)()
+	}
+	if entries, err := a.scanEntries(ctx, s); err != nil || len(entries) > 0 || s.Wait <= 0 {
+		return entries, err
+	}
+	select {
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-time.After(s.Wait):
+	case <-arrived:
+	}
+	return a.scanEntries(ctx, s)
+}
+
+// watchTopic signals the messages that arrive in a topic, until stop is called.
+func (a *Admin) watchTopic(topic string, arrived chan<- struct{}) (stop func()) {
+	notify := func() {
+		select {
+		case arrived <- struct{}{}:
+		default:
+		}
+	}
+	var parked []*waiters.Waiter
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	if t := a.f.Store.Queues.Topic([]byte(topic)); t != nil {
+		for i, q := range t.Queues {
+			parked = append(parked, &waiters.Waiter{Notify: notify})
+			q.Waiters.Park(parked[i])
+		}
+	}
+	return func() {
+		for _, w := range parked {
+			w.Leave()
+		}
+	}
+}
+
+// nearest keeps the index entries that a scan comes to first.
+type nearest struct {
+	entries  []queue.Entry
+	n        int
+	backward bool
+}
+
+// add adds a block of neighbours, and says whether the next block of their queue may be wanted.
+func (k *nearest) add(block []queue.Entry) bool {
+	wanted := true
+	for _, e := range block {
+		switch {
+		case e.Size == 0: // lost, and without a position
+		case len(k.entries) >= k.n && k.compare(e, k.entries[k.n-1]) > 0:
+			wanted = false
+		default:
+			if k.entries = append(k.entries, e); len(k.entries)%k.n == 0 {
+				k.trim()
+			}
+		}
+	}
+	return wanted
+}
+
+func (k *nearest) compare(x, y queue.Entry) int {
+	if k.backward {
+		x, y = y, x
+	}
+	return cmp.Compare(x.Position, y.Position)
+}
+
+func (k *nearest) trim() []queue.Entry {
+	slices.SortFunc(k.entries, k.compare)
+	k.entries = k.entries[:min(len(k.entries), k.n)]
+	return k.entries
+}
+
+// scanEntries gives what a scan is to examine, and one more.
+func (a *Admin) scanEntries(ctx context.Context, s *Scan) ([]queue.Entry, error) {
+	bounds := a.Bounds(s.Topic) // of one moment, or a position would not tell what was seen
+	if len(bounds) == 0 {
+		return nil, refusal.New(refusal.TopicNotFound, "there is no topic %.255q", s.Topic)
+	}
+	found := nearest{n: s.Max + 1, backward: s.Backward}
+	for _, b := range bounds {
+		if b.Min >= b.Max || len(s.Queues) > 0 && !slices.Contains(s.Queues, b.Queue) {
+			continue
+		}
+		w, ok := a.f.Store.Window(s.Topic, b.Queue)
+		if w.High = min(w.High, b.Max, s.UntilOffset); !ok {
+			continue
+		}
+		gather := a.gatherForward
+		if s.Backward {
+			gather = a.gatherBackward
+		}
+		if err := cmp.Or(context.Cause(ctx), gather(&w, s, &found)); err != nil {
+			return nil, err
+		}
+	}
+	return found.trim(), nil
+}
+
+func (a *Admin) gatherBackward(w *store.Window, _ *Scan, found *nearest) error {
+	var room [scanBlock]queue.Entry
+	for end := w.High; end > max(w.Low, w.High-scanBack); end -= scanBlock {
+		block, err := a.between(w, max(w.Low, end-scanBlock), end, room[:])
+		if err != nil || !found.add(block) {
+			return err
+		}
+	}
+	return nil
+}
+
+// between reads the index from an offset to before another one, as far as there is room.
+func (a *Admin) between(w *store.Window, from, until message.QueueOffset, room []queue.Entry) ([]queue.Entry, error) {
+	n := 0
+	for from < until && n < len(room) {
+		some, err := a.f.Store.Entries(w.Queue, from, room[n:])
+		if err != nil {
+			return nil, err
+		}
+		if len(some) == 0 {
+			break
+		}
+		n, from = n+len(some), some[len(some)-1].Offset+1
+	}
+	return slices.DeleteFunc(room[:n], func(e queue.Entry) bool { return e.Offset >= until }), nil
+}
+
+func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearest) error {
+	var room [scanBlock]queue.Entry
+	for at := a.scanStart(w, s); at < w.High; {
+		block, err := a.between(w, at, w.High, room[:])
+		if err != nil || len(block) == 0 {
+			return err
+		}
+		last := block[len(block)-1]
+		at = last.Offset + 1
+		if !found.add(slices.DeleteFunc(block, func(e queue.Entry) bool { return e.Position < s.From || e.Position >= s.Until })) || last.Position >= s.Until {
+			break
+		}
+	}
+	return nil
+}
+
+// scanStart finds where a scan begins in a queue, or an offset before that. It searches from the end, where who follows a topic is.
+func (a *Admin) scanStart(w *store.Window, s *Scan) message.QueueOffset {
+	low := max(w.Low, s.FromOffset)
+	if s.From == 0 && s.FromTime == 0 || low >= w.High {
+		return low
+	}
+	reached := func(at message.QueueOffset) bool {
+		if s.FromTime > 0 {
+			return a.StoredAt(s.Topic, w.Queue.ID(), at) >= s.FromTime
+		}
+		e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1))
+		return err != nil || len(e) == 0 || e[0].Size == 0 || e[0].Position >= s.From
+	}
+	back := message.QueueOffset(1)
+	for w.High-back > low && reached(w.High-back) {
+		back *= 8
+	}
+	low = max(low, w.High-back)
+	return low + message.QueueOffset(sort.Search(int(w.High-low), func(i int) bool { return reached(low + message.QueueOffset(i)) }))
+}

@@ -1,0 +1,16 @@
+package popping
+
+import (
+	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/message"
+)
+
+// Oldest is the first message of a queue that a group has popped and not acknowledged, and how many there are. REQUIRES: the state lock, shared.
+func (s *Service) Oldest(group, topic string, queue int32) (first message.QueueOffset, out int) {
+	return s.pops.Oldest(group, topic, queue)
+}
+
+// Lent says whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
+func (s *Service) Lent(group string, r *message.Record) bool {
+	return s.pops.Held([]byte(group), r.Topic, r.QueueID, r.QueueOffset, 0) != pop.NotHeld
+}

@@ -1,0 +1,15 @@
+package pulling
+
+// Holder is the id of the connected member of a group that pulls a queue, or "".
+func (s *Service) Holder(group, topic string, queue int32) string {
+	r := s.readings.find(committed{group, topic, queue})
+	if r == nil {
+		return ""
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.cursors) == 0 || r.cursors[0].client.Gone.Load() {
+		return ""
+	}
+	return r.cursors[0].client.ID
+}

@@ -1,0 +1,17 @@
+package httpapi
+
+// register adds the routes of all subjects.
+func (a *API) register(r routes) {
+	a.topicRoutes(r)
+	a.groupRoutes(r)
+	a.offsetRoutes(r)
+	a.clientRoutes(r)
+	a.messageRoutes(r)
+	a.produceRoutes(r)
+	a.consumeRoutes(r)
+	a.deadLetterRoutes(r)
+	a.resendRoutes(r)
+	a.pendingRoutes(r)
+	a.serverRoutes(r)
+	a.clusterRoutes(r)
+}

@@ -1,0 +1,34 @@
+package httpdoor
+
+import (
+	"context"
+	"net"
+	"net/http"
+)
+
+// nodeConn is a connection from another node of the cluster.
+type nodeConn struct{ net.Conn }
+
+// nodeKey marks the context of a nodeConn.
+type nodeKey struct{}
+
+// ServeNode is ServeConn for a stream whose other end has proved to be a node of the cluster.
+func (d *Door) ServeNode(c net.Conn) { d.conns.put(nodeConn{c}) }
+
+func markNodes(ctx context.Context, c net.Conn) context.Context {
+	if _, ok := c.(nodeConn); ok {
+		return context.WithValue(ctx, nodeKey{}, true)
+	}
+	return ctx
+}
+
+// apartFromNodes keeps the requests of nodes from those of clients.
+func (d *Door) apartFromNodes(clients http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Context().Value(nodeKey{}) != nil {
+			d.opts.Nodes(w, r)
+			return
+		}
+		clients.ServeHTTP(w, r)
+	})
+}

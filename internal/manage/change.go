@@ -1,0 +1,72 @@
+package manage
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// named is a request about a topic or a group.
+type named[T any] struct {
+	Name    string
+	Request T
+}
+
+// defineChange makes an operation that reads and changes what the control shard keeps for all. They run one at a time.
+func defineChange[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
+	return Define(name, func(ctx context.Context, s Shard, in In) (out Out, err error) {
+		defer func() {
+			if others := s.m.opts.Cluster; others != nil && err == nil {
+				others.Settle(ctx)
+			}
+		}()
+		select {
+		case s.m.changing <- struct{}{}:
+			defer func() { <-s.m.changing }()
+		case <-ctx.Done():
+			return out, context.Cause(ctx)
+		}
+		return run(ctx, s, in)
+	})
+}
+
+// as runs an operation at a shard for a caller that needs a role.
+func (op Op[In, Out]) as(ctx context.Context, m *Service, c *broker.Caller, role broker.Role, shard string, in In) (out Out, err error) {
+	if err := c.Require(role); err != nil {
+		return out, err
+	}
+	return op.On(ctx, m, c, shard, in)
+}
+
+// blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.
+func blame(err error, reason refusal.Reason) error {
+	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && !strings.Contains(why.Text, "(max-") {
+		return &refusal.Error{Reason: reason, Text: why.Text}
+	}
+	return err
+}
+
+// set changes a value if another one is given.
+func set[T any](value, to *T) {
+	if to != nil {
+		*value = *to
+	}
+}
+
+// signed is how attributes are to change, as the broker wants it: "+name" sets, and "-name" removes.
+func signed(old, changes map[string]string) map[string]string {
+	out := map[string]string{}
+	for name, value := range changes {
+		switch {
+		case value == old[name]:
+		case value == "":
+			out["-"+name] = ""
+		default:
+			out["+"+name] = value
+		}
+	}
+	return out
+}

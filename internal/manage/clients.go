@@ -1,0 +1,105 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
+)
+
+// Client is a connected client as a member of one group.
+type Client struct {
+	Kind          string         `json:"kind" enum:"consumer,producer"`
+	Group         string         `json:"group"`
+	ID            string         `json:"id"`
+	Address       string         `json:"address"`
+	Language      string         `json:"language"`
+	Version       string         `json:"version"`
+	Model         string         `json:"model,omitempty" doc:"CLUSTERING or BROADCASTING."`
+	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+}
+
+// Subscription is what a consumer wants of a topic.
+type Subscription struct {
+	Topic      string `json:"topic"`
+	Type       string `json:"type"`
+	Expression string `json:"expression"`
+}
+
+func (c Client) key() string { return c.Kind + " " + c.Group + " " + c.ID }
+
+func clientOf(kind, group string, c *clients.Client) Client {
+	return Client{Kind: kind, Group: group, ID: c.ID, Address: c.Peer.Addr().String(), Language: c.Language, Version: clients.VersionName(c.Version)}
+}
+
+func (s Shard) members(group string) (list []Client) {
+	for _, m := range s.Clients.Members(group) {
+		c := clientOf("consumer", group, m.Client)
+		c.Model = m.Consumer.Model
+		for _, sub := range m.Consumer.Subscriptions {
+			c.Subscriptions = append(c.Subscriptions, Subscription{sub.Topic, sub.Type, sub.Expression})
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// pageOfClients has each once, although they connect to all shards.
+func pageOfClients(all []Client, p Paging) Page[Client] {
+	byKey := make(map[string]Client, len(all))
+	for _, c := range slices.Backward(all) {
+		byKey[c.key()] = c
+	}
+	return convert(PageOf(slices.Sorted(maps.Keys(byKey)), p, func(key string) string { return key }), func(key string) Client { return byKey[key] })
+}
+
+// ClientQuery asks for connected clients.
+type ClientQuery struct {
+	Paging
+	Kind   string `query:"kind" enum:"consumer,producer"`
+	Group  string `query:"group"`
+	Search string `query:"search" doc:"A part of the group, the ID or the address."`
+}
+
+var clientsOp = Define("clients", func(_ context.Context, s Shard, q ClientQuery) (Page[Client], error) {
+	var all []Client
+	for _, group := range s.Clients.ConsumerGroups() {
+		if q.Kind != "producer" && cmp.Or(q.Group, group) == group {
+			all = append(all, s.members(group)...)
+		}
+	}
+	for group, producers := range s.Clients.AllProducers() {
+		for _, p := range producers {
+			if q.Kind != "consumer" && cmp.Or(q.Group, group) == group {
+				all = append(all, clientOf("producer", group, p.Client))
+			}
+		}
+	}
+	return pageOfClients(slices.DeleteFunc(all, func(c Client) bool {
+		return q.Search != "" && !strings.Contains(strings.ToLower(c.Group+" "+c.ID+" "+c.Address), strings.ToLower(q.Search))
+	}), q.Paging), nil
+})
+
+// Clients lists connected clients by kind, group and id.
+func (m *Service) Clients(ctx context.Context, c *broker.Caller, q ClientQuery) (Page[Client], error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return Page[Client]{}, err
+	}
+	parts, missing, err := clientsOp.All(ctx, m, c, q)
+	var all []Client
+	for _, p := range parts {
+		all = append(all, p.Items...)
+	}
+	page := pageOfClients(all, q.Paging)
+	for _, p := range parts {
+		if page.Total = max(page.Total, p.Total); p.Next != "" && len(page.Items) > 0 {
+			page.Next = page.Items[len(page.Items)-1].key()
+		}
+	}
+	page.Missing = missing
+	return page, err
+}

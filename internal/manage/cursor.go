@@ -1,0 +1,102 @@
+package manage
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// mark is a place in what one shard has of a list.
+type mark [2]int64
+
+// cursor is a place in a list that several shards contribute to.
+type cursor map[string]mark
+
+func parseCursor(text string) (cursor, error) {
+	at := cursor{}
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	valid := text == "" || err == nil && json.Unmarshal(raw, &at) == nil && at != nil
+	for _, m := range at {
+		valid = valid && min(m[0], m[1]) >= 0
+	}
+	if !valid {
+		return nil, invalid("cursor %.40q is not the field next of a page of this list", text)
+	}
+	return at, nil
+}
+
+func (at cursor) String() string {
+	raw, _ := json.Marshal(at) // strings and numbers do not fail
+	return base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// part is what one shard contributes to a page.
+type part[T any] struct {
+	Shard string
+	Items []T
+	Next  mark // behind them
+	More  bool
+	Total int
+}
+
+// merge makes a page of parts, and moves a cursor behind it. place gives the time by which items are ordered, and the mark in front of an item.
+func merge[T any](parts []part[T], missing []string, at cursor, limit int, place func(*T) (time.Time, mark)) Page[T] {
+	page := Page[T]{Items: []T{}, Missing: missing}
+	for len(page.Items) < limit {
+		var first *part[T]
+		var least time.Time
+		for i := range parts {
+			if p := &parts[i]; len(p.Items) > 0 {
+				if t, _ := place(&p.Items[0]); first == nil || t.Before(least) {
+					first, least = p, t
+				}
+			}
+		}
+		if first == nil {
+			break
+		}
+		if page.Items, first.Items = append(page.Items, first.Items[0]), first.Items[1:]; len(first.Items) == 0 && first.More {
+			break // its next one may come before those of the others
+		}
+	}
+	more := false
+	for _, p := range parts {
+		if at[p.Shard] = p.Next; len(p.Items) > 0 {
+			_, at[p.Shard] = place(&p.Items[0])
+		}
+		page.Total, more = page.Total+p.Total, more || p.More || len(p.Items) > 0
+	}
+	if more {
+		page.Next = at.String()
+	}
+	return page
+}
+
+// convert makes a page of other items.
+func convert[T, U any](p Page[T], f func(T) U) Page[U] {
+	out := Page[U]{Items: make([]U, len(p.Items)), Next: p.Next, Total: p.Total, Missing: p.Missing}
+	for i, item := range p.Items {
+		out.Items[i] = f(item)
+	}
+	return out
+}
+
+// whole is the error of something that needs all shards, if some are missing.
+func whole(missing []string, err error) error {
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	return &refusal.Error{
+		Reason: refusal.Unavailable, Text: "shard " + strings.Join(missing, ", ") + " is not available", Next: "see `metaq cluster status`, and repeat the request",
+	}
+}
+
+// distinct sorts names, and drops repeats.
+func distinct(names []string) []string {
+	slices.Sort(names)
+	return append([]string{}, slices.Compact(names)...)
+}

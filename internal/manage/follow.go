@@ -1,0 +1,85 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	followWait  = 5 * time.Second       // of a shard for messages; queues that were added are seen after it
+	followPause = 10 * time.Millisecond // for more to arrive, so that a busy topic is not read message by message
+	followBeat  = 15 * time.Second
+)
+
+// Follow calls each with the messages of a topic as they arrive, until ctx ends or either fails. It calls at once, and at least every 15 s. Every
+// page has a cursor at which Follow can go on. Without one, and without a place, it begins at the end.
+func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q MessageQuery, each func(Page[Message]) error) error {
+	if q.From == "" && q.Cursor == "" {
+		q.From = latest
+	}
+	q.From = cmp.Or(q.From, earliest) // for a shard that the cursor does not know
+	s, err := m.newScan(c, topic, q)
+	if err != nil {
+		return err
+	}
+	page, err := m.nextPage(ctx, c, s)
+	if err := whole(page.Missing, err); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancelCause(ctx)
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	defer stop(nil)
+	parts, followed := make(chan part[Message]), map[string]bool{}
+	for {
+		for _, name := range m.choose(q.Shard) {
+			if !followed[name] {
+				own := *s
+				own.At, own.Wait, followed[name] = cursor{name: s.At[name]}, followWait, true
+				readers.Go(func() { stop(m.followShard(ctx, c, name, &own, parts)) })
+			}
+		}
+		page.Next = s.At.String()
+		if err := each(page); err != nil {
+			return err
+		}
+		select {
+		case p := <-parts:
+			page.Items, s.At[p.Shard] = p.Items, p.Next
+		case <-time.After(followBeat):
+			page.Items = nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// followShard outlasts a shard's outage.
+func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- part[Message]) error {
+	for ctx.Err() == nil {
+		p, err := scanOp.On(ctx, m, c, name, s)
+		if _, exists := m.opts.Broker.Topic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
+			pause(ctx, time.Second)
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if s.At[name] = p.Next; len(p.Items) > 0 {
+			select {
+			case parts <- p:
+			case <-ctx.Done():
+			}
+		}
+		if !p.More {
+			pause(ctx, followPause)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,190 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/message"
+)
+
+// GroupSummary is a consumer group in a list.
+type GroupSummary struct {
+	Name        string `json:"name"`
+	Members     int    `json:"members" doc:"That are connected."`
+	Lag         int64  `json:"lag" doc:"Messages that it has not consumed, with those in flight."`
+	LagMillis   int64  `json:"lag_ms" doc:"The age of the oldest of them."`
+	DeadLetters int64  `json:"dead_letters"`
+	System      bool   `json:"system,omitempty"`
+}
+
+// add adds what another shard says. Members are connected to all.
+func (g *GroupSummary) add(p GroupSummary) {
+	g.Members, g.LagMillis = max(g.Members, p.Members), max(g.LagMillis, p.LagMillis)
+	g.Lag, g.DeadLetters = g.Lag+p.Lag, g.DeadLetters+p.DeadLetters
+}
+
+// Progress is how far a group is in a queue.
+type Progress struct {
+	Topic     string `json:"topic"`
+	Shard     string `json:"shard"`
+	Queue     int32  `json:"queue"`
+	Offset    int64  `json:"offset" doc:"That is committed; -1 if none is."`
+	Oldest    int64  `json:"oldest" doc:"The first offset that is not consumed; -1 if all are."`
+	Min       int64  `json:"min"`
+	Max       int64  `json:"max"`
+	Lag       int64  `json:"lag"`
+	LagMillis int64  `json:"lag_ms"`
+	InFlight  int64  `json:"in_flight" doc:"Messages that members have."`
+	Client    string `json:"client,omitempty" doc:"The member that pulls the queue."`
+}
+
+func (p Progress) key() string { return fmt.Sprintf("%s %s %05d", p.Topic, p.Shard, p.Queue) }
+
+// progress tells how far a group, or a member that broadcasts, is in topics.
+func (s Shard) progress(name string, topics ...string) (list []Progress) {
+	a := s.admin()
+	for _, topic := range topics {
+		for _, b := range a.Backlog(name, topic) {
+			p := Progress{
+				Topic: topic, Shard: s.Name, Queue: b.Queue, Offset: int64(b.Offset), Oldest: int64(b.Oldest), Min: int64(b.Min), Max: int64(b.Max),
+				Lag: b.Messages, InFlight: b.Given, Client: b.Client,
+			}
+			if p.Lag > 0 {
+				p.LagMillis = max(a.Now()-cmp.Or(a.StoredAt(topic, b.Queue, b.Oldest), math.MaxInt64), 0)
+			}
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// consumer is a group with its topics.
+type consumer struct {
+	Name   string
+	Topics []string
+}
+
+var consumesOp = Define("consumes", func(_ context.Context, s Shard, groups []string) ([][]string, error) {
+	list := make([][]string, len(groups))
+	for i, name := range groups {
+		list[i] = s.admin().Consumes(name)
+	}
+	return list, nil
+})
+
+// consumers finds the topics of groups. A group lags also in shards in which it has no offset yet.
+func (m *Service) consumers(ctx context.Context, c *broker.Caller, groups ...string) ([]consumer, error) {
+	parts, _, err := consumesOp.All(ctx, m, c, groups)
+	list := make([]consumer, len(groups))
+	for i, name := range groups {
+		var topics []string
+		for _, p := range parts {
+			topics = append(topics, p[i]...)
+		}
+		for _, topic := range topics {
+			if t, ok := m.opts.Broker.Topic(message.PopRetryTopicV2(name, topic)); ok {
+				topics = append(topics, t.Name)
+			}
+		}
+		list[i] = consumer{name, distinct(topics)}
+	}
+	return list, err
+}
+
+func (s Shard) summary(group string, queues []Progress) GroupSummary {
+	g := GroupSummary{Members: s.Clients.Size(group), DeadLetters: stored(s.admin().Bounds(message.DLQTopic(group)))}
+	for _, q := range queues {
+		g.add(GroupSummary{Lag: q.Lag, LagMillis: q.LagMillis})
+	}
+	return g
+}
+
+var lagsOp = Define("lags", func(ctx context.Context, s Shard, groups []consumer) ([]GroupSummary, error) {
+	list := make([]GroupSummary, len(groups))
+	for i := 0; i < len(groups) && ctx.Err() == nil; i++ {
+		list[i] = s.summary(groups[i].Name, s.progress(groups[i].Name, groups[i].Topics...))
+	}
+	return list, context.Cause(ctx)
+})
+
+// Groups lists consumer groups by name.
+func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (page Page[GroupSummary], err error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return page, err
+	}
+	names := q.page(m.opts.Broker.Admin(c).GroupNames(), systemGroup)
+	groups, err := m.consumers(ctx, c, names.Items...)
+	if err != nil {
+		return page, err
+	}
+	page = convert(names, func(name string) GroupSummary { return GroupSummary{Name: name, System: systemGroup(name)} })
+	var parts [][]GroupSummary
+	parts, page.Missing, err = lagsOp.All(ctx, m, c, groups)
+	for _, list := range parts {
+		for i, p := range list {
+			page.Items[i].add(p)
+		}
+	}
+	return page, err
+}
+
+// Group is a consumer group in all shards.
+type Group struct {
+	GroupSummary
+	Config        GroupConfig `json:"config"`
+	Rate          float64     `json:"rate" doc:"Messages a second that it got in the last minute."`
+	Topics        []string    `json:"topics"`
+	Queues        []Progress  `json:"queues" doc:"Of more than 1,000, those with the most lag."`
+	QueuesOmitted int         `json:"queues_omitted,omitempty"`
+	Clients       []Client    `json:"clients" doc:"The first 1,000 members."`
+	Broadcasters  []string    `json:"broadcasters,omitempty" doc:"The members whose progress the server keeps."`
+	Missing       []string    `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+// shorten bounds the lists.
+func (g *Group) shorten() {
+	if len(g.Queues) > maxQueues {
+		slices.SortStableFunc(g.Queues, func(a, b Progress) int { return cmp.Compare(b.Lag, a.Lag) })
+	}
+	g.Queues, g.Clients = cut(g.Queues, &g.QueuesOmitted), pageOfClients(g.Clients, Paging{Limit: MaxLimit}).Items
+}
+
+var groupOp = Define("group", func(_ context.Context, s Shard, in consumer) (Group, error) {
+	g := Group{
+		Rate: s.Meters.GetRate(in.Name, in.Topics), Queues: s.progress(in.Name, in.Topics...), Clients: s.members(in.Name),
+		Broadcasters: s.admin().Broadcasters(in.Name),
+	}
+	g.GroupSummary = s.summary(in.Name, g.Queues)
+	g.shorten()
+	return g, nil
+})
+
+// Group shows a consumer group.
+func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Group, error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return Group{}, err
+	}
+	found, ok := m.opts.Broker.Group(name)
+	if !ok {
+		return Group{}, noGroup(name)
+	}
+	groups, err := m.consumers(ctx, c, name)
+	if err != nil {
+		return Group{}, err
+	}
+	parts, missing, err := groupOp.All(ctx, m, c, groups[0])
+	g := Group{GroupSummary: GroupSummary{Name: name, System: systemGroup(name)}, Config: groupConfig(&found), Topics: groups[0].Topics, Missing: missing}
+	for _, p := range parts {
+		g.add(p.GroupSummary)
+		g.Rate, g.QueuesOmitted = g.Rate+p.Rate, g.QueuesOmitted+p.QueuesOmitted
+		g.Queues, g.Clients = append(g.Queues, p.Queues...), append(g.Clients, p.Clients...)
+		g.Broadcasters = distinct(append(g.Broadcasters, p.Broadcasters...))
+	}
+	slices.SortStableFunc(g.Queues, func(a, b Progress) int { return cmp.Compare(a.Topic, b.Topic) })
+	g.shorten()
+	return g, err
+}

@@ -1,0 +1,188 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/message"
+)
+
+// maxExamined is how many messages of a shard a filter is tried on for one page.
+const maxExamined = 4096
+
+// MessageQuery asks for messages of a topic.
+type MessageQuery struct {
+	Paging
+	ID        string  `query:"id" doc:"A unique key or an offset ID."`
+	Key       string  `query:"key"`
+	Tag       string  `query:"tag" doc:"A tag, or several like a||b."`
+	SQL       string  `query:"sql" doc:"An SQL92 condition on properties."`
+	From      string  `query:"from" example:"earliest" doc:"earliest, latest, an offset, an RFC 3339 time, or an age like 90m or 2d."`
+	Until     string  `query:"until" example:"latest" doc:"The same; it is excluded."`
+	Shard     string  `query:"shard"`
+	Queue     []int32 `query:"queue" maxItems:"100"`
+	BodyLimit int     `query:"body_limit" minimum:"0" doc:"Cut bodies at so many bytes."`
+}
+
+// scan is a MessageQuery that was checked.
+type scan struct {
+	MessageQuery
+	Topic      string
+	Begin, End place
+	At         cursor
+	Before     cursor            // where the logs ended when a long piece of work began
+	Equal      map[string]string // properties that a message has to have, unless they are empty here
+	Wait       time.Duration
+}
+
+func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan, error) {
+	s := &scan{MessageQuery: q, Topic: topic}
+	var errs [3]error
+	s.Begin, errs[0] = m.parsePlace("from", q.From)
+	s.End, errs[1] = m.parsePlace("until", q.Until)
+	s.At, errs[2] = parseCursor(q.Cursor)
+	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == atTime) {
+		s.Begin.Kind = earliest
+	}
+	return s, cmp.Or(c.Require(broker.Viewer), cmp.Or(errs[:]...))
+}
+
+// expression is a filter as the broker wants it.
+func expression(tag, sql string) (kind, text []byte, err error) {
+	switch {
+	case sql == "":
+		return []byte("TAG"), []byte(cmp.Or(tag, "*")), nil
+	case tag != "":
+		return nil, nil, invalid("a filter is either tag or sql; in SQL the tag is TAGS")
+	}
+	return []byte("SQL92"), []byte(sql), nil
+}
+
+// at is the scan in a shard.
+func (q *scan) at(s Shard) (*admin.Scan, error) {
+	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.limit(), Wait: q.Wait}
+	if q.ID+q.Key+q.Tag+q.SQL != "" || len(q.Equal) > 0 {
+		a.Max = maxExamined
+	}
+	from, resumed := q.At[s.Name]
+	switch a.From = message.Position(from[0]); {
+	case q.Begin.Kind == atOffset:
+		a.FromOffset = message.QueueOffset(q.Begin.At)
+	case resumed:
+	case q.Begin.Kind == atTime:
+		a.FromTime = q.Begin.At
+	case q.Begin.Kind == latest:
+		a.From = s.Broker.Shard().Applied()
+	case q.Begin.Kind == "":
+		a.Backward = true
+	}
+	if q.End.Kind == atOffset || q.End.Kind == earliest {
+		a.UntilOffset = message.QueueOffset(q.End.At)
+	}
+	if q.Before != nil {
+		a.Until = message.Position(q.Before[s.Name][0])
+	}
+	kind, text, err := expression(q.Tag, q.SQL)
+	if err == nil {
+		a.Filter, err = s.Clients.ParseFilter(kind, text)
+	}
+	return a, err
+}
+
+func (q *scan) wants(r *message.Record) bool {
+	for name, want := range q.Equal {
+		if want != "" && property(r, name) != want {
+			return false
+		}
+	}
+	return (q.Key == "" || slices.Contains(strings.Split(property(r, message.PropertyKeys), " "), q.Key)) &&
+		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || strings.EqualFold(q.ID, string(message.AppendOffsetID(nil, r.StoreHost, r.Position))))
+}
+
+func property(r *message.Record, name string) string {
+	value, _ := message.Property(r.Properties, name)
+	return string(value)
+}
+
+// scanOp reads queues. The Total of its result is how many messages it has examined.
+var scanOp = Define("scan", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
+	p, d := part[Message]{Shard: s.Name}, reader{shard: s.Name, bodyLimit: q.BodyLimit}
+	a, err := q.at(s)
+	if err != nil {
+		return p, err
+	}
+	ended := false
+	res, err := s.admin().Scan(ctx, a, func(r *message.Record) bool {
+		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; !ended && q.wants(r) {
+			p.Items = append(p.Items, d.message(r))
+		}
+		return !ended && len(p.Items) < q.limit() && !d.full()
+	})
+	p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More && !ended, res.Examined
+	return p, err
+})
+
+// lookUpOp asks the index of keys for the newest messages.
+var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p part[Message], _ error) {
+	if _, ok := s.Topic(q.Topic); !ok {
+		return p, noTopic(q.Topic)
+	}
+	a, err := q.at(s)
+	if err != nil {
+		return p, err
+	}
+	query := search.Query{Topic: q.Topic, Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: a.FromTime, Max: q.limit()}
+	if q.ID != "" {
+		query.Kind = search.UniqueKey
+	}
+	if q.End.Kind == atTime {
+		query.End = max(q.End.At-1, 1)
+	}
+	found, err := s.admin().Query(ctx, &query)
+	d := reader{shard: s.Name, bodyLimit: q.BodyLimit}
+	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
+		var r message.Record
+		n, err = r.Parse(rest)
+		if err == nil && q.wants(&r) && a.Filter.MatchProperties(r.Properties) && r.QueueOffset >= a.FromOffset && r.QueueOffset < a.UntilOffset &&
+			(len(q.Queue) == 0 || slices.Contains(q.Queue, r.QueueID)) {
+			p.Items = append(p.Items, d.message(&r))
+		}
+	}
+	return p, err
+})
+
+// Messages lists messages, the oldest first. Those with an id or key, and those without a place to begin at, are the newest ones, in a single page.
+func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Page[Message], error) {
+	s, err := m.newScan(c, topic, q)
+	op := scanOp
+	switch {
+	case err != nil:
+		return Page[Message]{}, err
+	case q.ID+q.Key != "":
+		op = lookUpOp
+	case s.Begin.Kind != "":
+		return m.nextPage(ctx, c, s)
+	}
+	parts, missing, err := op.some(ctx, m, c, q.Shard, s)
+	all := []Message{}
+	for _, p := range parts {
+		all = append(all, p.Items...)
+	}
+	slices.SortFunc(all, func(a, b Message) int { return cmp.Or(a.Stored.Compare(b.Stored), cmp.Compare(a.Position, b.Position)) })
+	return Page[Message]{Items: all[max(len(all)-q.limit(), 0):], Missing: missing}, err
+}
+
+// nextPage reads on in all shards, and moves the cursor of the scan.
+func (m *Service) nextPage(ctx context.Context, c *broker.Caller, s *scan) (Page[Message], error) {
+	parts, missing, err := scanOp.some(ctx, m, c, s.Shard, s)
+	page := merge(parts, missing, s.At, s.limit(), (*Message).place)
+	page.Total = 0
+	return page, err
+}

@@ -1,0 +1,79 @@
+package manage
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+// NameQuery asks for topics or groups.
+type NameQuery struct {
+	Paging
+	Search string `query:"search" maxLength:"255" doc:"A part of the name, in any case."`
+	System bool   `query:"system" doc:"Include the server's own, with retries and dead letters."`
+}
+
+// page chooses among names, which it may reorder.
+func (q NameQuery) page(names []string, system func(string) bool) Page[string] {
+	part := strings.ToLower(q.Search)
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !q.System && system(name) || part != "" && !strings.Contains(strings.ToLower(name), part)
+	})
+	slices.Sort(names)
+	return PageOf(names, q.Paging, func(name string) string { return name })
+}
+
+// systemTopics gives the test for the topics that the server has made for itself.
+func (m *Service) systemTopics() func(string) bool {
+	c := m.opts.Broker.Config()
+	own := append([]string{c.Cluster, message.ReplyTopic(c.Cluster), message.TopicUndelivered}, m.shards()...)
+	return func(name string) bool {
+		return message.IsRetryTopic(name) || message.IsDLQTopic(name) || message.IsSystemTopic(name) || slices.Contains(own, name)
+	}
+}
+
+func systemGroup(name string) bool {
+	return message.IsSystemGroup(name) || message.IsPredefinedGroup(name)
+}
+
+// Names are those of all that users have made, sorted.
+type Names struct{ Topics, Groups, Producers []string }
+
+var producersOp = Define("producer-groups", func(_ context.Context, s Shard, _ struct{}) ([]string, error) {
+	return slices.Collect(maps.Keys(s.Clients.AllProducers())), nil
+})
+
+// Names lists topics, consumer groups, and the groups of the producers that are connected to a shard that answers.
+func (m *Service) Names(ctx context.Context, c *broker.Caller) (Names, error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return Names{}, err
+	}
+	producers, _, err := producersOp.All(ctx, m, c, struct{}{})
+	a := m.opts.Broker.Admin(c)
+	return Names{
+		Topics:    distinct(slices.DeleteFunc(a.TopicNames(), m.systemTopics())),
+		Groups:    distinct(slices.DeleteFunc(a.GroupNames(), systemGroup)),
+		Producers: distinct(slices.DeleteFunc(slices.Concat(producers...), systemGroup)),
+	}, err
+}
+
+func noTopic(name string) error {
+	return refusal.New(refusal.TopicNotFound, "there is no topic %.255q", name)
+}
+
+func noGroup(name string) error {
+	return refusal.New(refusal.GroupNotFound, "there is no group %.255q", name)
+}
+
+// checkName turns the error of a rule for names into a refusal.
+func checkName(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &refusal.Error{Reason: refusal.InvalidName, Text: err.Error()}
+}

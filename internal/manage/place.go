@@ -1,0 +1,52 @@
+package manage
+
+import (
+	"strconv"
+	"strings"
+	"time"
+)
+
+// place is a place in queues.
+type place struct {
+	Kind string // "", or one of the following
+	At   int64  // an offset, or ms since 1970
+}
+
+const (
+	earliest = "earliest"
+	latest   = "latest"
+	atOffset = "offset"
+	atTime   = "time"
+)
+
+// parsePlace reads the value of a field: earliest, latest, an offset, a time, or an age.
+func (m *Service) parsePlace(field, text string) (place, error) {
+	if text == "" || text == earliest || text == latest {
+		return place{Kind: text}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+		return place{atOffset, n}, nil
+	}
+	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
+		return place{atTime, max(t.UnixMilli(), 1)}, nil
+	}
+	hours, unit := text, int64(1)
+	if days, ok := strings.CutSuffix(text, "d"); ok && strings.Trim(days, "0123456789") == "" {
+		hours, unit = days+"h", 24
+	}
+	if age, err := time.ParseDuration(hours); err == nil && age >= 0 {
+		return place{atTime, max(m.opts.Broker.Admin(nil).Now()-age.Milliseconds()*unit, 1)}, nil
+	}
+	return place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d", field, text)
+}
+
+// lastMoment is the end of the year 9999: JSON has no later times.
+const lastMoment = 253402300799999
+
+// moment is a time in ms since 1970, which a client may have made up; zero if there is none.
+func moment(ms int64) time.Time {
+	if ms <= 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(min(ms, lastMoment)).UTC()
+}

@@ -1,0 +1,39 @@
+package manage
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Setting is one of the server's.
+type Setting struct {
+	Name   string `json:"name"`
+	Value  string `json:"value"`
+	Source string `json:"source" doc:"Where the value comes from."`
+}
+
+// Settings lists those of this node, by name.
+func (m *Service) Settings(_ context.Context, c *broker.Caller) (list []Setting, _ error) {
+	if err := c.Require(broker.Viewer); err != nil || m.opts.Settings == nil {
+		return nil, err
+	}
+	for _, s := range m.opts.Settings() {
+		list = append(list, Setting{s.Name, s.Value, s.Source})
+	}
+	return list, nil
+}
+
+var settingsOp = defineChange("change-settings", func(ctx context.Context, s Shard, values map[string]string) (done struct{}, _ error) {
+	if s.m.opts.Set == nil {
+		return done, refusal.New(refusal.Unsupported, "settings cannot be changed at run time")
+	}
+	return done, s.m.opts.Set(ctx, values, s.Caller)
+})
+
+// ChangeSettings changes settings on all nodes: all of them, or none.
+func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values map[string]string) error {
+	_, err := settingsOp.as(ctx, m, c, broker.Administrator, m.Control(), values)
+	return err
+}

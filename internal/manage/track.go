@@ -1,0 +1,88 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	clientadmin "github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/message"
+)
+
+// Consumption is what has become of a message in a group.
+type Consumption struct {
+	Group string `json:"group"`
+	State string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting"`
+}
+
+var trackOp = Define("track", func(_ context.Context, s Shard, position int64) ([]Consumption, error) {
+	r, err := s.Record(position)
+	if err != nil {
+		return nil, err
+	}
+	list := []Consumption{}
+	for _, group := range s.admin().GroupsOf(string(r.Topic)) {
+		list = append(list, Consumption{group, string(s.Track(group, r))})
+	}
+	return list, nil
+})
+
+// Track says what has become of a message in a group.
+func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
+	var b admin.Backlog
+	if all := s.admin().Backlog(group, string(r.Topic)); int(r.QueueID) < len(all) {
+		b = all[r.QueueID]
+	}
+	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
+	switch passed := r.QueueOffset < b.Offset; {
+	case len(members) > 0 && members[0].Consumer.Model == clients.Broadcasting:
+		return clientadmin.TrackBroadcasting
+	case s.admin().Lent(group, r):
+		return clientadmin.TrackPulled
+	case passed && wanted != nil && !wanted.Filter.MatchProperties(r.Properties):
+		return clientadmin.TrackFiltered
+	case passed:
+		return clientadmin.TrackConsumed
+	case len(members) == 0:
+		return clientadmin.TrackOffline
+	case b.Client != "" && int64(r.QueueOffset-b.Oldest) < b.Given:
+		return clientadmin.TrackPulled
+	}
+	return clientadmin.TrackNotYet
+}
+
+// Track tells whether each group of its topic has got past a message.
+func (m *Service) Track(ctx context.Context, c *broker.Caller, at Ref) ([]Consumption, error) {
+	return trackOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+}
+
+// TraceEvent is something that a client has recorded about a message.
+type TraceEvent = clientadmin.TraceEvent
+
+// Trace lists by time what clients have recorded about the message with a unique key, in a topic or, for "", in the usual ones.
+func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic string) ([]TraceEvent, error) {
+	topics, events := []string{traceTopic}, []TraceEvent{}
+	if traceTopic == "" {
+		topics = []string{message.TopicTrace, message.SystemTopicPrefix + "TRACE_DATA_" + m.opts.Broker.Config().Region}
+	}
+	for _, topic := range topics {
+		page, err := m.Messages(ctx, c, topic, MessageQuery{Key: id})
+		if err := whole(page.Missing, err); err != nil {
+			return nil, err
+		}
+		for _, found := range page.Items {
+			all, _ := clientadmin.ParseTrace(found.Bytes())
+			for _, e := range all {
+				if e.MessageID == id {
+					e.Client, e.Time = cmp.Or(e.Client, found.BornHost), cmp.Or(e.Time, found.Stored.UnixMilli())
+					events = append(events, e)
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(events, func(a, b TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
+	return events, nil
+}

@@ -1,0 +1,64 @@
+package problem
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// MediaType is that of a [Problem].
+const MediaType = "application/problem+json"
+
+// Problem says why a request has failed.
+type Problem struct {
+	Status  int    `json:"status"`
+	Title   string `json:"title" doc:"The name of the status."`
+	Code    string `json:"code" doc:"A stable name for programs, such as topic-not-found."`
+	Cause   string `json:"detail" doc:"The cause, for people."`
+	Limit   string `json:"limit,omitempty" doc:"The limit that was hit."`
+	Setting string `json:"setting,omitempty" doc:"The setting that changes the outcome."`
+	Next    string `json:"next,omitempty" doc:"What to do."`
+}
+
+// maxCause bounds the characters of a cause, which may quote what a client has sent.
+const maxCause = 2000
+
+// New makes a problem that is no refusal of a use case.
+func New(status int, code, cause, next string) *Problem {
+	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Cause: fmt.Sprintf("%.*s", maxCause, cause), Next: next}
+}
+
+// Error is the cause and the next step.
+func (p *Problem) Error() string {
+	if p.Next == "" || strings.Contains(p.Cause, p.Next) {
+		return p.Cause
+	}
+	return strings.TrimSuffix(p.Cause, ".") + "; " + p.Next
+}
+
+// GetStatus tells the API's library the status.
+func (p *Problem) GetStatus() int { return p.Status }
+
+// ContentType tells the API's library the media type.
+func (*Problem) ContentType(string) string { return MediaType }
+
+// SetHeaders sets those that the status calls for.
+func (p *Problem) SetHeaders(h http.Header) {
+	switch p.Status {
+	case http.StatusUnauthorized:
+		h.Set("WWW-Authenticate", "Bearer")
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		h.Set("Retry-After", "1")
+	}
+}
+
+// Write answers a request with an error.
+func Write(w http.ResponseWriter, err error) {
+	p, h := Of(err), w.Header()
+	p.SetHeaders(h)
+	h.Set("Content-Type", MediaType)
+	h.Set("X-Content-Type-Options", "nosniff")
+	w.WriteHeader(p.Status)
+	_ = json.NewEncoder(w).Encode(p) // it fails only if the client is gone
+}
