@@ -2,7 +2,10 @@ package cluster_test
 
 import (
 	"cmp"
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -12,36 +15,67 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// TestKillingTheLeaderLosesNothing logs the fail-over figures. They count when one of its clusters has the machine to itself.
 func TestKillingTheLeaderLosesNothing(t *testing.T) {
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("METAQ_FAILOVERS"), "5"))
+	kills, err := strconv.Atoi(cmp.Or(os.Getenv("METAQ_FAILOVERS"), "5"))
 	require.NoError(t, err)
-	for _, durability := range []string{"sync", "async"} {
-		t.Run(durability, func(t *testing.T) {
-			t.Parallel()
-			g := newGroup(t)
-			g.start("--durability", durability)
-			l := startLoad(g)
-			var pauses []time.Duration
-			for range rounds {
-				leader := g.awaitWhole()
-				leader.kill()
-				killed := time.Now()
-				l.awaitProgress()
-				pauses = append(pauses, time.Since(killed).Round(10*time.Millisecond))
-				leader.start(g.join(), "--durability", durability)
+	require.Positive(t, kills)
+	withShards(t, func(t *testing.T, shards int) {
+		for _, durability := range []string{"sync", "async"} {
+			if long || (shards == 1) == (durability == "async") {
+				t.Run("durability="+durability, func(t *testing.T) {
+					t.Parallel()
+					killLeaders(t, kills, shards, "--durability="+durability)
+				})
 			}
-			t.Log("all senders went on after", pauses)
-			g.awaitWhole()
-			l.check(g)
-		})
+		}
+	})
+}
+
+func killLeaders(t *testing.T, kills, shards int, durability string) {
+	g := newGroup(t).form(shards, durability)
+	l := startLoad(g)
+	l.addJava(g, long && shards > 1)
+	var elections []time.Duration
+	sends := map[string][]time.Duration{} // from a kill until all senders go on
+	for i := range kills {
+		if long { // else failures come before the leads have gone back
+			g.awaitBalance()
+		}
+		leader := g.at(g[0].awaitLeaders()[i%shards].Leader)
+		before, killed := l.acks(), time.Now()
+		leader.kill()
+		g.without(leader)[0].awaitLeaders()
+		elections = append(elections, time.Since(killed))
+		l.awaitProgress()
+		for name, acked := range l.acks() {
+			for _, a := range acked[len(before[name]):] {
+				sends[name] = append(sends[name], a.took)
+			}
+		}
+		leader.start(g.join(), durability)
+		g.awaitWhole()
 	}
+	t.Logf("fail-over: new leaders: %s", percentiles(elections))
+	for _, name := range retrying {
+		if len(sends[name]) > 0 {
+			t.Logf("fail-over: sends of %s: %s; %d failed", name, percentiles(sends[name]), len(l.errorsOf(name)))
+		}
+	}
+	l.check(g)
+}
+
+func percentiles(all []time.Duration) string {
+	slices.Sort(all)
+	at := func(percent int) time.Duration { return all[(len(all)*percent-1)/100].Round(time.Millisecond) }
+	return fmt.Sprintf("p50 %v, p99 %v, max %v of %d", at(50), at(99), at(100), len(all))
 }
 
 // TestAFrozenLeaderIsReplaced: its connections stay open, and it wakes up believing that it leads.
-func TestAFrozenLeaderIsReplaced(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t)
-	g.start()
+func TestAFrozenLeaderIsReplaced(t *testing.T) { withShards(t, freezeLeader) }
+
+func freezeLeader(t *testing.T, shards int) {
+	g := newGroup(t).form(shards)
 	l := startLoad(g)
 	leader := g.awaitWhole()
 	leader.signal(syscall.SIGSTOP)
@@ -51,10 +85,10 @@ func TestAFrozenLeaderIsReplaced(t *testing.T) {
 	l.check(g)
 }
 
-func TestRestartsNeedNoOrder(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t)
-	g.start()
+func TestRestartsNeedNoOrder(t *testing.T) { withShards(t, restartInAnyOrder) }
+
+func restartInAnyOrder(t *testing.T, shards int) {
+	g := newGroup(t).form(shards)
 	l := startLoad(g)
 	for tries, handedOver := 0, false; !handedOver; tries++ { // on a slow machine the stop may not wait for it
 		require.Less(t, tries, 10)
@@ -78,4 +112,36 @@ func TestRestartsNeedNoOrder(t *testing.T) {
 	g[1].start(g.join())
 	g.awaitWhole()
 	l.check(g)
+}
+
+func TestARollingRestartShowsNoError(t *testing.T) {
+	if !long {
+		t.Skip("part of the long run: set METAQ_FAILOVERS")
+	}
+	next := filepath.Join(t.TempDir(), "metaq")
+	require.NoError(t, build(next, "next"))
+	withShards(t, func(t *testing.T, shards int) {
+		g := newGroup(t).form(shards)
+		l := startLoad(g)
+		l.addJava(g, shards > 1)
+		for _, n := range g {
+			n.stop()
+			l.awaitProgress()
+			n.program = []string{next}
+			n.start(g.join())
+			g.awaitBalance()
+		}
+		for _, n := range g.awaitBalance()[0].Nodes {
+			require.Equal(t, "next", n.Version)
+		}
+		l.check(g)
+		l.requireNoJavaError(shards)
+	})
+}
+
+// requireNoJavaError holds where the client's retries have another shard to go to. With one, its sends fail until it polls the routes.
+func (l *load) requireNoJavaError(shards int) {
+	if shards > 1 {
+		require.Empty(l.t, l.errorsOf(javaPlain))
+	}
 }

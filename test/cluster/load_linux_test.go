@@ -3,10 +3,12 @@ package cluster_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,27 +20,41 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-const (
-	topic = "load"
-	// patient is the sender that retries, as the client does by default. The others send each message once.
-	patient = "patient"
-)
+const topic = "load"
+
+// The senders that retry, as clients do by default. The others send each message once.
+const goKeyed, goPlain, javaPlain = "go-keyed", "go-plain", "java-plain"
+
+var retrying = []string{goKeyed, goPlain, javaPlain}
+
+type queue struct {
+	shard string
+	id    int
+}
 
 type place struct {
-	queue  int
+	queue
 	offset int64
 }
 
-// load sends and consumes all the time, and remembers what the cluster has promised. A body is the sender's name and a number.
+// ack is an acknowledged send.
+type ack struct {
+	place
+	took time.Duration
+}
+
+// load sends and consumes all the time, and remembers what the cluster has promised. A body is the sender's name, a slash and a number.
 type load struct {
 	t       *testing.T
+	sending context.Context
 	end     context.CancelFunc
 	running sync.WaitGroup
 
 	mu       sync.Mutex // guards the following
 	promised map[place]string
-	consumed map[string]bool
-	acked    map[string][]place // by sender, in order
+	consumed map[string]map[string]bool // bodies, by consumer
+	acked    map[string][]ack           // by sender, in order
+	failed   map[string][]string        // errors, by sender
 	faults   []string
 }
 
@@ -64,7 +80,7 @@ func (n *node) read(topic string) (bodies map[place]string) {
 			for p := (admin.Pulled{Max: 1}); err == nil && p.Next < p.Max; {
 				p, err = a.Pull(ctx, q, p.Next, 1000, "*", 0)
 				for _, m := range p.Messages {
-					bodies[place{int(q.ID), m.Offset}] = string(m.Body)
+					bodies[place{queue{q.Broker, int(q.ID)}, m.Offset}] = string(m.Body)
 				}
 			}
 		}
@@ -78,80 +94,134 @@ func startLoad(g group) *load {
 	g[0].admin(func(ctx context.Context, a *admin.Client) error {
 		return a.PutTopic(ctx, topic, admin.TopicConfig{ReadQueues: 2, WriteQueues: 2, Perm: admin.PermRead | admin.PermWrite})
 	})
-	c, err := client.New(g.addresses(), client.WithLogger(slog.New(slog.DiscardHandler)))
-	require.NoError(t, err)
-	eventually(t, func() error { return c.Ping(t.Context()) })
-	ctx, end := context.WithCancel(t.Context())
-	l := &load{t: t, end: end, promised: map[place]string{}, consumed: map[string]bool{}, acked: map[string][]place{patient: nil, "a": nil, "b": nil, "c": nil}}
-	t.Cleanup(func() { l.running.Wait(); c.Close() })
-	eventually(t, func() error {
-		_, err := c.Consumer("readers", l.consume, client.Subscribe(topic, ""), client.FromFirst())
+	g[0].admin(func(ctx context.Context, a *admin.Client) error {
+		shards, err := a.Brokers(ctx)
+		if route, _ := a.Route(ctx, topic); err == nil && len(route.Brokers) != len(shards) {
+			err = fmt.Errorf("the topic is not on all shards: %+v", route)
+		}
 		return err
 	})
-	for name := range maps.Clone(l.acked) {
-		retries := 0
-		if name == patient {
-			retries = 1000
-		}
-		p, err := c.Producer(client.ProducerGroup(name), client.Retries(retries), client.SendLimit(limit))
-		require.NoError(t, err)
-		l.running.Go(func() { l.send(ctx, p, name) })
-	}
-	if classes := os.Getenv("METAQ_JAVA_CLASSPATH"); classes != "" {
-		l.startJava(ctx, classes, g)
+	c, err := client.New(g.addresses(), client.WithLogger(nil))
+	require.NoError(t, err)
+	eventually(t, func() error { return c.Ping(t.Context()) })
+	l := &load{t: t, promised: map[place]string{}, consumed: map[string]map[string]bool{"go": {}}, acked: map[string][]ack{}, failed: map[string][]string{}}
+	l.sending, l.end = context.WithCancel(t.Context())
+	t.Cleanup(func() { l.running.Wait(); c.Shutdown(t.Context()) }) // at once: the nodes are gone
+	k, err := c.Consumer("readers", func(_ context.Context, d *client.Delivery) error {
+		l.consume("go", place{queue{d.Broker, d.Queue.ID}, d.Offset}, string(d.Body))
+		return nil
+	}, client.Subscribe(topic, ""), client.FromFirst())
+	require.NoError(t, err)
+	eventually(t, func() error { return k.Ready(t.Context()) })
+	l.startSender(c, goKeyed, client.Retries(1000))
+	l.startSender(c, goPlain, client.Retries(1000))
+	for i := range 3 { // one for each shard
+		l.startSender(c, fmt.Sprint("go-once-", i), client.Retries(0), client.Pick(func(*client.Message, []client.Queue) int { return 2 * i }))
 	}
 	l.awaitProgress()
 	return l
 }
 
-func (l *load) send(ctx context.Context, p *client.Producer, name string) {
-	pace := time.NewTicker(2 * time.Millisecond)
-	defer pace.Stop()
-	for i := 0; ctx.Err() == nil; i++ {
-		body := fmt.Sprint(name, " ", i)
-		if sent, err := p.Send(ctx, &client.Message{Topic: topic, OrderKey: name, Body: []byte(body)}); err == nil && !sent.Unsafe {
-			l.ack(name, place{sent.Queue.ID, sent.Offset}, body)
-		} else if name == patient && ctx.Err() == nil {
-			l.t.Errorf("a sender that retries saw an error: %v", err)
-		}
-		<-pace.C
-	}
-}
-
-// startJava adds a sender of the official client, which prints what is acknowledged.
-func (l *load) startJava(ctx context.Context, classes string, g group) {
-	cmd := command(ctx, "java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.home="+g[0].dir, "-cp", classes, "metaq.interop.Load", g.addresses(), topic)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
+func (l *load) startSender(c *client.Client, name string, opts ...client.ProducerOption) {
+	p, err := c.Producer(append(opts, client.ProducerGroup(name), client.SendLimit(limit))...)
 	require.NoError(l.t, err)
-	require.NoError(l.t, cmd.Start())
 	l.mu.Lock()
-	l.acked["java"] = nil
+	l.acked[name] = nil
 	l.mu.Unlock()
 	l.running.Go(func() {
-		defer cmd.Wait()
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			i, at := 0, place{}
-			if _, err := fmt.Sscanf(lines.Text(), "%d %d %d stored", &i, &at.queue, &at.offset); err == nil {
-				l.ack("java", at, fmt.Sprint("java ", i))
+		pace := time.NewTicker(10 * time.Millisecond)
+		defer pace.Stop()
+		for i := 0; l.sending.Err() == nil; i++ {
+			m, begun := &client.Message{Topic: topic, Body: fmt.Append(nil, name, "/", i)}, time.Now()
+			if name == goKeyed {
+				m.OrderKey = name
 			}
+			if sent, err := p.Send(l.sending, m); err == nil && !sent.Unsafe {
+				l.ack(ack{place{queue{sent.Queue.Broker, sent.Queue.ID}, sent.Offset}, time.Since(begun)}, string(m.Body))
+			} else {
+				l.fail(string(m.Body), fmt.Sprint(err))
+			}
+			<-pace.C
 		}
 	})
 }
 
-func (l *load) ack(sender string, at place, body string) {
+// addJava adds two senders and a consumer of the official client. With stock, the plain sender polls routes as rarely as by default.
+func (l *load) addJava(g group, stock bool) {
+	classes := os.Getenv("METAQ_JAVA_CLASSPATH")
+	if classes == "" {
+		l.t.Log("the official Java client is left out: METAQ_JAVA_CLASSPATH is not set")
+		return
+	}
+	cmd := command(l.t.Context(), "java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.home="+g[0].dir,
+		"-cp", classes, "metaq.interop.Load", g.addresses(), topic, strconv.FormatBool(stock))
+	cmd.Stderr = os.Stderr
+	in, inErr := cmd.StdinPipe()
+	out, err := cmd.StdoutPipe()
+	require.NoError(l.t, errors.Join(inErr, err, cmd.Start()))
+	context.AfterFunc(l.sending, func() { in.Close() })
+	l.mu.Lock()
+	l.acked["java-once"], l.acked[javaPlain], l.consumed["java"] = nil, nil, map[string]bool{}
+	l.mu.Unlock()
+	l.running.Go(func() {
+		defer cmd.Wait()
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			event, body, a := "", "", ack{}
+			switch fmt.Sscan(lines.Text(), &event, &body, &a.shard, &a.id, &a.offset, &a.took); event {
+			case "stored":
+				l.ack(a, body)
+			case "consumed":
+				l.consume("java", a.place, body)
+			case "failed":
+				l.fail(body, lines.Text())
+			}
+		}
+	})
+	l.awaitProgress()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acked[sender] = append(l.acked[sender], at)
+	delete(l.failed, javaPlain) // while it started
+}
+
+func senderOf(body string) string {
+	name, _, _ := strings.Cut(body, "/")
+	return name
+}
+
+func (l *load) ack(a ack, body string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.acked[senderOf(body)] = append(l.acked[senderOf(body)], a)
+	l.promise(a.place, body)
+}
+
+func (l *load) fail(body, why string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.sending.Err() == nil {
+		l.failed[senderOf(body)] = append(l.failed[senderOf(body)], why)
+	}
+}
+
+func (l *load) consume(consumer string, at place, body string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.consumed[consumer][body] = true
 	l.promise(at, body)
 }
 
-func (l *load) consume(_ context.Context, d *client.Delivery) error {
+// acks are those of each sender so far.
+func (l *load) acks() map[string][]ack {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.consumed[string(d.Body)] = true
-	l.promise(place{d.Queue.ID, d.Offset}, string(d.Body))
-	return nil
+	return maps.Clone(l.acked)
+}
+
+// errorsOf are those that a sender has seen so far.
+func (l *load) errorsOf(sender string) []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failed[sender]
 }
 
 func (l *load) promise(at place, body string) {
@@ -164,15 +234,12 @@ func (l *load) promise(at place, body string) {
 // awaitProgress returns when each sender has had some more messages acknowledged.
 func (l *load) awaitProgress() {
 	l.t.Helper()
-	l.mu.Lock()
-	before := maps.Clone(l.acked)
-	l.mu.Unlock()
+	before := l.acks()
 	eventually(l.t, func() error {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for name, acked := range l.acked {
+		for name, acked := range l.acks() {
 			if len(acked) < len(before[name])+10 {
-				return fmt.Errorf("sender %s gets no further than %d messages", name, len(acked))
+				errs := l.errorsOf(name)
+				return fmt.Errorf("sender %s gets no further than %d messages: %q", name, len(acked), errs[max(len(errs)-1, 0):])
 			}
 		}
 		return nil
@@ -185,7 +252,8 @@ func (l *load) check(g group) {
 	t.Helper()
 	l.awaitProgress()
 	l.end()
-	l.running.Wait()
+	ended := time.Now()
+	require.Empty(t, slices.Concat(l.errorsOf(goKeyed), l.errorsOf(goPlain)), "our client hides a change of leaders")
 	var promised map[place]string
 	eventually(t, func() error {
 		l.mu.Lock()
@@ -193,17 +261,22 @@ func (l *load) check(g group) {
 		require.Empty(t, l.faults)
 		promised = maps.Clone(l.promised)
 		for at, body := range promised {
-			if !l.consumed[body] {
-				return fmt.Errorf("%q at %v is not consumed", body, at)
+			for consumer, consumed := range l.consumed {
+				if !consumed[body] {
+					return fmt.Errorf("%q at %v is not consumed by the %s client", body, at, consumer)
+				}
 			}
 		}
 		return nil
 	})
-	for name, acked := range l.acked {
-		for i, at := range acked[1:] {
-			require.Equal(t, acked[i].queue, at.queue, name)
-			require.Less(t, acked[i].offset, at.offset, name)
+	t.Log("the consumers had everything after", time.Since(ended).Round(time.Millisecond))
+	for name, acked := range l.acks() {
+		next := map[queue]int64{}
+		for _, a := range acked {
+			require.GreaterOrEqual(t, a.offset, next[a.queue], "the order of %s in %v", name, a.queue)
+			next[a.queue] = a.offset + 1
 		}
+		require.True(t, len(next) == 1 || name == goPlain || name == javaPlain, "%s has changed its queue: %v", name, next)
 	}
 	for _, n := range g {
 		n.lead()
@@ -213,7 +286,7 @@ func (l *load) check(g group) {
 		}
 		for _, body := range stored {
 			require.False(t, seen[body], "%q was sent once, and is stored twice", body)
-			seen[body] = !strings.HasPrefix(body, patient)
+			seen[body] = !slices.Contains(retrying, senderOf(body))
 		}
 	}
 	t.Logf("%d messages are on each of %d nodes", len(promised), len(g))

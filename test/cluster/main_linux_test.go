@@ -1,17 +1,20 @@
 // Package cluster_test runs clusters of real processes on loopback. The tests assert safety and eventual progress; durations are only logged.
-// The binary is built once, or taken from METAQ_BIN.
+// The binary is built once, or taken from METAQ_BIN. METAQ_FAILOVERS asks for the long run: see CONTRIBUTING.md.
 package cluster_test
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -28,6 +31,7 @@ const limit = 2 * time.Minute
 var (
 	binary = os.Getenv("METAQ_BIN")
 	secret = cluster.NewSecret()
+	long   = os.Getenv("METAQ_FAILOVERS") != ""
 )
 
 func TestMain(m *testing.M) {
@@ -38,13 +42,41 @@ func TestMain(m *testing.M) {
 		}
 		defer os.RemoveAll(dir)
 		binary = filepath.Join(dir, "metaq")
-		build := exec.Command("go", "build", "-o", binary, "github.com/metaqio/metaq/cmd/metaq")
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
-		if out, err := build.CombinedOutput(); err != nil {
-			panic(fmt.Sprintf("build the program: %v\n%s", err, out))
+		if err := build(binary, "first"); err != nil {
+			panic(err)
 		}
 	}
+	flag.Set("test.parallel", strconv.Itoa(min(3*runtime.GOMAXPROCS(0), 12))) // the tests mostly wait; the command line is read later
 	m.Run()
+}
+
+func build(path, version string) error {
+	cmd := exec.Command("go", "build", "-ldflags=-s -w -X main.version="+version, "-o", path, "github.com/metaqio/metaq/cmd/metaq")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the program: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// missing leaves a test out that this machine cannot run; where all have to run (METAQ_TEST_SKIP=no) it fails.
+func missing(t *testing.T, what string) {
+	t.Helper()
+	if os.Getenv("METAQ_TEST_SKIP") == "no" {
+		t.Fatal("missing, and METAQ_TEST_SKIP=no: " + what)
+	}
+	t.Skip("missing: " + what)
+}
+
+// withShards runs a test with one shard and with three, side by side.
+func withShards(t *testing.T, test func(t *testing.T, shards int)) {
+	t.Parallel()
+	for _, shards := range []int{3, 1} {
+		t.Run(fmt.Sprint("shards=", shards), func(t *testing.T) {
+			t.Parallel()
+			test(t, shards)
+		})
+	}
 }
 
 // eventually calls f until it succeeds.
@@ -72,6 +104,7 @@ type node struct {
 	t       *testing.T
 	address string
 	dir     string
+	program []string // the command line before its arguments
 	cmd     *exec.Cmd
 	ended   chan struct{}
 	logFrom int // where the log of this process begins
@@ -83,7 +116,7 @@ func newNode(t *testing.T) *node {
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(250), rand.N(250), 1+rand.N(250)))
 	require.NoError(t, err)
 	defer ln.Close()
-	n := &node{t: t, address: ln.Addr().String(), dir: t.TempDir()}
+	n := &node{t: t, address: ln.Addr().String(), dir: t.TempDir(), program: []string{binary}}
 	t.Cleanup(func() {
 		if n.cmd != nil {
 			n.kill()
@@ -97,6 +130,11 @@ func newNode(t *testing.T) *node {
 	return n
 }
 
+func (n *node) host() string {
+	host, _, _ := net.SplitHostPort(n.address)
+	return host
+}
+
 func (n *node) path(name string) string { return filepath.Join(n.dir, name) }
 
 func (n *node) start(more ...string) {
@@ -106,10 +144,10 @@ func (n *node) start(more ...string) {
 	require.NoError(n.t, err)
 	defer log.Close()
 	host, port, _ := net.SplitHostPort(n.address)
-	cmd, ended := command(n.t.Context(), binary, append([]string{
+	cmd, ended := command(n.t.Context(), n.program[0], slices.Concat(n.program[1:], []string{
 		"server", "--data", n.path("data"), "--bind", host, "--broker-port", port, "--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1",
 		"--set=segment-bytes=16MiB", "--set=retention-time=3650d", "--set=disk-max-use=100", "--set=disk-stop-use=100",
-	}, more...)...), make(chan struct{})
+	}, more)...), make(chan struct{})
 	cmd.Stderr = log
 	require.NoError(n.t, cmd.Start())
 	go func() { cmd.Wait(); close(ended) }()
@@ -182,10 +220,37 @@ func (n *node) awaitAnswer(text string, args ...string) {
 	})
 }
 
-// lead makes the node the leader.
+// awaitStatus waits until the node sees its cluster in a certain state.
+func (n *node) awaitStatus(state string, is func(cluster.Status) bool) (s cluster.Status) {
+	n.t.Helper()
+	eventually(n.t, func() (err error) {
+		if s, err = (cluster.Operator{Address: n.address, Secret: secret}).Status(n.t.Context()); err == nil && !is(s) {
+			err = fmt.Errorf("the cluster is not %s: %+v", state, s)
+		}
+		return err
+	})
+	return s
+}
+
+// awaitLeaders waits until each shard has a leader.
+func (n *node) awaitLeaders() []cluster.ShardStatus {
+	n.t.Helper()
+	return n.awaitStatus("led", func(s cluster.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader == "" })
+	}).Shards
+}
+
+// lead makes the node the leader of all shards that it has.
 func (n *node) lead() {
 	n.t.Helper()
-	n.awaitAnswer("leads already", "cluster", "move-leader", n.address)
+	for _, s := range n.awaitLeaders() {
+		if slices.ContainsFunc(s.Nodes, func(o cluster.NodeStatus) bool { return o.Address == n.address }) {
+			eventually(n.t, func() error {
+				_, err := cluster.Operator{Address: n.address, Secret: secret, Shard: s.Name}.MoveLeader(n.t.Context(), n.address, false)
+				return err
+			})
+		}
+	}
 }
 
 // group is the nodes of a cluster.
@@ -207,29 +272,45 @@ func (g group) without(n *node) group {
 	return slices.DeleteFunc(slices.Clone(g), func(o *node) bool { return o == n })
 }
 
-// start starts all nodes, and returns the leader.
+func (g group) at(address string) *node {
+	return g[slices.IndexFunc(g, func(n *node) bool { return n.address == address })]
+}
+
+// start starts all nodes, and returns the leader. Empty ones form a cluster of one shard, unless more says otherwise.
 func (g group) start(more ...string) *node {
 	for _, n := range g {
-		n.start(append(more, g.join())...)
+		n.start(append([]string{g.join(), "--set=shards=1"}, more...)...)
 	}
 	return g.awaitWhole()
 }
 
-// awaitWhole waits until exactly these nodes vote and are ready, and returns the leader.
-func (g group) awaitWhole() (leader *node) {
-	t := g[0].t
-	t.Helper()
+// form starts a new cluster.
+func (g group) form(shards int, more ...string) group {
+	g.start(append(more, fmt.Sprint("--set=shards=", shards))...)
+	require.Len(g[0].t, g.awaitBalance(), shards)
+	return g
+}
+
+// awaitWhole waits until exactly these nodes vote and all their replicas are ready, and returns the leader of the first shard.
+func (g group) awaitWhole() *node {
+	g[0].t.Helper()
+	return g.at(g.awaitShards(func(cluster.ShardStatus) bool { return true })[0].Leader)
+}
+
+// awaitBalance is awaitWhole until each shard is where it belongs.
+func (g group) awaitBalance() []cluster.ShardStatus {
+	g[0].t.Helper()
+	return g.awaitShards(func(s cluster.ShardStatus) bool { return s.Waiting == "" && cmp.Or(s.Preferred, s.Leader) == s.Leader })
+}
+
+func (g group) awaitShards(also func(cluster.ShardStatus) bool) []cluster.ShardStatus {
+	g[0].t.Helper()
 	for _, n := range g {
 		n.awaitReady()
 	}
-	eventually(t, func() error {
-		s, err := cluster.Operator{Address: g[0].address, Secret: secret}.Status(t.Context())
-		i := slices.IndexFunc(g, func(n *node) bool { return n.address == s.Leader })
-		if i < 0 || len(s.Nodes) != len(g) || !strings.HasPrefix(s.Summary, fmt.Sprintf("%d of %[1]d", len(g))) {
-			return errors.Join(err, fmt.Errorf("the cluster is not whole: %+v", s))
-		}
-		leader = g[i]
-		return nil
-	})
-	return leader
+	return g[0].awaitStatus("whole", func(s cluster.Status) bool {
+		return len(s.Nodes) == len(g) && !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
+			return s.Leader == "" || len(s.Nodes) < min(len(g), 3) || !also(s) || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return !n.InSync() })
+		})
+	}).Shards
 }

@@ -33,11 +33,14 @@ func TestANodeWithDataGrowsToThree(t *testing.T) {
 	}
 }
 
-func TestNodesAreReplacedAddedAndRemoved(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t)
-	g.start()
+func TestNodesAreReplacedAddedAndRemoved(t *testing.T) { withShards(t, changeMembers) }
+
+func changeMembers(t *testing.T, shards int) {
+	g := newGroup(t).form(shards)
 	l := startLoad(g)
+	if long {
+		l.addJava(g, shards > 1)
+	}
 
 	emptied := g.awaitWhole()
 	emptied.kill()
@@ -48,10 +51,12 @@ func TestNodesAreReplacedAddedAndRemoved(t *testing.T) {
 	added, old := newNode(t), g.without(emptied)[0]
 	g = append(g, added)
 	added.start(g.join())
-	g.awaitWhole()
+	g.awaitBalance()
 	added.awaitAnswer("is no member", "cluster", "remove", "nobody:1", "--yes")
 	added.awaitAnswer("would be removed. Then 3 of 3", "cluster", "remove", old.address, "--dry-run")
-	old.lead()
+	if shards == 1 { // of several it leads one
+		old.lead()
+	}
 	added.awaitAnswer("would move", "cluster", "move-leader", "--dry-run")
 	g.awaitWhole()
 	added.awaitAnswer("is no member", "cluster", "remove", old.address, "--yes")
@@ -59,8 +64,9 @@ func TestNodesAreReplacedAddedAndRemoved(t *testing.T) {
 	old.start(g.join())
 	old.requireExit(1, "was removed from its cluster")
 	g = g.without(old)
-	g.awaitWhole()
+	g.awaitBalance()
 	l.check(g)
+	l.requireNoJavaError(shards)
 }
 
 func TestAStopEndsTheWaitForOtherNodes(t *testing.T) {
