@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// fault is something that happens to a cluster. inject returns when it is over.
+type fault struct {
+	name   string
+	traits int
+	inject func(w *world, m *machine)
+}
+
+// The traits of faults say which may overlap without exceeding what a cluster promises to survive.
+const (
+	kills      = 1 << iota // a process may end without a last sync
+	forgets                // with async durability, a node loses what it has confirmed
+	operation              // the operator does one thing at a time
+	retires                // a voter is gone for good
+	survivable             // if nothing else is wrong, the cluster goes on serving
+)
+
+var faults = []fault{
+	{"partition", survivable, func(w *world, m *machine) { w.cut(slices.Concat(w.around(m))) }},
+	{"one-way partition", survivable, func(w *world, m *machine) { in, out := w.around(m); w.cut(pick(w, in, out)) }},
+	{"partial partition", survivable, (*world).cutOneLink},
+	{"loss", 0, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.lossy }) }},
+	{"duplication", survivable, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.echoing }) }},
+	{"delay", 0, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.slow }) }},
+	{"crash", kills | survivable, func(w *world, m *machine) { w.outage(m, m.crash) }},
+	{"power cut", kills | forgets | survivable, func(w *world, m *machine) { w.outage(m, m.cutPower) }},
+	{"outage of all nodes", kills, (*world).blackout},
+	{"clock step", survivable, (*world).stepClock},
+	{"slow disk", 0, func(w *world, m *machine) { w.hold(&m.slow) }},
+	{"stalled disk", survivable, func(w *world, m *machine) { w.hold(&m.stalled) }},
+	{"full disk", kills, func(w *world, m *machine) { w.hold(&m.full) }},
+	{"failing disk", kills | forgets, func(w *world, m *machine) { w.hold(&m.failing) }},
+	{"moved lead", 0, (*world).moveLead},
+	{"rolling restart", operation, (*world).roll},
+	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
+	{"added node", operation, (*world).add},
+	{"removed node", operation | retires, (*world).remove},
+}
+
+// episode injects a fault and up to three that overlap it, and waits until the cluster has recovered.
+func (w *world) episode(first fault) {
+	chosen, traits := []fault{first}, first.traits
+	for range w.rng.IntN(4) {
+		f := pick(w, faults...)
+		both, either := traits&f.traits, traits|f.traits
+		if both&operation == 0 && !(w.async() && (both&forgets != 0 || either&(kills|retires) == kills|retires)) {
+			chosen, traits = append(chosen, f), either
+		}
+	}
+	w.mustServe = len(chosen) == 1 && traits&survivable != 0
+	var acting sync.WaitGroup
+	for _, f := range chosen {
+		acting.Go(func() {
+			sleep(w.between(0, 3*time.Second))
+			m := pick(w, w.nodes...)
+			w.logf("FAULT %s at %s", f.name, m.ip)
+			w.Faults[f.name]++
+			f.inject(w, m)
+			w.logf("OVER %s at %s", f.name, m.ip)
+		})
+	}
+	acting.Wait()
+	w.await(patience, w.healthy)
+	w.awaitService(patience)
+}
+
+// hold raises some counters for as long as a fault lasts.
+func (w *world) hold(counters ...*int) {
+	for _, c := range counters {
+		*c++
+	}
+	sleep(w.between(0, pick(w, 2*time.Second, 8*time.Second, 20*time.Second)))
+	if w.mustServe {
+		w.awaitService(time.Minute)
+	}
+	for _, c := range counters {
+		*c--
+	}
+}
+
+// around lists the links between a node and the others.
+func (w *world) around(m *machine) (in, out []*link) {
+	for _, o := range w.nodes {
+		if o != m {
+			in, out = append(in, w.link(o, m)), append(out, w.link(m, o))
+		}
+	}
+	return in, out
+}
+
+func (w *world) cut(links []*link) { w.holdLinks(links, func(l *link) *int { return &l.cut }) }
+
+func (w *world) cutOneLink(m *machine) {
+	in, out := w.around(m)
+	i := w.rng.IntN(len(in))
+	w.cut([]*link{in[i], out[i]})
+}
+
+// disturb acts on all links of a node, those to the clients too.
+func (w *world) disturb(m *machine, counter func(*link) *int) {
+	w.holdLinks(append(slices.Concat(w.around(m)), w.link(m, w.outside.machine), w.link(w.outside.machine, m)), counter)
+}
+
+func (w *world) holdLinks(links []*link, counter func(*link) *int) {
+	var counters []*int
+	for _, l := range links {
+		counters = append(counters, counter(l))
+	}
+	w.hold(counters...)
+}
+
+func (w *world) outage(m *machine, end func()) {
+	defer m.down(func() { m.midWrite(end) })()
+	w.hold()
+}
+
+// blackout ends all servers at the same instant: by a power cut, if their durability promises to survive that.
+func (w *world) blackout(first *machine) {
+	var returning sync.WaitGroup
+	first.midWrite(func() {
+		for _, m := range w.nodes {
+			end := m.cutPower
+			if w.async() {
+				end = m.crash
+			}
+			up := m.down(end)
+			returning.Go(func() { w.hold(); up() })
+		}
+	})
+	returning.Wait()
+}
+
+func (w *world) stepClock(m *machine) {
+	limit := pick(w, time.Second, 20*time.Second, 3*time.Minute)
+	step := w.between(-limit, limit)
+	w.logf("the clock of %s steps by %s", m.ip, step)
+	m.skew += step
+	w.ledger.clockError += step.Abs()
+	w.hold()
+	m.skew -= step
+	time.AfterFunc(step.Abs()+patience, func() { w.ledger.clockError -= step.Abs() })
+}
+
+func (w *world) moveLead(m *machine) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	outcome, err := w.operator(pick(w, w.nodes...)).MoveLeader(ctx, m.String(), false)
+	w.logf("move-leader: %q, %v", outcome, err)
+}
+
+func (w *world) roll(*machine) {
+	for _, m := range w.nodes {
+		m.down(m.terminate)()
+		w.await(patience, w.healthy)
+	}
+}
+
+// add starts a new node. A cluster of five loses one first.
+func (w *world) add(old *machine) {
+	if len(w.nodes) == 5 {
+		w.remove(old)
+	}
+	m := w.newMachine()
+	w.nodes = append(w.nodes, m)
+	m.start()
+}
+
+// remove takes a node out, dead or alive. A cluster of three gets a fourth first.
+func (w *world) remove(m *machine) {
+	if len(w.nodes) == 3 {
+		w.add(nil)
+		w.await(patience, w.healthy)
+	}
+	if m.leaving = true; w.oneIn(2) {
+		m.down(m.cutPower)
+	}
+	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })
+	w.await(patience, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		outcome, err := w.operator(pick(w, rest...)).Remove(ctx, m.String(), false)
+		if w.logf("remove %s: %q, %v", m.ip, outcome, err); err != nil && w.consistsOf(rest) != nil {
+			return err
+		}
+		return nil
+	})
+	m.down(m.cutPower)
+	w.nodes = rest
+}

@@ -1,0 +1,159 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/server"
+)
+
+const secret = "the secret of a simulated cluster"
+
+// segmentBytes is less than the setting allows: segments end often, and the simulated disk copies a whole file for each sync.
+const segmentBytes = 128 << 10
+
+// machine is a host with a disk and a clock. Like a service manager, it restarts its server unless that is held down.
+type machine struct {
+	w       *world
+	ip      netip.Addr
+	port    uint16 // the last that it has handed out
+	files   *vfs.MemFS
+	skew    time.Duration
+	running *process // nil: none
+	off     bool     // it has no power
+	leaving bool     // an operator has asked for its removal
+	trap    func()   // called in the middle of some write to the disk
+
+	held, slow, stalled, full, failing int // how many faults make it so
+}
+
+// process is one run of a server. Goroutines cannot be killed, so a dead one shuts down unseen: without a network, on a disk that nobody reads again.
+type process struct {
+	*machine
+	ports   map[uint16]*listener
+	conns   []*conn
+	stop    context.CancelFunc
+	excused bool // it has met a disk error, so it may exit
+}
+
+func (w *world) newMachine() *machine {
+	m := &machine{w: w, ip: netip.AddrFrom4([4]byte{192, 0, 2, byte(len(w.machines))}), files: emptyDisk()}
+	w.machines[m.ip] = m
+	return m
+}
+
+func (m *machine) String() string { return m.ip.String() + ":10911" }
+
+func (p *process) dead() bool { return p.running != p }
+
+// Write takes a line of the server's log.
+func (p *process) Write(line []byte) (int, error) {
+	if !p.dead() {
+		_, text, _ := strings.Cut(string(line), " level=")
+		p.w.logf("%s %s", p.ip, strings.TrimSpace(text))
+	}
+	return len(line), nil
+}
+
+// start runs the server, unless it does run or is held down.
+func (m *machine) start() {
+	if m.running != nil || m.held > 0 {
+		return
+	}
+	var join []string
+	for _, n := range m.w.nodes {
+		join = append(join, n.String())
+	}
+	values := maps.Clone(m.w.settings)
+	values["bind"], values["join"] = m.ip.String(), strings.Join(join, ",")
+	ctx, stop := context.WithCancel(context.Background())
+	p := &process{machine: m, ports: map[uint16]*listener{}, stop: stop}
+	m.running, m.off = p, false
+	o := server.Options{
+		Settings: must(server.Settings(values)), Disk: p.mount(), Listen: p.listen, Dial: p.dial, NoLoop: true,
+		Now: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.NewTextHandler(p, nil)),
+	}
+	o.Settings.SegmentBytes = segmentBytes
+	go func() { p.exit(server.Run(ctx, o)) }()
+}
+
+func (p *process) exit(err error) {
+	if p.dead() {
+		return
+	}
+	p.w.logf("%s exits: %v", p.ip, err)
+	if err != nil && !p.excused && !(p.leaving && errors.Is(err, cluster.ErrRemoved)) {
+		p.w.violate("node", "%s has failed on a sound disk: %v", p.ip, err)
+	}
+	p.crash()
+	time.AfterFunc(p.w.between(time.Second, 3*time.Second), p.start)
+}
+
+// kill ends the process at once, and leaves the machine with these files.
+func (m *machine) kill(files *vfs.MemFS) {
+	p := m.running
+	if m.running, m.files = nil, files; p == nil {
+		return
+	}
+	for _, c := range slices.Clone(p.conns) {
+		c.Close()
+	}
+	p.stop()
+}
+
+// crash is kill -9.
+func (m *machine) crash() {
+	m.w.logf("%s has no process", m.ip)
+	m.kill(afterCrash(m.files))
+}
+
+// cutPower keeps a random part of what was not synced, and closes no connection.
+func (m *machine) cutPower() {
+	m.w.logf("%s has no power", m.ip)
+	m.off = true
+	m.kill(m.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 45 * m.w.rng.IntN(3), RNG: m.w.rng}))
+}
+
+// terminate is SIGTERM, and waits for the exit.
+func (m *machine) terminate() {
+	if p := m.running; p != nil {
+		m.w.logf("%s is told to stop", m.ip)
+		p.stop()
+		m.w.await(patience, func() error { return unless(p.dead(), "%s does not stop", m.ip) })
+	}
+}
+
+// down ends the server in some way, and keeps it down until up is called.
+func (m *machine) down(end func()) (up func()) {
+	m.held++
+	end()
+	return func() {
+		m.held--
+		m.start()
+	}
+}
+
+// midWrite calls f in the middle of the server's work on the disk, if there is any soon.
+func (m *machine) midWrite(f func()) {
+	done := false
+	once := func() {
+		if !done {
+			m.trap, done = nil, true
+			f()
+		}
+	}
+	m.trap = once
+	for i := 0; i < 100 && !done; i++ {
+		sleep(20 * time.Millisecond)
+	}
+	once()
+}

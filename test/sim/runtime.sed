@@ -1,0 +1,21 @@
+# What makes a testing/synctest bubble on one processor deterministic. No rule adds a line: positions are part of the runtime's interface.
+
+# Goroutines run in the order in which they became ready, each until it blocks.
+s/^const haveSysmon = .*/const haveSysmon = false/
+s/pp.schedtick%61 == 0/false/
+
+# Hash keys are fixed. In a bubble, random numbers (math/rand, map order) follow from its time and from how many were drawn at that time.
+s/globalRand.state.Init(\*seed)/globalRand.state.Init([32]byte{})/
+s/^var globalRand struct {/& now int64; drawn uint64/
+s/^func rand() uint64 {/& if b, r := getg().bubble, \&globalRand; b != nil { if r.now != b.now { r.now, r.drawn = b.now, uint64(b.now)*0x9e3779b97f4a7c15 }; r.drawn += 0xa0761d6478bd642f; hi, lo := bits.Mul64(r.drawn, r.drawn^0xe7037ed1a0b428db); return hi ^ lo }/
+
+# So do the choice of a select, and the order of timers that are due together.
+s/j := cheaprandn(uint32(norder + 1))/j := randn(uint32(norder + 1))/
+s/t.rand = cheaprand()/t.rand = rand32()/
+
+# A mutex does not read the real clock, and time passes while it is waited for: its holder may be waiting for a slow disk.
+/^func internal_sync_nanotime/,/^}/s/return nanotime()/return 1/
+s/^var isIdleInSynctest = .*{/& waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,/
+
+# Outside the bubble the date is fixed: packages note it when they are initialized.
+/^func time_runtimeNow/,/^}/s/return time_now()/return 946684799, 0, nanotime()/

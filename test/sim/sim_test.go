@@ -1,0 +1,132 @@
+// Package sim runs whole clusters on a simulated network, disk and clock. Start it with test/sim/run; see README.md.
+package sim
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed")
+	seconds   = flag.Int("seconds", 1, "play further seeds until so much time is simulated")
+	repeats   = flag.Int("repeat", 1, "how many of the seeds are played twice, and compared")
+	logs      = flag.String("logs", "", "a folder for the log of each seed")
+	child     = flag.Bool("child", false, "play one seed in this process (internal)")
+)
+
+func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
+	enter(t, (*world).play)
+	total, seed, repeated := result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}}, *firstSeed, 0
+	var ahead []func() result // runs that have begun, from seed on
+	for ; total.Seconds < *seconds; seed++ {
+		for len(ahead) == 0 || seed > *firstSeed && len(ahead) < runtime.NumCPU() {
+			ahead = append(ahead, spawn(t, seed+uint64(len(ahead))))
+		}
+		var again func() result
+		if repeated < *repeats {
+			again = spawn(t, seed)
+			repeated++
+		}
+		r := ahead[0]()
+		ahead = ahead[1:]
+		t.Logf("seed %d: %d s, digest %08x", seed, r.Seconds, r.Digest)
+		if n := len(r.Violations); n > 0 {
+			t.Errorf("%d violations; repeat with: test/sim/run -seed %d -logs /tmp\n%s", n, seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
+		}
+		if again != nil && again().Digest != r.Digest {
+			t.Errorf("seed %d does not repeat its run", seed)
+		}
+		total.add(r)
+	}
+	t.Logf("seeds %d to %d (%d played twice): %d simulated seconds, %d violations\nfaults: %s\neffects: %s\nchecked: %s",
+		*firstSeed, seed-1, repeated, total.Seconds, len(total.Violations), list(total.Faults), list(total.Effects), list(total.Checked))
+	require.Len(t, total.Faults, len(faults))
+	require.Subset(t, slices.Collect(maps.Keys(total.Checked)), promises)
+}
+
+// promises are the kinds of acknowledgements that the checker knows.
+var promises = []string{"message", "deduplicated message", "offset", "timer", "transaction", "topic"}
+
+func TestTheCheckerFindsAPlantedLoss(t *testing.T) {
+	enter(t, (*world).playLoss)
+	found := strings.Join(spawn(t, 1)().Violations, "\n")
+	for _, kind := range promises {
+		require.Regexp(t, "(?m)^"+kind+": .* is lost", found)
+	}
+}
+
+// enter plays a story and exits, if this process was spawned for that.
+func enter(t *testing.T, story func(*world)) {
+	if os.Getenv("METAQ_SIM_RUNTIME") == "" {
+		t.Skip("needs the deterministic runtime of test/sim/run")
+	}
+	if !*child {
+		return
+	}
+	cryptotest.SetGlobalRandom(t, *firstSeed)
+	runtime.GC() // starts the collector's goroutines
+	synctest.Test(t, func(*testing.T) {
+		w := newWorld(*firstSeed)
+		story(w)
+		w.finish()
+	})
+}
+
+// spawn plays the test's story in a new process, so that no run depends on an earlier one.
+func spawn(t *testing.T, seed uint64) (wait func() result) {
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$", "-child", fmt.Sprint("-seed=", seed))
+	cmd.Env = []string{"METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC"}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
+	log := must(os.CreateTemp(t.TempDir(), "log"))
+	defer log.Close()
+	cmd.Stdout, cmd.Stderr = log, log
+	require.NoError(t, cmd.Start())
+	t.Cleanup(func() { cancel(); cmd.Process.Kill(); cmd.Wait() })
+	return func() (r result) {
+		err := cmd.Wait()
+		out := bytes.TrimSpace(must(os.ReadFile(log.Name())))
+		if *logs != "" {
+			require.NoError(t, os.WriteFile(fmt.Sprintf("%s/%s-%d.log", *logs, t.Name(), seed), out, 0o600))
+		}
+		if err != nil {
+			at := max(0, bytes.Index(out, []byte("\ngoroutine "))-500)
+			return result{Seconds: 300, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // about a run's length, so that the test ends
+		}
+		require.NoError(t, json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &r))
+		return r
+	}
+}
+
+func (r *result) add(o result) {
+	r.Seconds, r.Violations = r.Seconds+o.Seconds, append(r.Violations, o.Violations...)
+	for _, pair := range [][2]map[string]int{{r.Faults, o.Faults}, {r.Effects, o.Effects}, {r.Checked, o.Checked}} {
+		for name, n := range pair[1] {
+			pair[0][name] += n
+		}
+	}
+}
+
+func list(counts map[string]int) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(counts)) {
+		parts = append(parts, fmt.Sprint(name, " ", counts[name]))
+	}
+	return strings.Join(parts, ", ")
+}

@@ -1,0 +1,215 @@
+package sim
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/cluster"
+)
+
+// patience is how long a cluster may take to recover.
+const patience = 4 * time.Minute
+
+// result is what a run reports.
+type result struct {
+	Seconds    int
+	Digest     uint32 // of every byte on the network, with its time
+	Faults     map[string]int
+	Effects    map[string]int // that they had
+	Checked    map[string]int // acknowledgements
+	Violations []string
+}
+
+// world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
+type world struct {
+	result
+	rng      *rand.Rand
+	began    time.Time
+	digest   hash.Hash32
+	settings map[string]string
+	syncTime time.Duration
+
+	machines  map[netip.Addr]*machine
+	links     map[[2]netip.Addr]*link
+	nodes     []*machine // the members
+	outside   *process   // of the clients and the operator
+	mustServe bool       // during the current fault
+
+	shards  []string
+	served  map[string]time.Time // when each has last acknowledged a send
+	ledger  ledger
+	writers sync.WaitGroup
+	quiet   bool // clients write no more
+}
+
+func newWorld(seed uint64) *world {
+	w := &world{
+		result: result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}},
+		rng:    rand.New(rand.NewPCG(seed, 0)), began: time.Now(), digest: crc32.NewIEEE(),
+		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
+	}
+	w.syncTime = pick(w, 500*time.Microsecond, 5*time.Millisecond, 30*time.Millisecond)
+	w.settings = map[string]string{
+		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
+		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "checkpoint-interval": pick(w, "10s", "1m"),
+		"disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
+	}
+	w.logf("seed %d: syncs take %s, %v", seed, w.syncTime, w.settings)
+	w.outside = &process{machine: w.newMachine()}
+	w.outside.running = w.outside
+	w.nodes = []*machine{w.newMachine(), w.newMachine(), w.newMachine()}
+	go collectGarbage()
+	for _, m := range w.nodes {
+		time.AfterFunc(w.between(0, time.Second), m.start)
+	}
+	w.await(patience, w.healthy)
+	w.startLoad()
+	return w
+}
+
+// collectGarbage does so while all else waits. Left to itself, the collector would reorder goroutines.
+func collectGarbage() {
+	for range time.Tick(20 * time.Second) {
+		synctest.Wait()
+		runtime.GC()
+	}
+}
+
+// play has an episode for each kind of fault. Then it audits the cluster without each node in turn, so that other replicas have to answer.
+func (w *world) play() {
+	for _, i := range w.rng.Perm(len(faults)) {
+		w.episode(faults[i])
+		w.stopIfViolated()
+	}
+	w.stopLoad()
+	for _, m := range w.nodes {
+		up := m.down(m.terminate)
+		w.audit()
+		w.stopIfViolated()
+		up()
+		w.await(patience, w.healthy)
+	}
+}
+
+// playLoss takes all disks back by half a minute, which no cluster survives.
+func (w *world) playLoss() {
+	sleep(5 * time.Second)
+	var old []*vfs.MemFS
+	for _, m := range w.nodes {
+		old = append(old, afterCrash(m.files))
+	}
+	sleep(30 * time.Second)
+	w.stopLoad()
+	for i, m := range w.nodes {
+		m.kill(old[i])
+		m.start()
+	}
+	w.await(patience, w.healthy)
+	w.audit()
+}
+
+func (w *world) async() bool { return w.settings["durability"] == "async" }
+
+func (w *world) operator(m *machine) cluster.Operator {
+	return cluster.Operator{Address: m.String(), Secret: secret, Dial: w.outside.dial}
+}
+
+func (w *world) healthy() error { return w.consistsOf(w.nodes) }
+
+// consistsOf is nil if the cluster has a leader, and just these nodes, which all vote.
+func (w *world) consistsOf(nodes []*machine) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	s, err := w.operator(pick(w, nodes...)).Status(ctx)
+	if err != nil {
+		return err
+	}
+	unready := func(n cluster.NodeStatus) bool { return !n.Up || n.CatchingUp || n.Role == "learner" }
+	ok := s.Leader != "" && len(s.Nodes) == len(nodes) && !slices.ContainsFunc(s.Nodes, unready)
+	return unless(ok, "the cluster of %v has not recovered: %+v", nodes, s)
+}
+
+// awaitService returns when each shard has acknowledged another send.
+func (w *world) awaitService(limit time.Duration) {
+	since := time.Now()
+	for _, shard := range w.shards {
+		w.await(limit, func() error { return unless(w.served[shard].After(since), "%s acknowledges no send", shard) })
+	}
+}
+
+// await tries something until it succeeds. If that takes too long, the run ends.
+func (w *world) await(limit time.Duration, try func() error) {
+	end := time.Now().Add(limit)
+	for err := try(); err != nil; err = try() {
+		if passed(end) {
+			w.violate("liveness", "after %s: %v", limit, err)
+			w.finish()
+		}
+		sleep(time.Second)
+	}
+}
+
+func (w *world) violate(kind, format string, args ...any) {
+	text := kind + ": " + fmt.Sprintf(format, args...)
+	w.Violations = append(w.Violations, text)
+	w.logf("VIOLATION %s", text)
+}
+
+func (w *world) stopIfViolated() {
+	if len(w.Violations) > 0 {
+		w.finish()
+	}
+}
+
+// finish prints the result as the last line, and ends the process.
+func (w *world) finish() {
+	w.Seconds, w.Digest = int(time.Since(w.began).Seconds()), w.digest.Sum32()
+	check(json.NewEncoder(os.Stdout).Encode(w.result))
+	os.Exit(0)
+}
+
+func (w *world) logf(format string, args ...any) {
+	fmt.Fprintf(os.Stdout, "%9.4f %s\n", time.Since(w.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+func (w *world) oneIn(n int) bool { return w.rng.IntN(n) == 0 }
+
+func (w *world) between(least, most time.Duration) time.Duration {
+	return least + time.Duration(w.rng.Int64N(int64(most-least)))
+}
+
+func pick[T any](w *world, from ...T) T { return from[w.rng.IntN(len(from))] }
+
+func sleep(d time.Duration) { <-time.After(d) }
+
+func unless(ok bool, format string, args ...any) error {
+	if ok {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+// check and must are for errors that no fault explains.
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](v T, err error) T {
+	check(err)
+	return v
+}
