@@ -1,15 +1,11 @@
 package commitlog
 
-import (
-	"sort"
-
-	"github.com/metaqio/metaq/message"
-)
+import "github.com/metaqio/metaq/message"
 
 // maxSpan is how far apart ranges may lie for the page cache to be asked about all of them at once.
 const maxSpan = 4 << 20
 
-// Gather appends n ranges of the log, in ascending order of position, as far as they are in memory: in the ring, or in the page cache. It is false,
+// Gather appends n ranges of the log, fastest in ascending order, as far as they are in memory: in the ring, or in the page cache. It is false,
 // and dst is as it was, when any of them would need the disk or is damaged. It asks the page cache once for neighbours, not once for each. Any goroutine.
 func (l *Log) Gather(dst []byte, n int, at func(i int) (message.Position, int)) ([]byte, bool) {
 	start := len(dst)
@@ -34,7 +30,7 @@ func (l *Log) Gather(dst []byte, n int, at func(i int) (message.Position, int)) 
 	return dst, true
 }
 
-// gatherSegment appends ranges from i on that lie in one segment, and returns the number of the first that does not.
+// gatherSegment appends ranges from i on that ascend in one segment, and returns the number of the first that does not.
 func (l *Log) gatherSegment(dst []byte, i, n int, at func(i int) (message.Position, int)) (out []byte, next int, ok bool) {
 	first, size := at(i)
 	if l.readable(first, size) != nil {
@@ -53,10 +49,14 @@ func (l *Log) gatherSegment(dst []byte, i, n int, at func(i int) (message.Positi
 	if first+message.Position(size) > limit {
 		return dst, i, false
 	}
-	next = i + 1 + sort.Search(n-i-1, func(k int) bool {
-		pos, size := at(i + 1 + k)
-		return pos+message.Position(size) > min(limit, first+maxSpan)
-	})
+	next, limit = i+1, min(limit, first+maxSpan)
+	for end := first + message.Position(size); next < n; next++ {
+		pos, size := at(next)
+		if pos < end || pos+message.Position(size) > limit {
+			break
+		}
+		end = pos + message.Position(size)
+	}
 	inFile := func(i int) (off int64, size int) {
 		pos, size := at(i)
 		return int64(pos - s.start), size

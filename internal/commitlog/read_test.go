@@ -266,6 +266,16 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 		got, ok := l.Gather([]byte("before"), len(parts), at)
 		require.True(t, ok)
 		require.Equal(t, append([]byte("before"), want...), got, "real disk %v", real)
+		rand.New(rand.NewPCG(1, 1)).Shuffle(len(parts), func(i, k int) { parts[i], parts[k] = parts[k], parts[i] }) // as timers come due
+		want = nil
+		for _, p := range parts {
+			var err error
+			want, err = l.Read(want, p.pos, p.size)
+			require.NoError(t, err)
+		}
+		got, ok = l.Gather(nil, len(parts), at)
+		require.True(t, ok)
+		require.Equal(t, want, got, "in any order")
 		parts = append(parts, part{l.Tail() - 10, 20})
 		got, ok = l.Gather([]byte("before"), len(parts), at)
 		require.False(t, ok, "behind the tail")

@@ -162,7 +162,7 @@ func (r *ring) copyRanges(dst []byte, i, n int, at func(i int) (message.Position
 	k, end := 0, message.Position(-1)
 	for most := min(n, i+len(some)); i < most && k < len(some)-1; i++ {
 		pos, size := at(i)
-		if !r.holds(pos, size) {
+		if pos < first || !r.holds(pos, size) { // the pin protects nothing older
 			break
 		}
 		neighbour := pos == end && r.mapped // as the messages of a batch are: one copy takes them all
