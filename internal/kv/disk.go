@@ -131,6 +131,10 @@ func (f *diskFile) synced(err error) error {
 	}
 	if err != nil {
 		f.state.broken.CompareAndSwap(nil, &err)
+		if f.name == f.state.dir && f.state.open.Load() { // the engine's background may answer that with a panic
+			f.state.abandon(f.named("sync", err))
+			f.state.admit()
+		}
 	}
 	return f.named("sync", err)
 }

@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -183,5 +184,34 @@ func TestOpenOnABadDiskFails(t *testing.T) {
 		disk.fail(err)
 		_, e := Open(fs, "views", nil)
 		require.ErrorIs(t, e, err)
+	}
+}
+
+func TestAnySyncOfTheFolderMayFail(t *testing.T) {
+	for n, told := int64(1), 0; ; n++ {
+		var syncs atomic.Int64
+		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSync && op.Path == "views" && syncs.Add(1) == n {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		var err error
+		for i := 1; i <= 2 && err == nil; i++ { // the first checkpoint after a restart begins a new list of files
+			var s *Store
+			if s, err = Open(disk, "views", nil); err == nil {
+				put(t, s, i)
+				err = errors.Join(s.Flush(), s.Close())
+			}
+		}
+		if syncs.Load() < n {
+			require.NoError(t, err)
+			require.Greater(t, told, 4)
+			return
+		}
+		if err != nil { // nobody waits for a compaction
+			require.ErrorIs(t, err, syscall.EIO, "sync %d", n)
+			told++
+		}
 	}
 }

@@ -47,6 +47,9 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 	defer func() {
 		if p := recover(); p != nil { // the engine's way to say that it cannot go on
 			fatal, ok := p.(fatalError)
+			if cause, _ := p.(error); state.broken.Load() != nil && errors.Is(cause, *state.broken.Load()) {
+				fatal, ok = "sync folder", true
+			}
 			if !ok {
 				panic(p)
 			}
