@@ -79,6 +79,7 @@ func enter(t *testing.T, story func(*world)) {
 	if !*child {
 		return
 	}
+	check(syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: 4 << 30, Max: 4 << 30})) // a loop that never blocks is never collected
 	cryptotest.SetGlobalRandom(t, *firstSeed)
 	runtime.GC() // starts the collector's goroutines
 	synctest.Test(t, func(*testing.T) {
