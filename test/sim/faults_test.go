@@ -39,6 +39,7 @@ var faults = []fault{
 	{"full disk", kills, func(w *world, m *machine) { w.hold(&m.full) }},
 	{"failing disk", kills | forgets, func(w *world, m *machine) { w.hold(&m.failing) }},
 	{"moved lead", 0, (*world).moveLead},
+	{"rebalancing", operation, (*world).rebalance},
 	{"rolling restart", operation, (*world).roll},
 	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
 	{"added node", operation, (*world).add},
@@ -152,8 +153,23 @@ func (w *world) stepClock(m *machine) {
 func (w *world) moveLead(m *machine) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	outcome, err := w.operator(pick(w, w.nodes...)).MoveLeader(ctx, m.String(), false)
+	o := w.operator(pick(w, w.nodes...))
+	o.Shard = pick(w, w.shards...)
+	outcome, err := o.MoveLeader(ctx, m.String(), false)
 	w.logf("move-leader: %q, %v", outcome, err)
+}
+
+// rebalance spreads the shards. A cluster that has only one may get a second.
+func (w *world) rebalance(*machine) {
+	w.wanted = max(w.wanted, pick(w, 1, 2))
+	w.await(patience, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+		defer cancel()
+		outcome, err := w.operator(pick(w, w.nodes...)).Rebalance(ctx, w.wanted, false)
+		w.logf("rebalance: %q, %v", outcome, err)
+		return err
+	})
+	w.loadShards()
 }
 
 func (w *world) roll(*machine) {

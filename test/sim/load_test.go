@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,12 +15,29 @@ import (
 
 const mainTopic, dedupTopic, producers = "main", "dedup", "producers"
 
-// startLoad starts the clients of every shard that the routes name.
 func (w *world) startLoad() {
 	w.await(patience, func() error { return w.createTopic(dedupTopic, "+dedup=unique-key,+dedup.window.count=4096") })
 	w.await(patience, func() error { return w.createTopic(mainTopic, "") })
-	w.shards = slices.Sorted(maps.Keys(must(w.route(mainTopic))))
-	for i, shard := range w.shards {
+	w.loadShards()
+	q, c := w.newQueue(w.shards[0], dedupTopic, 0), &client{w: w, shard: w.shards[0]}
+	w.repeat(3*time.Second, func() { c.sendTwice(q) })
+	w.repeat(10*time.Second, func() {
+		if name := fmt.Sprint("topic-", time.Since(w.began).Milliseconds()); w.createTopic(name, "") == nil {
+			w.ledger.topics = append(w.ledger.topics, name)
+			w.Checked["topic"]++
+		}
+	})
+}
+
+// loadShards starts clients for the shards that have none yet.
+func (w *world) loadShards() {
+	var route map[string]string
+	w.await(patience, func() (err error) {
+		route, err = w.route(mainTopic)
+		return cmp.Or(err, unless(len(route) == w.wanted, "the route is %v", route))
+	})
+	for _, shard := range slices.Sorted(maps.Keys(route))[len(w.shards):] {
+		w.shards = append(w.shards, shard)
 		plain, later := w.newQueue(shard, mainTopic, 0), w.newQueue(shard, mainTopic, 1)
 		sender, timer, producer := &client{w: w, shard: shard}, &client{w: w, shard: shard}, &client{w: w, shard: shard, onCheck: w.answerCheck}
 		w.repeat(time.Second, func() { sender.sendBurst(plain) })
@@ -30,17 +48,7 @@ func (w *world) startLoad() {
 				producer.connect()
 			}
 		}()
-		if i == 0 {
-			q, c := w.newQueue(shard, dedupTopic, 0), &client{w: w, shard: shard}
-			w.repeat(3*time.Second, func() { c.sendTwice(q) })
-		}
 	}
-	w.repeat(10*time.Second, func() {
-		if name := fmt.Sprint("topic-", time.Since(w.began).Milliseconds()); w.createTopic(name, "") == nil {
-			w.ledger.topics = append(w.ledger.topics, name)
-			w.Checked["topic"]++
-		}
-	})
 }
 
 // stopLoad ends the writing, and gives timers and open transactions their time.

@@ -48,7 +48,8 @@ type world struct {
 	outside   *process   // of the clients and the operator
 	mustServe bool       // during the current fault
 
-	shards  []string
+	wanted  int                  // shards
+	shards  []string             // that have clients
 	served  map[string]time.Time // when each has last acknowledged a send
 	ledger  ledger
 	writers sync.WaitGroup
@@ -62,10 +63,11 @@ func newWorld(seed uint64) *world {
 		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
 	}
 	w.syncTime = pick(w, 500*time.Microsecond, 5*time.Millisecond, 30*time.Millisecond)
+	w.wanted = []int{3, 3, 1, 1}[seed%4]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
 		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "checkpoint-interval": pick(w, "10s", "1m"),
-		"disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
+		"shards": fmt.Sprint(w.wanted), "disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 	}
 	w.logf("seed %d: syncs take %s, %v", seed, w.syncTime, w.settings)
 	w.outside = &process{machine: w.newMachine()}
@@ -129,7 +131,7 @@ func (w *world) operator(m *machine) cluster.Operator {
 
 func (w *world) healthy() error { return w.consistsOf(w.nodes) }
 
-// consistsOf is nil if the cluster has a leader, and just these nodes, which all vote.
+// consistsOf is nil if the cluster has just these nodes, and each shard its leader and all its voters.
 func (w *world) consistsOf(nodes []*machine) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -137,9 +139,12 @@ func (w *world) consistsOf(nodes []*machine) error {
 	if err != nil {
 		return err
 	}
-	unready := func(n cluster.NodeStatus) bool { return !n.Up || n.CatchingUp || n.Role == "learner" }
-	ok := s.Leader != "" && len(s.Nodes) == len(nodes) && !slices.ContainsFunc(s.Nodes, unready)
-	return unless(ok, "the cluster of %v has not recovered: %+v", nodes, s)
+	for _, shard := range s.Shards {
+		if shard.Leader == "" || shard.Waiting != "" || len(shard.Nodes) < 3 || slices.ContainsFunc(shard.Nodes, func(n cluster.NodeStatus) bool { return !n.InSync() }) {
+			return fmt.Errorf("a shard has not recovered: %+v", shard)
+		}
+	}
+	return unless(len(s.Nodes) == len(nodes) && len(s.Shards) >= w.wanted, "the cluster is not %v with %d shards: %+v", nodes, w.wanted, s)
 }
 
 // awaitService returns when each shard has acknowledged another send.
