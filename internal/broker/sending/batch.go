@@ -42,7 +42,7 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 		}
 		return Ticket{}, err
 	}
-	return Ticket{first: msgs, count: len(b.Msgs) - msgs, queue: queueID, to: d}, nil
+	return Ticket{extent: extent{first: int32(msgs), count: uint16(len(b.Msgs) - msgs)}, queue: queueID, to: d}, nil
 }
 
 func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *queue.Queue) error {

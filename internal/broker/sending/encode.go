@@ -9,11 +9,12 @@ import (
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/dedup"
 	"github.com/metaqio/metaq/internal/view/key"
+	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
 // add encodes one message into the batch; it may be ErrNoRoom.
-func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, park parking) (Ticket, error) {
+func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, park *parking) (Ticket, error) {
 	var rec message.Record // a literal would be built elsewhere and copied
 	rec.Topic, rec.Body, rec.QueueID, rec.Flag, rec.SysFlag = d.name, r.Body, queueID, r.Flag, p.sysFlag(r, d)
 	rec.BornTime, rec.ReconsumeTimes, rec.PreparedOffset = r.BornTime, r.Reconsumed, int64(r.Prepared)
@@ -27,14 +28,12 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	if int(rec.QueueID) >= len(target.queues.Queues) {
 		return Ticket{}, refusal.New(refusal.InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", rec.QueueID, target.name, len(target.queues.Queues))
 	}
-	lights, err := p.lightsOf(&r.Properties, info, d, r.internal)
-	if err == nil && r.internal {
-		err = p.checkCopy(r)
-	} else if err == nil && !r.isCopy(d) {
-		err = checkProperties(r.Properties, info, len(lights))
-	}
-	if err != nil {
-		return Ticket{}, err
+	var lights []*queue.Queue
+	var err error
+	if r.internal || info.half || info.lightsLen > 0 || len(r.Properties) > maxSentProperties { // most have nothing to check
+		if lights, err = p.checkRoom(r, d, info); err != nil {
+			return Ticket{}, err
+		}
 	}
 	b := p.tx.Batch
 	start := len(b.Records)
@@ -72,11 +71,22 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		traits := dedup.Traits{Parked: park.on(), Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
 		p.once(d, dst, unique, target.keys.Bare(b.Keys[keys].Hash), props, traits, r.Arrived)
 	}
-	sent := Ticket{first: len(b.Msgs) - 1, count: 1, queue: queueID, keyAt: int32(keyAt), keyLen: int32(keyLen), to: d}
+	sent := Ticket{extent: extent{first: int32(len(b.Msgs) - 1), count: 1, keyAt: int32(keyAt), keyLen: uint16(keyLen)}, queue: queueID, to: d}
 	if info.delay == 0 { // levels are not recalled, and half messages are due at no time
 		sent.due = park.due
 	}
 	return sent, nil
+}
+
+// checkRoom refuses a message that would become too large, and finds the light queues that it names.
+func (p *Pass) checkRoom(r *Request, d *destination, info *scanned) ([]*queue.Queue, error) {
+	lights, err := p.lightsOf(&r.Properties, info, d, r.internal)
+	if err == nil && r.internal {
+		err = p.checkCopy(r)
+	} else if err == nil && !r.isCopy(d) {
+		err = checkProperties(r.Properties, info, len(lights))
+	}
+	return lights, err
 }
 
 // addMsg describes the last record of a batch, which begins at start.

@@ -46,7 +46,7 @@ func (p *Pass) sendTimed(r *Request, d *destination, queueID int32, info *scanne
 	if n := p.timers.Len(); park.on() && n >= p.tx.Config.MaxTimers && !r.internal && r.Reconsumed == 0 { // retries are no new messages
 		return Ticket{}, refusal.New(refusal.Busy, "[OVERLOAD]system busy: %d messages wait for their time, the limit is %d (max-timers)", n, p.tx.Config.MaxTimers)
 	}
-	return p.add(r, d, queueID, info, park)
+	return p.add(r, d, queueID, info, &park)
 }
 
 // parkingOf decides when and where: a delay level beats the timer properties, and

@@ -9,13 +9,19 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Ticket says where the messages of a request are in a batch.
+// Ticket says where the messages of a request are in a batch. With at most four fields and 32 bytes, the compiler keeps it in registers.
 type Ticket struct {
-	first, count  int   // of Batch.Msgs
-	queue         int32 // that the client is told
-	keyAt, keyLen int32 // of the unique key in Batch.Records; a request with several messages has none there
-	due           int64 // ms, of a message that can be recalled; 0: it cannot
-	to            *destination
+	extent
+	queue int32 // that the client is told
+	due   int64 // ms, of a message that can be recalled; 0: it cannot
+	to    *destination
+}
+
+// extent is a request's part of a batch. message.MaxBatch and message.MaxProperties fit into its lengths.
+type extent struct {
+	first         int32 // of Batch.Msgs
+	keyAt         int32 // of the unique key in Batch.Records; a request with several messages has none there
+	count, keyLen uint16
 }
 
 // Sent says where the messages of a request are stored. Of a duplicate it tells where the original is.
@@ -44,13 +50,13 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	if first.Gone {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
 	}
-	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, batch.Records[t.keyAt:t.keyAt+t.keyLen]
+	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, batch.Records[t.keyAt:t.keyAt+int32(t.keyLen)]
 	sent.Positions, sent.Handle = sent.Positions[:0], sent.Handle[:0]
-	for i := range t.count {
-		sent.Positions = append(sent.Positions, batch.Position(t.first+i))
+	for i := range int(t.count) {
+		sent.Positions = append(sent.Positions, batch.Position(int(t.first)+i))
 	}
 	parked := sent.Positions[0]
-	if d, ok := batch.Omitted(t.first); ok {
+	if d, ok := batch.Omitted(int(t.first)); ok {
 		sent.Queue, parked = d.Queue, -1 // the original may be due at another time
 	}
 	if t.due != 0 {

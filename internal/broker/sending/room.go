@@ -73,7 +73,7 @@ func (p *Pass) checkCopy(r *Request) error {
 }
 
 // addLean is add for a message whose properties are too full, without the informative ones; it may be ErrNoRoom.
-func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned, park parking) (Ticket, error) {
+func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned, park *parking) (Ticket, error) {
 	if r.lean {
 		return Ticket{}, ErrNoRoom
 	}

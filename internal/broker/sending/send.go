@@ -117,7 +117,7 @@ func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error
 	if info.timed() && r.dead == "" && !r.Arrived {
 		return p.sendTimed(r, d, queueID, &info)
 	}
-	return p.add(r, d, queueID, &info, parking{})
+	return p.add(r, d, queueID, &info, &parking{})
 }
 
 // checkFlags refuses messages that say they are half or rolled back and have
