@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/approvalcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -33,9 +35,15 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		&cobra.Group{ID: cli.GroupCheck, Title: "Look and check:"},
 	)
 	root.AddCommand(
+		accesscmd.New(),
+		approvalcmd.NewApplication(),
+		approvalcmd.NewApply(),
+		approvalcmd.NewApprove(),
+		accesscmd.NewAudit(),
 		newBench(),
 		clustercmd.New(),
 		newDoctor(),
+		approvalcmd.NewEnvironment(),
 		newGroup(),
 		newLog(),
 		newMessage(),

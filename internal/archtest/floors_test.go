@@ -75,6 +75,7 @@ var floors = []room{
 	{path: "internal/broker/match", floor: 5, step: 3, onlyBy: "internal/broker"},
 	{path: "internal/broker/search", floor: 5, step: 3},
 	{path: "internal/broker/store/storetest", floor: 5, step: 3, onlyBy: "nobody"}, // tests only
+	{path: "internal/broker/audit", floor: 5, step: 4},
 	{path: "internal/broker/sending", floor: 5, step: 4},
 	{path: "internal/broker/pulling", floor: 5, step: 4},
 	{path: "internal/broker/retention", floor: 5, step: 4, onlyBy: "internal/broker"},
@@ -86,6 +87,8 @@ var floors = []room{
 	{path: "internal/broker/popping", floor: 5, step: 6},
 	{path: "internal/broker/admin", floor: 5, step: 7},
 	{path: "internal/broker", floor: 5, step: 8},
+	{path: "internal/access", floor: 5, step: 9},
+	{path: "internal/approval", floor: 5, step: 10},
 
 	{path: "client/outbox/*", floor: 6},
 	{path: "client/dedup/*", floor: 6},

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
@@ -96,6 +97,7 @@ type Broker struct {
 	Stats    *metrics.Stats
 	Sampler  *sampling.Sampler
 	Records  *records.Store
+	Audit    *audit.Trail
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -180,6 +182,7 @@ func (b *Broker) assemble(o *Options) {
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
 	b.Records = records.New(st)
+	b.Audit = audit.New(st, b.Records)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
@@ -193,7 +196,7 @@ func (b *Broker) assemble(o *Options) {
 	b.Sampler = sampling.New(sampling.Sources{Store: st, Clients: b.Clients, Meters: m, Pulling: b.pulling, Pops: b.pops, Scheduled: b.scheduled})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping,
-		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows,
+		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows, Audit: b.Audit,
 	}
 }
 

@@ -40,7 +40,7 @@ func (l *Loop) Heartbeat(c *Caller, h *clients.Heartbeat, conn Conn) Rest {
 // mayNotBe says whether a group was refused for what it is, so that trying again would be of no use.
 func mayNotBe(err error) bool {
 	reason := refusal.Of(err).Reason
-	return reason == refusal.GroupNotFound || reason == refusal.InvalidParameter
+	return reason == refusal.GroupNotFound || reason == refusal.InvalidParameter || reason == refusal.NoPermission
 }
 
 // Unregister takes a client out of a group of producers and one of consumers ("": none), and gives its queue locks back, also over a new connection.

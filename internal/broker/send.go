@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"bytes"
 	"context"
 	"errors"
 
@@ -64,7 +63,7 @@ func (b *Broker) answerSend(to Reply, sent *sending.Sent, err error) {
 
 // SendReply gives a reply to the client that has asked for it: see [replies.Service.Reply].
 func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
-	b, own := l.b, &replies.Request{Request: *r.Clone(), Producer: bytes.Clone(r.Producer), UnitMode: r.UnitMode}
+	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
 	own.BornHost, own.StoreHost = c.Addr, c.Host
 	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.DefaultTopic) + len(r.Producer)
 	err := b.callbacks.Go(b.Config(), size, l.detach(to, func(ctx context.Context, to Reply) error {
@@ -92,6 +91,10 @@ func (l *Loop) End(c *Caller, r *transactions.EndRequest, to Reply) {
 		return
 	}
 	r.Actor = c.Actor()
+	if (r.Answer || c.Role != "") && l.byHand(c) {
+		l.endByHand(c, *r, to)
+		return
+	}
 	f := l.cur
 	messages, size := len(f.batch.Msgs), len(f.batch.Records)
 	switch put, err := l.pass.txn.End(r); {
@@ -109,8 +112,9 @@ func (l *Loop) End(c *Caller, r *transactions.EndRequest, to Reply) {
 
 // Recall ends the wait of a timed message, so that nobody gets it. The reason IllegalOperation says that it is too late, or that the handle is wrong.
 func (l *Loop) Recall(c *Caller, r timers.RecallRequest, to Reply) {
+	byHand := l.byHand(c)
 	l.Go(to, func(ctx context.Context, to Reply) error {
-		unique, err := l.b.delays.Recall(ctx, &r, c.Actor())
+		unique, err := l.b.recall(ctx, c, &r, byHand)
 		if err == nil && !to.OneWay {
 			to.Conn.Recalled(to, unique)
 		}

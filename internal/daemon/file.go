@@ -45,22 +45,27 @@ func (l *loader) file(path string) {
 	l.source(pairs, isNamesrv(path, list))
 }
 
-// readFile reads the pairs of a configuration file.
-func readFile(path string) ([]pair, error) {
+// readText reads a small text file however an editor has saved it.
+func readText(path string) (string, error) {
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, errors.New("there is no such configuration file")
+		return "", errors.New("there is no such configuration file")
 	case err != nil:
-		return nil, fmt.Errorf("read configuration: %w", err)
+		return "", fmt.Errorf("read configuration: %w", err)
 	case info.Size() > maxConfigBytes:
-		return nil, fmt.Errorf("has %d bytes, which no configuration file has", info.Size())
+		return "", fmt.Errorf("has %d bytes, which no configuration file has", info.Size())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("read configuration: %w", err)
+		return "", fmt.Errorf("read configuration: %w", err)
 	}
-	content, err := decodeText(b)
+	return decodeText(b)
+}
+
+// readFile reads the pairs of a configuration file.
+func readFile(path string) ([]pair, error) {
+	content, err := readText(path)
 	if err != nil {
 		return nil, err
 	}

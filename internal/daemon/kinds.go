@@ -170,6 +170,25 @@ func addresses(field func(*Settings) *[]string) binding {
 	}, func(list []string) string { return strings.Join(list, ";") })
 }
 
+// networks is a list of IP networks, in which an address stands for itself.
+func networks(field func(*Settings) *[]netip.Prefix) binding {
+	return bind("networks", field, func(v string) (list []netip.Prefix, err error) {
+		for _, part := range listItems(v) {
+			network, err := netip.ParsePrefix(part)
+			if a, notOne := netip.ParseAddr(part); notOne == nil {
+				network, err = a.Unmap().Prefix(a.Unmap().BitLen())
+			}
+			if err != nil {
+				return nil, fmt.Errorf("%q is neither an IP address nor a network like 10.1.0.0/16", part)
+			}
+			list = append(list, network.Masked())
+		}
+		return list, nil
+	}, func(list []netip.Prefix) string {
+		return strings.ReplaceAll(strings.Trim(fmt.Sprint(list), "[]"), " ", ",")
+	})
+}
+
 // listItems splits a list at commas, semicolons and white space.
 func listItems(v string) []string {
 	return strings.FieldsFunc(v, func(r rune) bool { return r == ';' || r == ',' || unicode.IsSpace(r) })

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"log/slog"
+	"net/netip"
 	"time"
 )
 
@@ -27,15 +28,16 @@ type Settings struct {
 	Shard     string
 
 	// Listeners. A port is 1 to 65535, 0 for any free one, or Off.
-	Bind           string // an IP address
-	AllowAnonymous bool
-	NameserverPort int
-	BrokerPort     int
-	VIPPort        int
-	GRPCPort       int
-	HTTPPort       int
-	Advertise      Advertise
-	Nameservers    []string // host:port of other name servers
+	Bind             string // an IP address
+	AllowAnonymous   bool
+	NameserverPort   int
+	BrokerPort       int
+	VIPPort          int
+	GRPCPort         int
+	HTTPPort         int
+	Advertise        Advertise
+	ClassicAdminFrom []netip.Prefix
+	Nameservers      []string // host:port of other name servers
 
 	// The cluster.
 	Join              []string // host:port of nodes; none: the server is alone
@@ -110,6 +112,7 @@ type Settings struct {
 	LogLevel       slog.Level
 	MetricsMaxLags int
 	HTTPHosts      string
+	MaxAuditEvents int
 	Profiling      bool
 
 	// Extra are RocketMQ's keys that have no row in Table: those of the name server, and deleteWhen.

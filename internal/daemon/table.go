@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"net/netip"
 	"time"
 
 	"github.com/metaqio/metaq/internal/placement"
@@ -51,7 +52,7 @@ var Table = []Setting{
 		binding: address(func(s *Settings) *string { return &s.Bind }),
 	}, {
 		Name: "allow-anonymous", Group: "Listeners", Default: "false",
-		Help:    "Allow binding to an address other than loopback. Anyone who can reach the ports can then send, consume and administer.",
+		Help:    "Allow binding to an address other than loopback. Anyone who can reach the ports can then send, consume and, until there are [users](access.md), administer.",
 		binding: toggle(func(s *Settings) *bool { return &s.AllowAnonymous }),
 	}, {
 		Name: "nameserver-port", Group: "Listeners", Default: "9876", Unit: portUnit, RocketMQ: []string{"listenPort (namesrv.conf)"},
@@ -78,6 +79,10 @@ var Table = []Setting{
 		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +
 			"Rules for the listeners other than `broker` (nameserver, vip, grpc, http) are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
+	}, {
+		Name: "classic-admin-from", Group: "Listeners", Unit: "addresses or networks", Reloadable: true,
+		Help:    "Who may administer by the classic protocol once there are [users](access.md), besides loopback; for example `10.0.0.7,10.1.0.0/16`.",
+		binding: networks(func(s *Settings) *[]netip.Prefix { return &s.ClassicAdminFrom }),
 	}, {
 		Name: "nameservers", Group: "Listeners", Unit: "`host:port;…`", RocketMQ: []string{"namesrvAddr"},
 		Help:    "External name servers to register with, Apache's or MetaQ's.",
@@ -346,6 +351,10 @@ var Table = []Setting{
 		Name: "http-hosts", Group: "Operation", Reloadable: true,
 		Help:    "Names under which the HTTP API and the console answer while there are no users, separated by commas; `*` allows any. IP addresses, localhost and the server's own names always work.",
 		binding: optionalText(func(s *Settings) *string { return &s.HTTPHosts }),
+	}, {
+		Name: "max-audit-events", Group: "Operation", Default: "20000", Reloadable: true,
+		Help:    "How many changes each shard's [audit trail](access.md#audit-trail) keeps. They are held in memory too.",
+		binding: integer(func(s *Settings) *int { return &s.MaxAuditEvents }, 100, 1_000_000),
 	}, {
 		Name: "profiling", Group: "Operation", Default: "false", Reloadable: true,
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",

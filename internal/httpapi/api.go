@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/access"
+	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/manage"
 	"github.com/metaqio/metaq/internal/problem"
@@ -21,7 +23,9 @@ const (
 
 // Options are what the routes call.
 type Options struct {
-	Manage *manage.Service
+	Manage   *manage.Service
+	Access   *access.Service   // may be nil
+	Approval *approval.Service // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

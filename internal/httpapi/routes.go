@@ -12,6 +12,8 @@ func (a *API) register(r routes) {
 	a.deadLetterRoutes(r)
 	a.resendRoutes(r)
 	a.pendingRoutes(r)
+	a.accessRoutes(r)
+	a.approvalRoutes(r)
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
 }

@@ -98,6 +98,7 @@ type handler struct {
 	cold func(ctx context.Context, r *request) *protocol.Command
 	// reads says that cold may wait for the budget of reads.
 	reads bool
+	open  bool // clients need it: see clientCodes
 }
 
 // request is a cold request: a copy of what came, and whom to answer.

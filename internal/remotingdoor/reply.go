@@ -22,7 +22,7 @@ import (
 func replyMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r replies.Request
 	if w.decodeSend(&r.Request, conn, c) {
-		r.Producer, r.UnitMode = w.send.ProducerGroup, w.send.UnitMode
+		r.UnitMode = w.send.UnitMode
 		w.loop.SendReply(&conn.caller, &r, conn.reply(c, tagSend|tagReply))
 	}
 	return nil

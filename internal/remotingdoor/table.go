@@ -78,6 +78,7 @@ func (d *Door) handlers() map[int32]handler {
 	addPointless(t)
 	d.addNameServer(t)
 	d.share(t)
+	openToClients(t)
 	return t
 }
 
@@ -118,7 +119,7 @@ func (d *Door) addNameServer(t map[int32]handler) {
 	}
 	for _, code := range ns.Codes() {
 		if ns.Blocks(code) {
-			t[code] = handler{cold: func(_ context.Context, r *request) *protocol.Command { return ns.Serve(r.s, r.Command) }}
+			t[code] = handler{cold: changeNames}
 			continue
 		}
 		t[code] = handler{hot: func(_ *worker, conn *conn, c *protocol.Command) error {

@@ -59,6 +59,8 @@ func (w *worker) dispatch(conn *conn, c *protocol.Command) {
 	switch h, ok := w.d.table[c.Code]; {
 	case !ok:
 		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})
+	case !h.open && w.loop.AdmitAdministrator(&conn.caller) != nil:
+		conn.refuse(c, w.loop.AdmitAdministrator(&conn.caller))
 	case h.hot != nil:
 		if err := h.hot(w, conn, c); err != nil {
 			conn.refuse(c, err)

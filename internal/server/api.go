@@ -21,8 +21,10 @@ const httpStreams = "http"
 // openAPI makes the use cases and the HTTP API.
 func (n *Server) openAPI() {
 	n.openManage()
+	n.openPeople()
 	n.api = httpapi.New(httpapi.Options{
 		Manage: n.manage,
+		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: daemon.Throttle(n.log, refusedEvery),
 	})

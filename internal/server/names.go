@@ -33,7 +33,7 @@ func (n *Server) openNames(dir string) (err error) {
 	local := nameserver.Local{
 		Cluster: n.opts.Settings.Cluster, Name: n.opts.Settings.Shard, Topics: n.topics, Implicit: n.implicit,
 		Address:     func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) },
-		ToolAddress: func(c nameserver.Conn) string { return n.addresses.public(c.Local().Addr()) },
+		ToolAddress: func(c nameserver.Conn) string { return n.addresses.route(n.forTools(c.Local().Addr())) },
 	}
 	if n.cluster != nil {
 		local.Show = n.localShard(local.Name).Show

@@ -33,7 +33,7 @@ func (n *Server) addRoutes(shard string) {
 	l := n.localShard(shard)
 	l.Address = func(c nameserver.Conn) string { return endpoint(n.cluster.Endpoint(shard), c.Local().Addr()) }
 	l.ToolAddress = func(c nameserver.Conn) string {
-		return endpoint(n.cluster.Endpoint(shard), n.addresses.outside(c.Local().Addr()))
+		return endpoint(n.cluster.Endpoint(shard), n.forTools(c.Local().Addr()))
 	}
 	n.names.AddShard(l)
 }

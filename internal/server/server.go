@@ -14,6 +14,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/access"
+	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -74,6 +76,8 @@ type Server struct {
 	registrar *nameserver.Registrar // nil without other name servers
 	http      *httpdoor.Door
 	manage    *manage.Service
+	access    *access.Service
+	approval  *approval.Service
 	api       *httpapi.API
 
 	closers []func() error // of what is open, in the order in which it was opened
@@ -300,6 +304,7 @@ func (n *Server) run(ctx context.Context) error {
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
+	g.Add("expiry", n.approval.Run)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
@@ -336,6 +341,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.PopRetryPercent, c.PriorityRetryPercent = s.PopRetryPercent, s.PriorityRetryPercent
 	c.PriorityAscending, c.SeparateRetryQueues = s.PriorityAscending, s.SeparateRetryQueues
 	c.MaxPopped, c.MaxDedup, c.MaxLights = s.MaxPopped, s.MaxDedupMessages, s.MaxLightQueues
+	c.AdminNetworks, c.MaxAuditEvents = s.ClassicAdminFrom, s.MaxAuditEvents
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes

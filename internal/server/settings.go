@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -77,7 +78,7 @@ func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.
 	actor := by.Actor()
 	values, err := daemon.CheckLive(changes, n.settings().Settings)
 	if err == nil {
-		err = n.override(ctx, values, actor)
+		err = n.overrideFor(ctx, values, by)
 	}
 	if why, ok := errors.AsType[*refusal.Error](err); ok {
 		return why
@@ -96,7 +97,8 @@ func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.
 func (n *Server) setNames(values map[string]string, actor string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
-	return n.override(ctx, values, actor)
+	from, _ := netip.ParseAddrPort(actor) // the name server knows no more of it
+	return n.overrideFor(ctx, values, &broker.Caller{Protocol: "remoting", Addr: from})
 }
 
 // override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.

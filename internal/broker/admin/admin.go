@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/popping"
@@ -28,6 +29,7 @@ type Features struct {
 	Transactions *transactions.Service
 	Retention    *retention.Service
 	Retries      *retries.Service
+	Audit        *audit.Trail
 	Windows      *dedup.View
 }
 

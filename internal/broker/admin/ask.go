@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
@@ -69,6 +70,7 @@ func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id strin
 	if g, ok := a.f.Store.Group(group); ok {
 		m.GroupSysFlag = g.SysFlag
 	}
+	a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "consume directly", Kind: "group", Name: group, After: map[string]any{"client": clientID, "position": pos}})
 	told, err := c.Peer.ConsumeNow(ctx, m)
 	if err != nil {
 		return clients.Told{}, silent(group, clientID, err)

@@ -1,9 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/entry"
@@ -20,6 +22,8 @@ func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden 
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditGroup(ctx, group)
+	defer done()
 	g, ok := a.f.Store.Group(group)
 	if !ok {
 		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
@@ -48,9 +52,11 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditGroup(ctx, g.Name)
+	defer done()
 	old, ok := a.f.Store.Group(g.Name)
 	if !ok {
-		if err := a.f.Registry.CheckGroups(g.Name, 0); err != nil {
+		if err := cmp.Or(a.admitted(a.f.Store.AdmitNewGroup, g.Name), a.f.Registry.CheckGroups(g.Name, 0)); err != nil {
 			return err
 		}
 	}
@@ -78,6 +84,8 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditGroup(ctx, name)
+	defer done()
 	defer a.f.Pulling.Forget(name, "")
 	if g, ok := a.f.Store.Group(name); ok {
 		a.remember(g)
@@ -118,7 +126,13 @@ func (a *Admin) remember(g entry.Group) {
 // SetPopMode says how the members of a group consume a topic that ask the server.
 func (a *Admin) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 	m.Actor = a.caller.Actor()
-	return a.f.Popping.SetPopMode(ctx, m)
+	change := audit.Change{Action: "set pop mode", Kind: "group", Name: m.Group, After: popModeState(m)}
+	for _, old := range a.PopModes() {
+		if old.Group == m.Group && old.Topic == m.Topic {
+			change.Before = popModeState(&old)
+		}
+	}
+	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return a.f.Popping.SetPopMode(ctx, m) })
 }
 
 // PopModes lists what was set with SetPopMode, in no order.

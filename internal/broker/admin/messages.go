@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
@@ -48,7 +49,8 @@ func (a *Admin) Transactions(behind message.Position, group string, limit int) t
 
 // ResumeTransaction has the producer asked again about the message at a position, whose transaction was given up.
 func (a *Admin) ResumeTransaction(ctx context.Context, stale message.Position) error {
-	return a.f.Transactions.Resume(ctx, stale, a.caller.Actor())
+	change := audit.Change{Action: "resume", Kind: "transaction", Name: fmt.Sprint(int64(stale))}
+	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return a.f.Transactions.Resume(ctx, stale, a.caller.Actor()) })
 }
 
 // TrimQueues has the queues forget at once what retention has given up.
@@ -56,12 +58,21 @@ func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
 
 // DropExpired gives up at once what retention would give up next, and says whether there was anything.
 func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
-	return a.f.Retention.DropExpired(ctx, a.caller.Actor())
+	dropped, err := a.f.Retention.DropExpired(ctx, a.caller.Actor())
+	if dropped {
+		a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "drop expired messages", Kind: "shard", Name: a.f.Store.Config().Name})
+	}
+	return dropped, err
 }
 
 // Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.
 func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
-	if topic, err = a.f.Retries.Resend(ctx, group, pos); err != nil {
+	change := audit.Change{Action: "resend dead letter", Kind: "group", Name: group, After: map[string]any{"position": pos}}
+	err = a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) (err error) {
+		topic, err = a.f.Retries.Resend(ctx, group, pos)
+		return err
+	})
+	if err != nil {
 		return "", err
 	}
 	if err := a.Note(ctx, "resend dead letter", fmt.Sprintf("group %s, position %d", group, pos)); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -35,7 +36,10 @@ func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []ent
 	if err := a.tellReset(members, r, items); err != nil {
 		return nil, err
 	}
-	if err := a.f.Pulling.ResetOffset(ctx, r.Group, r.Topic, items, false, a.caller.Actor()); err != nil {
+	keep := func(ctx context.Context, _ ...*entry.ResetOffsets) error {
+		return a.f.Pulling.ResetOffset(ctx, r.Group, r.Topic, items, false, a.caller.Actor())
+	}
+	if err := a.reset(ctx, keep, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items}); err != nil {
 		return nil, err
 	}
 	a.f.Pulling.Forget(r.Group, r.Topic)
@@ -82,7 +86,7 @@ func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, 
 			queues += len(items)
 		}
 	}
-	if err := a.f.Pulling.Reset(ctx, resets...); err != nil {
+	if err := a.reset(ctx, a.f.Pulling.Reset, resets...); err != nil {
 		return 0, err
 	}
 	return queues, nil
@@ -220,7 +224,7 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 	if !a.f.Store.Config().ServerReset {
 		return a.resetByClients(ctx, r, items)
 	}
-	if err := a.f.Pulling.Reset(ctx, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: true, Actor: a.caller.Actor()}); err != nil {
+	if err := a.reset(ctx, a.f.Pulling.Reset, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: true, Actor: a.caller.Actor()}); err != nil {
 		return nil, err
 	}
 	return items, nil
@@ -228,5 +232,8 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 
 // DeleteOffsets forgets how far a group, or one of its broadcast members, has consumed a topic. It is refused while members subscribe the topic.
 func (a *Admin) DeleteOffsets(ctx context.Context, group, topic string) error {
-	return a.f.Pulling.DeleteOffsets(ctx, group, topic, a.caller.Actor())
+	change := audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: offsetState{topic: byQueue(a.f.Store.Committed(group, topic))}}
+	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error {
+		return a.f.Pulling.DeleteOffsets(ctx, group, topic, a.caller.Actor())
+	})
 }

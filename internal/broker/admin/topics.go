@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -30,12 +31,14 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditTopic(ctx, t.Name)
+	defer done()
 	old, ok := a.f.Store.Topic(t.Name)
 	if err := checkQueues(&t, ok); err != nil {
 		return err
 	}
 	if !ok {
-		if err := a.f.Registry.CheckTopics(t.Name, 0); err != nil {
+		if err := cmp.Or(a.admitted(a.f.Store.AdmitNewTopic, t.Name), a.f.Registry.CheckTopics(t.Name, 0)); err != nil {
 			return err
 		}
 	}
@@ -125,6 +128,8 @@ func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditTopic(ctx, name)
+	defer done()
 	commands := []entry.Command{&entry.DeleteTopic{Name: name, Actor: a.caller.Actor()}}
 	a.f.Store.Shard.RLock()
 	for _, group := range a.f.Store.Offsets.GroupsOf(name) {

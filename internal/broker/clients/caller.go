@@ -41,6 +41,9 @@ type callerName struct {
 // Client is who its last heartbeat has said that it is; nil before the first one.
 func (c *Caller) Client() *Client { return c.client.Load() }
 
+// IsTool says whether the caller has shown no sign of being a client: neither a heartbeat nor a half message.
+func (c *Caller) IsTool() bool { return c.Client() == nil && !c.listed.Load() }
+
 // Actor is how the log names the caller when it changes something.
 func (c *Caller) Actor() string {
 	client := c.Client()

@@ -37,22 +37,24 @@ type Config struct {
 	MaxTransactions     int           // half messages that nobody has decided
 	RejectTransactions  bool          // half messages are refused
 
-	MaxPullBytes     int           // of one answer; at least one message is returned
-	MaxPullMessages  int           // of one answer, whatever the client asks for
-	MaxScan          int           // index entries looked at by one pull that filters
-	MaxScanBytes     int           // of records and their properties looked at by one pull that filters; one record is in any case
-	MaxWaiters       int           // waiting pulls and pops
-	MaxPopped        int           // messages of one queue that a group has popped and not acknowledged
-	MaxDedup         int           // messages in the windows of all topics that are stored once
-	MaxLights        int           // light queues
-	MaxTopics        int           // with those that are made by use
-	MaxGroups        int           // of consumers
-	MaxSubscriptions int           // pairs of group and topic
-	MaxReplies       int           // of consumers on their way to who asked
-	StoreReplies     bool          // in their topic, besides giving them to who asked
-	LockLease        time.Duration // of a queue lock
-	ClientExpiry     time.Duration // of a client without heartbeat
-	ServerReset      bool          // offsets are reset here, and pulls follow; else the members are told to do it
+	MaxPullBytes     int // of one answer; at least one message is returned
+	MaxPullMessages  int // of one answer, whatever the client asks for
+	MaxScan          int // index entries looked at by one pull that filters
+	MaxScanBytes     int // of records and their properties looked at by one pull that filters; one record is in any case
+	MaxWaiters       int // waiting pulls and pops
+	MaxPopped        int // messages of one queue that a group has popped and not acknowledged
+	MaxDedup         int // messages in the windows of all topics that are stored once
+	MaxLights        int // light queues
+	MaxAuditEvents   int
+	AdminNetworks    []netip.Prefix // that may administer without a login although there are users
+	MaxTopics        int            // with those that are made by use
+	MaxGroups        int            // of consumers
+	MaxSubscriptions int            // pairs of group and topic
+	MaxReplies       int            // of consumers on their way to who asked
+	StoreReplies     bool           // in their topic, besides giving them to who asked
+	LockLease        time.Duration  // of a queue lock
+	ClientExpiry     time.Duration  // of a client without heartbeat
+	ServerReset      bool           // offsets are reset here, and pulls follow; else the members are told to do it
 
 	ColdReads       int   // pulls that read the disk at a time
 	ColdBytesPerSec int64 // budget of reads that are not in memory; 0 = none
@@ -76,7 +78,7 @@ func Defaults() Config {
 		MaxMessageBytes: 4 << 20, AutoCreateTopics: true, AutoCreateGroups: true, DefaultQueues: 8, Permission: 6,
 		DelayLevels: DefaultDelayLevels(), MaxTimer: 40 * 24 * time.Hour, MaxTimers: 100_000_000,
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15, MaxTransactions: 1_000_000,
-		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
+		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		ColdReads: 4, RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,

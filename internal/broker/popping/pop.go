@@ -92,6 +92,9 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if r.QueueID >= q.dest.Config.ReadQueues {
 		return q, refusal.New(refusal.InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.Config.ReadQueues)
 	}
+	if err := p.tx.AdmitConsumer(r.Group, r.Topic); err != nil {
+		return q, err
+	}
 	if q.group = p.store.Groups.Get(r.Group); q.group == nil {
 		if p.tx.Config.MayCreateGroup(string(r.Group)) {
 			return q, store.ErrNewGroup

@@ -66,6 +66,9 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 	if p.tx.Config.Permission&config.PermRead == 0 {
 		return refusal.New(refusal.NoPermission, "the broker[%s] pulling message is forbidden", p.tx.Config.Name)
 	}
+	if err := p.tx.AdmitConsumer(r.Group, r.Topic); err != nil {
+		return err
+	}
 	if q.group = p.store.GroupOf(r.Group); q.group == nil {
 		if !p.tx.Config.MayCreateGroup(string(r.Group)) {
 			return refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)

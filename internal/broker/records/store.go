@@ -31,6 +31,9 @@ func New(st *store.Store) *Store { return &Store{store: st, writing: make(chan s
 // Now is the time by the broker's clock, in UTC.
 func (s *Store) Now() time.Time { return time.UnixMilli(s.store.Now()).UTC() }
 
+// Past says whether a time is over by a clock that has been right for a while, so that something may be given up for it.
+func (s *Store) Past(t time.Time) bool { return s.store.Clock.Old() >= t.UnixMilli() }
+
 // Change sets or removes a record when it is written.
 type Change struct {
 	put    entry.PutRecord

@@ -42,6 +42,9 @@ func (reg *Registry) mayMakeGroup(name string, more int) error {
 	if err := message.ValidGroup(name); err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
+	if err := reg.store.AdmitNewGroup(name); err != nil {
+		return err
+	}
 	if !reg.store.Config().MayCreateGroup(name) {
 		return refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", name)
 	}

@@ -30,7 +30,6 @@ func New(st *store.Store, t *clients.Table, send *sending.Service, m *metrics.Me
 // Request is what a consumer answers to who sent it a request: a message that says by its properties whose answer it is.
 type Request struct {
 	sending.Request
-	Producer []byte // group
 	UnitMode bool
 }
 

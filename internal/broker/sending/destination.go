@@ -28,6 +28,9 @@ type destination struct {
 	keys   key.Hash      // of its messages' keys
 	lights bool          // its messages stand in the light queues that they name
 	window *dedup.Window // nil: messages are stored as often as they are sent
+
+	admitted bool // a controlled environment lets producer send to it
+	producer []byte
 }
 
 // find looks up a topic; nil when there is none.
@@ -61,6 +64,11 @@ func (p *Pass) learn(name []byte) *destination {
 // destination finds the topic that a message is for, after what has to be checked first.
 func (p *Pass) destination(r *Request) (*destination, error) {
 	d := p.find(r.Topic)
+	if p.tx.Policy.Controlled && !r.internal {
+		if err := p.admit(r, d); err != nil {
+			return nil, err
+		}
+	}
 	if d == nil {
 		return nil, p.unknownTopic(r)
 	}
@@ -71,6 +79,18 @@ func (p *Pass) destination(r *Request) (*destination, error) {
 		return nil, refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", p.tx.Config.Name)
 	}
 	return d, nil
+}
+
+// admit refuses a topic, which is nil if it is missing, or a producer group that is not approved.
+func (p *Pass) admit(r *Request, d *destination) error {
+	if d != nil && d.admitted && bytes.Equal(d.producer, r.Producer) {
+		return nil
+	}
+	err := p.tx.AdmitSend(r.Topic, r.Producer)
+	if err == nil && d != nil {
+		d.admitted, d.producer = true, append(d.producer[:0], r.Producer...)
+	}
+	return err
 }
 
 // unknownTopic says what to do about a topic that is not there.

@@ -13,6 +13,7 @@ import (
 // Request is a message, or a batch of messages, to be stored. The slices are not kept.
 type Request struct {
 	Topic         []byte
+	Producer      []byte // its group; empty in a protocol that has none
 	DefaultTopic  []byte // template when the topic has to be made
 	DefaultQueues int32
 	QueueID       int32 // negative: any
@@ -133,5 +134,6 @@ func checkFlags(r *Request) error {
 func (r *Request) Clone() *Request {
 	own := *r
 	own.Topic, own.DefaultTopic, own.Properties, own.Body = bytes.Clone(r.Topic), bytes.Clone(r.DefaultTopic), bytes.Clone(r.Properties), bytes.Clone(r.Body)
+	own.Producer = bytes.Clone(r.Producer)
 	return &own
 }

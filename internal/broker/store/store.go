@@ -56,11 +56,12 @@ type Store struct {
 	Budget   Budget
 	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 
-	opts    Options
-	conf    atomic.Pointer[config.Config]
-	raised  raised
-	unheard atomic.Bool   // commits that were announced may have failed
-	serving atomic.Uint64 // see Serve
+	opts       Options
+	conf       atomic.Pointer[config.Config]
+	raised     raised
+	lastPolicy atomic.Pointer[Policy]
+	unheard    atomic.Bool   // commits that were announced may have failed
+	serving    atomic.Uint64 // see Serve
 }
 
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.

@@ -18,14 +18,15 @@ import (
 type Tx struct {
 	Batch   *shard.Batch
 	Config  *config.Config
+	Policy  *Policy
 	Term    uint64 // see shard.Batch.Term; 0: this node does not lead
 	Durable bool   // somebody is told that the commands are stored, so they are synced
 	Prompt  bool   // the commits may not wait for a later batch
-	// Version changes with the configuration and the tables of topics and groups: what was looked up in another one is void.
+	// Version changes with the configuration and the tables of topics, groups and records: what was looked up in another one is void.
 	Version int64
 
 	store   *Store
-	changes [3]int64 // of the tables, in this Version
+	changes [4]int64 // of the tables, in this Version
 	known   map[string]*Topic
 	last    *Topic
 
@@ -67,9 +68,9 @@ func (tx *Tx) Begin(batch *shard.Batch) {
 		s.Offsets.Forget()
 	}
 	tx.Batch, tx.lastTable = batch, nil
-	if conf, changes := s.Config(), [...]int64{s.Topics.Changes(), s.Queues.LightsGone(), s.Groups.Changes()}; conf != tx.Config || changes != tx.changes {
+	if conf, changes := s.Config(), [...]int64{s.Topics.Changes(), s.Queues.LightsGone(), s.Groups.Changes(), s.Records.Changes()}; conf != tx.Config || changes != tx.changes {
 		clear(tx.known)
-		tx.Config, tx.changes, tx.last = conf, changes, nil
+		tx.Config, tx.Policy, tx.changes, tx.last = conf, s.policy(), changes, nil
 		tx.Version++
 	}
 }

@@ -1,0 +1,60 @@
+package accesscmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/jedib0t/go-pretty/v6/text"
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/audit"
+)
+
+// NewAudit makes `metaq audit`.
+func NewAudit() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "audit [KIND [NAME]]", Short: "List who changed what, newest first", GroupID: cli.GroupCheck,
+		Long:    "Lists changes. KIND is topic, group, setting, user, token, application, environment and so on. --output json has before and after in full.",
+		Example: "  metaq audit topic orders\n  metaq audit --user ada --output json",
+	}
+	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
+	return cli.Calling(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {
+		args := append(c.Args, "", "")
+		q := url.Values{"kind": args[:1], "name": args[1:2], "user": {*user}}
+		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE"}, func(e audit.Event) []any {
+			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.Name), cell(difference(e.Before, e.After))}
+		})
+	})
+}
+
+// difference names the fields in which two JSON objects differ, and shows other values as they are.
+func difference(before, after string) string {
+	var old, now map[string]json.RawMessage
+	if before == "" || after == "" {
+		return before + after
+	}
+	if json.Unmarshal([]byte(before), &old) != nil || json.Unmarshal([]byte(after), &now) != nil {
+		return before + " → " + after
+	}
+	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(now))
+	slices.Sort(names)
+	var parts []string
+	for _, name := range slices.Compact(names) {
+		if a, b := string(old[name]), string(now[name]); a != b {
+			parts = append(parts, fmt.Sprintf("%s: %s → %s", name, cli.OrDash(a), cli.OrDash(b)))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// cell shortens what others wrote, and keeps it from steering the terminal.
+func cell(s string) string {
+	return text.Snip(strings.Join(strings.FieldsFunc(s, unicode.IsControl), " "), 100, "…")
+}

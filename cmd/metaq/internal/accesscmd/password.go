@@ -1,0 +1,99 @@
+package accesscmd
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+)
+
+func newPassword() *cobra.Command {
+	return cli.Calling(&cobra.Command{
+		Use: "password [NAME]", Short: "Change your password, or generate a new one for another user", Example: "  metaq access password\n  metaq access password ada",
+		Long: "Sets a password and ends the user's sessions. For your own it asks for the old and the new one, or reads them as two lines of standard input.",
+	}, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) (err error) {
+		var me identity
+		if err := c.Do(ctx, http.MethodGet, "/access", nil, &me); err != nil {
+			return err
+		}
+		if me.User == "" {
+			return errors.New("you are not signed in: see `metaq access login --help`")
+		}
+		name, change := append(c.Args, me.User)[0], map[string]string{}
+		if p := newPrompter(c.Cmd); strings.EqualFold(name, me.User) {
+			if change["old"], err = p.ask(ctx, "old password"); err != nil {
+				return err
+			}
+			if change["new"], err = p.askTwice(ctx, "new password"); err != nil {
+				return err
+			}
+		}
+		return postForSecret(ctx, c, userPath(name)+"/password", change, "password", name+" has a new password, and is signed out everywhere")
+	})
+}
+
+// prompter reads passwords: from a terminal without an echo, else as lines.
+type prompter struct {
+	cmd   *cobra.Command
+	lines *bufio.Scanner
+	fd    int
+	state *term.State // nil: it is no terminal
+}
+
+func newPrompter(cmd *cobra.Command) *prompter {
+	p := &prompter{cmd: cmd, lines: bufio.NewScanner(cmd.InOrStdin())}
+	if f, ok := cmd.InOrStdin().(*os.File); ok {
+		p.fd = int(f.Fd())
+		p.state, _ = term.GetState(p.fd)
+	}
+	return p
+}
+
+func (p *prompter) ask(ctx context.Context, what string) (string, error) {
+	typed := make(chan string, 1)
+	go func() { typed <- p.read(what) }() // a read cannot be interrupted; it ends with the process
+	select {
+	case password := <-typed:
+		if password == "" {
+			return "", cli.Usagef("the %s is missing: type it, or give it as a line of standard input", what)
+		}
+		return password, nil
+	case <-ctx.Done():
+		if p.state != nil {
+			return "", errors.Join(context.Cause(ctx), term.Restore(p.fd, p.state))
+		}
+		return "", context.Cause(ctx)
+	}
+}
+
+// read gives "" if there is nothing to read.
+func (p *prompter) read(what string) string {
+	if p.state == nil {
+		p.lines.Scan()
+		return strings.TrimPrefix(p.lines.Text(), "\ufeff")
+	}
+	fmt.Fprintf(p.cmd.ErrOrStderr(), "%s: ", what)
+	defer fmt.Fprintln(p.cmd.ErrOrStderr())
+	password, _ := term.ReadPassword(p.fd)
+	return string(password)
+}
+
+func (p *prompter) askTwice(ctx context.Context, what string) (string, error) {
+	first, err := p.ask(ctx, what)
+	if err != nil || p.state == nil {
+		return first, err
+	}
+	second, err := p.ask(ctx, what+" again")
+	if err == nil && first != second {
+		err = errors.New("the two passwords differ")
+	}
+	return first, err
+}

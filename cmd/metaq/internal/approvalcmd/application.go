@@ -1,0 +1,115 @@
+package approvalcmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/approval"
+)
+
+// NewApplication makes `metaq application`.
+func NewApplication() *cobra.Command {
+	cmd := cli.Parent(&cobra.Command{
+		Use: "application", Short: "List, renew, hand over and end applications", GroupID: cli.GroupAdmin,
+		Example: "  metaq application list --owner ada\n  metaq application transfer topic shop-orders bob",
+	})
+	end := newStep("end", "End or withdraw an application; nothing is deleted", http.MethodPost, "/end")
+	yes := cli.YesFlag(end)
+	end.PreRunE = func(_ *cobra.Command, args []string) error {
+		return cli.Confirm(end, *yes, "end the application for "+strings.Join(args, " ")+", which a controlled environment then refuses and a trial lets expire")
+	}
+	cmd.AddCommand(end, newList(), newStep("renew", "Begin a new term", http.MethodPost, "/renew"), newStep("show", "Show an application", http.MethodGet, ""),
+		newTransfer(), newUnowned())
+	return cmd
+}
+
+func newStep(name, short, method, suffix string) *cobra.Command {
+	cmd := &cobra.Command{Use: name + " KIND NAME", Short: short, Example: "  metaq application " + name + " topic shop-orders"}
+	return cli.Calling(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error { return show(ctx, c, method, pathOf(c.Args)+suffix, nil) })
+}
+
+func newTransfer() *cobra.Command {
+	cmd := &cobra.Command{Use: "transfer KIND NAME OWNER", Short: "Hand an application over", Example: "  metaq application transfer topic shop-orders bob"}
+	return cli.Calling(cmd, kindAnd(2), func(ctx context.Context, c cli.Call) error {
+		return show(ctx, c, http.MethodPost, pathOf(c.Args)+"/transfer", map[string]string{"owner": c.Args[2]})
+	})
+}
+
+func newList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List applications", Example: "  metaq application list --state approved --owner ada"}
+	f := cmd.Flags()
+	kind, state := f.String("kind", "", "only topic, group or producer"), f.String("state", "", "only pending, approved, rejected or ended")
+	owner := f.String("owner", "", "only those of this `USER`")
+	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+		return list(ctx, c, url.Values{"kind": {*kind}, "state": {*state}, "owner": {*owner}})
+	})
+}
+
+func newUnowned() *cobra.Command {
+	cmd := &cobra.Command{Use: "unowned", Short: "List what can be adopted, and when it expires", Example: "  metaq application unowned"}
+	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+		return cli.PrintList(ctx, c, "/applications/unowned?limit=1000", 0, []any{"KIND", "NAME", "EXPIRES"}, func(r approval.Resource) []any {
+			return []any{r.Kind, r.Name, date(r.Expires)}
+		})
+	})
+}
+
+// kindAnd accepts a kind and so many more arguments.
+func kindAnd(more int) cobra.PositionalArgs {
+	return cobra.MatchAll(cobra.ExactArgs(1+more), func(_ *cobra.Command, args []string) error {
+		switch approval.Kind(args[0]) {
+		case approval.Topic, approval.Group, approval.Producer:
+			return nil
+		}
+		return fmt.Errorf("KIND is topic, group (of consumers) or producer, not %q", args[0])
+	})
+}
+
+func pathOf(args []string) string { return "/applications/" + args[0] + "/" + url.PathEscape(args[1]) }
+
+var header = []any{"KIND", "NAME", "STATE", "OWNER", "RATE", "BYTES", "MEMBERS", "EXPIRES", "REVIEW FOR", "PURPOSE"}
+
+func row(a approval.Application) []any {
+	var rules []string
+	for _, f := range a.Findings {
+		rules = append(rules, f.Rule)
+	}
+	return []any{a.Kind, a.Name, a.State, a.Owner, a.Rate, a.MessageBytes, a.Members, date(a.Expires), cli.OrDash(strings.Join(rules, ", ")), a.Purpose}
+}
+
+func date(t time.Time) string {
+	if t.IsZero() {
+		return "never"
+	}
+	return t.Local().Format(time.DateOnly)
+}
+
+func list(ctx context.Context, c cli.Call, q url.Values) error {
+	return cli.PrintList(ctx, c, "/applications?"+q.Encode(), 0, header, row)
+}
+
+// show makes a request, and prints the application that results.
+func show(ctx context.Context, c cli.Call, method, path string, in any) error {
+	var a approval.Application
+	if err := c.Do(ctx, method, path, in, &a); err != nil {
+		return err
+	}
+	err := cli.Print(c.Cmd, c.Format, a, cli.Grid{Header: header, Rows: [][]any{row(a)}})
+	if a.Comment != "" {
+		cli.Done(c.Cmd, "the reviewer says: %s", a.Comment)
+	}
+	if a.State == approval.Pending {
+		for _, f := range a.Findings {
+			cli.Done(c.Cmd, "%v", f)
+		}
+		cli.Done(c.Cmd, "it waits for an operator: metaq approve %s '%s'", a.Kind, a.Name)
+	}
+	return err
+}

@@ -1,0 +1,69 @@
+package approvalcmd
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/approval"
+)
+
+// NewApply makes `metaq apply`.
+func NewApply() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "apply KIND NAME", Short: "Apply for a topic, a consumer group or a producer group", GroupID: cli.GroupAdmin,
+		Long: "Applies for a topic, a group (of consumers) or a producer (group), or changes your application. The environment's rules approve it at once,\n" +
+			"leave it to a reviewer, or refuse it and say what would pass. Only a refusal makes the command fail.",
+		Example: "  metaq apply topic shop-orders --purpose 'Orders from the web shop' --rate 200\n" +
+			"  metaq apply group shop-caches --purpose 'Invalidate caches' --rate 200 --broadcast --members 40",
+	}
+	var r approval.Request
+	f := cmd.Flags()
+	f.StringVar(&r.Owner, "owner", "", "`USER` who answers for it and gets its alarms (default: you)")
+	f.StringVar(&r.Purpose, "purpose", "", "what it is for (required)")
+	f.Int64Var(&r.Rate, "rate", 0, "expected messages a second (required)")
+	f.Int64Var(&r.MessageBytes, "message-bytes", 0, "expected size of a message (default 1024)")
+	f.Int64Var(&r.Members, "members", 0, "expected number of clients (default 1)")
+	f.Int64Var(&r.Queues, "queues", 0, "queues of the topic on each shard (default: the server's)")
+	f.Int64Var(&r.RetentionHours, "retention-hours", 0, "how long the topic keeps messages (default: the server's)")
+	f.BoolVar(&r.Broadcast, "broadcast", false, "each member of the group gets every message; needs --members")
+	adopt := f.Bool("adopt", false, "it exists already, and keeps its configuration")
+	return cli.Calling(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error {
+		if r.Purpose == "" || r.Rate == 0 {
+			return cli.Usagef("an application needs --purpose and --rate (messages a second); see metaq apply --help")
+		}
+		r.Kind, r.Name = approval.Kind(c.Args[0]), c.Args[1]
+		if *adopt {
+			return show(ctx, c, http.MethodPost, "/applications/adopt", r)
+		}
+		return show(ctx, c, http.MethodPost, "/applications", r)
+	})
+}
+
+// NewApprove makes `metaq approve`.
+func NewApprove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "approve [KIND NAME]", Short: "Approve or reject an application, or list those that wait", GroupID: cli.GroupAdmin,
+		Example: "  metaq approve\n  metaq approve group shop-caches\n  metaq approve topic logs --reject --comment 'Use the log cluster'",
+	}
+	reject, comment := cmd.Flags().Bool("reject", false, "turn it down"), cmd.Flags().String("comment", "", "for the applicant")
+	args := func(cmd *cobra.Command, args []string) error {
+		if len(args) == 0 && !*reject {
+			return nil
+		}
+		return kindAnd(1)(cmd, args)
+	}
+	return cli.Calling(cmd, args, func(ctx context.Context, c cli.Call) error {
+		if len(c.Args) == 0 {
+			return list(ctx, c, url.Values{"state": {string(approval.Pending)}})
+		}
+		verdict := "/approve"
+		if *reject {
+			verdict = "/reject"
+		}
+		return show(ctx, c, http.MethodPost, pathOf(c.Args)+verdict, map[string]string{"comment": *comment})
+	})
+}

@@ -1,0 +1,2 @@
+// Package approvalcmd is `metaq environment`, `metaq apply`, `metaq approve` and `metaq application`.
+package approvalcmd

@@ -1,0 +1,53 @@
+package access
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// proofPath is an empty file whose name fits a secret. The server need not be able to read it, and who sees it learns nothing.
+func proofPath(folder, proof string) string {
+	return filepath.Join(folder, "node+recover-"+digest(proof))
+}
+
+// Prove shows that this process can write to a data folder, and so could change everything anyway. The proof is good for one [Service.Recover].
+func Prove(folder string) (proof string, withdraw func(), err error) {
+	proof = rand.Text()
+	path := proofPath(folder, proof)
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		return "", nil, fmt.Errorf("write to the data folder: %w", err)
+	}
+	return proof, func() { _ = os.Remove(path) }, nil // as a rule the server has removed it
+}
+
+// Recover makes a user an administrator with a new password, which it returns, and without sessions or tokens. A missing user is made.
+func (s *Service) Recover(ctx context.Context, c *broker.Caller, name, proof string) (password string, err error) {
+	u := User{Name: canonical(name), Role: broker.Administrator, Created: s.records.Now()}
+	if err := u.check(); err != nil {
+		return "", err
+	}
+	if s.opts.Folder == "" || os.Remove(proofPath(s.opts.Folder, proof)) != nil {
+		return "", refusal.New(refusal.NoPermission, "that is not the data folder of this server; in a cluster, it has to be that of the node "+
+			"which leads the first shard (metaq cluster status)")
+	}
+	password, hash, err := s.hasher.choose(ctx, "")
+	if err != nil {
+		return "", err
+	}
+	return password, s.upsert(ctx, c, u.Name, func(a *account) (*audit.Change, error) {
+		change := &audit.Change{Action: "recover"}
+		if a.Name != "" {
+			change.Before, u.Email, u.Created = a.audited(), a.Email, a.Created
+		}
+		*a, change.After = account{User: u, Password: hash}, u.audited()
+		s.guesses.forget(u.Name)
+		return change, nil
+	})
+}

@@ -1,0 +1,68 @@
+package access
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// newSecret makes the secret of a session or a token. It names its user, in whose record the digest is.
+func newSecret(user string) string {
+	return "mq_" + hex.EncodeToString([]byte(user)) + "_" + rand.Text()
+}
+
+// userOf is the user whom a secret names, which proves nothing.
+func userOf(secret string) string {
+	encoded, _, _ := strings.Cut(strings.TrimPrefix(secret, "mq_"), "_")
+	name, _ := hex.DecodeString(encoded) // what is malformed matches no digest
+	return string(name)
+}
+
+// digest is what is kept of a secret. Those are random, so it needs no salt, and the time of a comparison tells nothing about them.
+func digest(secret string) string {
+	sum := sha256.Sum256([]byte(secret))
+	return hex.EncodeToString(sum[:])
+}
+
+var errWrongSecret = &refusal.Error{
+	Reason: refusal.Unauthenticated, Text: "the token or session is unknown, revoked or expired", Next: "Sign in again with `metaq access login`, or use a new token.",
+}
+
+// Authenticate sets the user, role and token of a new caller by the secret of a session or a token; without one it is anonymous. As long as there are
+// no users, loopback may do everything and others may look.
+func (s *Service) Authenticate(c *broker.Caller, secret string) error {
+	c.User, c.Role, c.Token = "", "", ""
+	if !s.Enabled() {
+		if c.Role = broker.Viewer; c.Addr.Addr().IsLoopback() {
+			c.Role = broker.Administrator
+		}
+		return nil
+	}
+	if secret == "" {
+		return nil
+	}
+	r, _ := accounts.Get(s.records, userOf(secret))
+	a, sum, now := &r.Value, digest(secret), s.records.Now()
+	if a.Disabled {
+		return errWrongSecret
+	}
+	for _, x := range a.Sessions {
+		if x.Digest == sum && now.Before(x.Expires) {
+			c.User, c.Role = a.Name, a.Role
+			return nil
+		}
+	}
+	for _, t := range a.Tokens {
+		if t.Digest == sum && now.Before(t.Expires) {
+			if c.User, c.Role, c.Token = a.Name, a.Role, t.ID; a.Role.Includes(t.Scope) {
+				c.Role = t.Scope
+			}
+			return nil
+		}
+	}
+	return errWrongSecret
+}

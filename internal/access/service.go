@@ -1,0 +1,132 @@
+package access
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
+)
+
+const (
+	accounts  = records.Table[account]("users")
+	policies  = records.Table[store.Policy](store.Policies)
+	policyKey = "access"
+)
+
+// account is a user as it is stored.
+type account struct {
+	User
+	Password string        `json:"password"` // its argon2id hash
+	Sessions []session     `json:"sessions,omitempty"`
+	Tokens   []storedToken `json:"tokens,omitempty"`
+}
+
+func (a *account) administers() bool { return a.Role == broker.Administrator && !a.Disabled }
+
+// Options are all optional.
+type Options struct {
+	Folder string                // the data folder, for [Service.Recover]
+	Settle func(context.Context) // waits a moment for all shards to know that there are users
+	Log    *slog.Logger          // for failed sign-ins, which come at any rate
+}
+
+// Service has the use cases. They check the caller's role, and change something only at the leader.
+type Service struct {
+	opts    Options
+	records *records.Store
+	audit   *audit.Trail
+	hasher  hasher
+	guesses guesses
+
+	changing sync.Mutex // so that changes do not fail for each other
+}
+
+// New makes the service of the control shard's broker.
+func New(b *broker.Broker, o Options) *Service {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	return &Service{opts: o, records: b.Records, audit: b.Audit, hasher: hasher{slots: make(chan struct{}, parallelHashes)}}
+}
+
+// Enabled says whether there are users, so that people have to sign in.
+func (s *Service) Enabled() bool { return accounts.Len(s.records) > 0 }
+
+// canonical is a user's name as it is kept: case does not count.
+func canonical(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
+
+// update changes an account that exists.
+func (s *Service) update(ctx context.Context, c *broker.Caller, name string, f func(*account) (*audit.Change, error)) error {
+	return s.upsert(ctx, c, name, func(a *account) (*audit.Change, error) {
+		if a.Name == "" {
+			return nil, refusal.New(refusal.NotFound, "there is no user %.100q", name)
+		}
+		return f(a)
+	})
+}
+
+// upsert has f change a copy of an account, and stores that with the change that f reports, if any. An account without a name is none.
+func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f func(*account) (*audit.Change, error)) error {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	policy, _ := policies.Get(s.records, policyKey)
+	old, _ := accounts.Get(s.records, canonical(name))
+	a, now := old.Value, s.records.Now()
+	a.Sessions = slices.DeleteFunc(slices.Clone(a.Sessions), func(x session) bool { return !now.Before(x.Expires) })
+	a.Tokens = slices.DeleteFunc(slices.Clone(a.Tokens), func(x storedToken) bool { return !now.Before(x.Expires) })
+	change, err := f(&a)
+	if err != nil {
+		return err
+	}
+	writes := []records.Change{accounts.Put(old.Key, a).If(old.Version)}
+	if a.Name == "" {
+		writes[0] = accounts.Delete(old.Key).If(old.Version)
+	}
+	if old.Value.administers() != a.administers() {
+		if !a.administers() && !s.hasOtherAdministrator(old.Key) {
+			return refusal.New(refusal.Conflict, "%s is the last administrator: give that role to another user first", old.Key)
+		}
+		// The policy's version guards the set of administrators against a write that is still under way.
+		writes = append(writes, policies.Put(policyKey, store.Policy{Secured: true}).If(policy.Version))
+	}
+	if change == nil {
+		return s.records.Write(ctx, writes...)
+	}
+	change.Kind, change.Name = cmp.Or(change.Kind, "user"), cmp.Or(change.Name, old.Key)
+	if policy.Version == 0 && s.opts.Settle != nil {
+		defer s.opts.Settle(ctx)
+	}
+	return s.audit.Record(ctx, c, *change, writes...)
+}
+
+func (s *Service) hasOtherAdministrator(than string) bool {
+	for r := range accounts.Ascend(s.records, "") {
+		if r.Key != than && r.Value.administers() {
+			return true
+		}
+	}
+	return false
+}
+
+// requireSelf lets users act on their own account, and administrators on any. A token that only looks changes nothing.
+func requireSelf(c *broker.Caller, name string) error {
+	switch {
+	case c.User == "" || c.User != canonical(name):
+		return c.Require(broker.Administrator)
+	case c.Token != "":
+		return c.Require(broker.Developer)
+	}
+	return nil
+}
+
+var errNoUsers = refusal.New(refusal.Conflict, "this server has no users yet: make the first one with `metaq access init`")
+
+func invalid(format string, args ...any) error {
+	return refusal.New(refusal.InvalidParameter, format, args...)
+}

@@ -1,0 +1,131 @@
+package approval
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+const applications = records.Table[Application]("applications")
+
+// State is how far an application has come.
+type State string
+
+// The states.
+const (
+	Pending  State = "pending" // a reviewer has to decide
+	Approved State = "approved"
+	Rejected State = "rejected"
+	Ended    State = "ended"
+)
+
+// Request is what is applied for.
+type Request struct {
+	Kind           Kind   `json:"kind" enum:"topic,group,producer"`
+	Name           string `json:"name"`
+	Owner          string `json:"owner,omitempty" doc:"Who gets its alarms; default: who applies."`
+	Purpose        string `json:"purpose"`
+	Rate           int64  `json:"rate" minimum:"1" doc:"Expected messages a second."`
+	MessageBytes   int64  `json:"message_bytes,omitempty" doc:"Expected size; default 1024."`
+	Members        int64  `json:"members,omitempty" doc:"Expected clients; default 1, but required with broadcast."`
+	Queues         int64  `json:"queues,omitempty" doc:"Of a topic, on each shard; default: as it has, or default-topic-queues."`
+	RetentionHours int64  `json:"retention_hours,omitempty" doc:"Of a topic; default: as it has, or retention-time."`
+	Broadcast      bool   `json:"broadcast,omitempty" doc:"Each member of the consumer group gets every message."`
+}
+
+// Application is the latest request for a topic or a group, and what became of it.
+type Application struct {
+	Request
+	State     State     `json:"state" enum:"pending,approved,rejected,ended"`
+	Findings  []Finding `json:"findings,omitempty" doc:"Why it needs, or needed, a reviewer."`
+	Previous  *Request  `json:"previous,omitempty" doc:"What stays approved while a change is pending."`
+	Adopted   bool      `json:"adopted,omitempty" doc:"It was there before, and keeps its configuration."`
+	Revoked   bool      `json:"revoked,omitempty" doc:"An operator has ended it, so only a reviewer can approve it again."`
+	Applicant string    `json:"applicant,omitempty"`
+	Reviewer  string    `json:"reviewer,omitempty"`
+	Comment   string    `json:"comment,omitempty"`
+	Updated   time.Time `json:"updated"`
+	Expires   time.Time `json:"expires,omitzero"`
+	Warned    bool      `json:"warned,omitempty" doc:"It expires soon."`
+}
+
+// granted is what is approved at the moment, or nil.
+func (a *Application) granted() *Request {
+	if a.State == Approved {
+		return &a.Request
+	}
+	return a.Previous
+}
+
+// live says whether the application claims its name.
+func (a *Application) live() bool { return a.State == Pending || a.State == Approved }
+
+func (a *Application) belongsTo(c *broker.Caller) bool {
+	return c.User != "" && (c.User == cmp.Or(a.Previous, &a.Request).Owner || c.User == a.Applicant)
+}
+
+// requireOwner lets those act who own the application or have made it, and operators.
+func (a *Application) requireOwner(c *broker.Caller) error {
+	if a.belongsTo(c) || c.Role.Includes(broker.Operator) {
+		return nil
+	}
+	return refusal.New(refusal.NoPermission, "%s %s belongs to %s: ask the owner or an operator", a.Kind, a.Name, a.Owner)
+}
+
+// Query selects applications or resources; an empty field matches all.
+type Query struct {
+	Kind   Kind   `query:"kind" enum:"topic,group,producer"`
+	State  State  `query:"state" enum:"pending,approved,rejected,ended"`
+	Owner  string `query:"owner"`
+	Cursor string `query:"cursor" doc:"The field next of the previous page."`
+	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+}
+
+func (q *Query) limit() int { return min(cmp.Or(max(q.Limit, 0), 100), 1000) }
+
+func notFound(kind Kind, name string) error {
+	return refusal.New(refusal.NotFound, "there is no application for the %.20s %.255q: see `metaq application list`", kind, name)
+}
+
+// Get finds an application.
+func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return Application{}, err
+	}
+	r, ok := applications.Get(s.records, kind.key(name))
+	if !ok {
+		return Application{}, notFound(kind, name)
+	}
+	return r.Value, nil
+}
+
+// List gives a page of applications by kind and name, and the cursor of the next one if there is more.
+func (s *Service) List(c *broker.Caller, q Query) (list []Application, next string, err error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return nil, "", err
+	}
+	var last string
+	for r := range applications.Ascend(s.records, q.Cursor) {
+		if a := &r.Value; q.Kind != "" && a.Kind != q.Kind || q.State != "" && a.State != q.State || q.Owner != "" && !strings.EqualFold(a.Owner, q.Owner) {
+			continue
+		}
+		if len(list) == q.limit() {
+			return list, last, nil
+		}
+		list, last = append(list, r.Value), r.Key
+	}
+	return list, "", nil
+}
+
+// Owner is that of an approved topic or group, else "".
+func (s *Service) Owner(kind Kind, name string) string {
+	r, _ := applications.Get(s.records, kind.key(name))
+	if g := r.Value.granted(); g != nil {
+		return g.Owner
+	}
+	return ""
+}

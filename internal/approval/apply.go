@@ -1,0 +1,169 @@
+package approval
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	maxApplications = 200_000
+	maxUnapproved   = 1000 // of one applicant, so that nobody fills the table alone
+)
+
+// Apply applies for something new, or changes one's application. If the rules approve it, the topic or consumer group is there when it returns; else it is
+// pending. A refusal names the rules and what would pass, and changes nothing.
+func (s *Service) Apply(ctx context.Context, c *broker.Caller, r Request) (Application, error) {
+	return s.apply(ctx, c, r, "apply")
+}
+
+// Adopt is Apply for what was made without an application. Its configuration stays.
+func (s *Service) Adopt(ctx context.Context, c *broker.Caller, r Request) (Application, error) {
+	return s.apply(ctx, c, r, "adopt")
+}
+
+func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action string) (Application, error) {
+	r.Owner = cmp.Or(r.Owner, s.Owner(r.Kind, r.Name), c.User)
+	if err := cmp.Or(c.Require(broker.Developer), s.check(&r)); err != nil {
+		return Application{}, err
+	}
+	adopt := action == "adopt"
+	return s.change(ctx, c, action, r.Kind, r.Name, func(a *Application) error {
+		exists := s.exists(r.Kind, r.Name)
+		switch {
+		case a.live() && a.requireOwner(c) != nil:
+			return a.requireOwner(c)
+		case r.Kind == Producer: // it has no configuration that could be overwritten
+		case adopt && !exists:
+			return refusal.New(refusal.NotFound, "there is no %s %s to adopt: apply for a new one", r.Kind, r.Name)
+		case !adopt && exists && a.granted() == nil:
+			return refusal.New(refusal.Conflict, "the %s %s exists already, and has no owner: adopt it (--adopt)", r.Kind, r.Name)
+		}
+		if err := s.checkRoom(c, a); err != nil {
+			return err
+		}
+		old := *a
+		*a = Application{Request: r, Adopted: adopt, Applicant: c.User, Revoked: old.Revoked}
+		if a.Previous = old.granted(); a.Previous != nil {
+			a.Expires, a.Warned = old.Expires, old.Warned
+		}
+		return s.decide(ctx, c, a)
+	})
+}
+
+// decide has the rules judge an application.
+func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) (err error) {
+	if a.Adopted {
+		a.Queues, a.RetentionHours = 0, 0 // what it has counts
+	}
+	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(a.Request)); err != nil {
+		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": err.Error()}})
+		return err
+	}
+	if a.Revoked {
+		a.Findings = append(a.Findings, Finding{"revoked", "an operator has ended the last application", "only a person's decision"})
+	}
+	if a.State, a.Reviewer, a.Comment = Pending, "", ""; len(a.Findings) > 0 {
+		return nil
+	}
+	return s.grant(ctx, c, a)
+}
+
+// check fills in the defaults of a request, and refuses what no reviewer could grant.
+func (s *Service) check(r *Request) error {
+	validName := message.ValidGroup
+	if r.Kind == Topic {
+		validName = message.ValidTopic
+	}
+	if err := cmp.Or(r.Kind.check(), validName(r.Name)); err != nil {
+		return invalid("%.500v", err)
+	}
+	conf := s.b.Config()
+	switch kept := hours(conf.RetentionTime); {
+	case s.reserved(r.Kind, r.Name):
+		return invalid("the %s %s belongs to the server or its tools, and needs no application", r.Kind, r.Name)
+	case r.Kind != Topic && (r.Queues != 0 || r.RetentionHours != 0):
+		return invalid("only a topic has queues and a retention")
+	case r.Broadcast && (r.Kind != Group || r.Members == 0):
+		return invalid("broadcast is for a consumer group, and needs the number of its members")
+	case r.RetentionHours > kept:
+		return beyondSetting("retention_hours", r.RetentionHours, kept, "retention-time")
+	case r.MessageBytes > int64(conf.MaxMessageBytes):
+		return beyondSetting("message_bytes", r.MessageBytes, int64(conf.MaxMessageBytes), "max-message-bytes")
+	}
+	r.MessageBytes, r.Members = cmp.Or(r.MessageBytes, 1024), cmp.Or(r.Members, 1)
+	return cmp.Or(
+		checkOwnerName(&r.Owner), checkText("purpose", &r.Purpose, 1, maxText), checkNumber("rate", r.Rate, 1, 1e9),
+		checkNumber("message_bytes", r.MessageBytes, 1, math.MaxInt32), checkNumber("members", r.Members, 1, 1e6),
+		checkNumber("queues", r.Queues, 0, 1<<16), checkNumber("retention_hours", r.RetentionHours, 0, forEver),
+	)
+}
+
+// checkOwnerName spells an owner as a user is spelled, who may be added later.
+func checkOwnerName(owner *string) error {
+	*owner = strings.ToLower(*owner)
+	return checkText("owner", owner, 1, maxName)
+}
+
+func beyondSetting(field string, n, limit int64, setting string) error {
+	return &refusal.Error{
+		Reason: refusal.InvalidParameter, Limit: fmt.Sprint(limit), Setting: setting, Text: fmt.Sprintf("%s is %d, and this server allows %d (%s)", field, n, limit, setting),
+	}
+}
+
+// forEver stands for a retention without a limit, in hours.
+const forEver = 1_000_000
+
+// hours rounds a retention up.
+func hours(d time.Duration) int64 {
+	if d <= 0 {
+		return forEver
+	}
+	return int64(math.Ceil(d.Hours()))
+}
+
+// checkRoom refuses an application that would be one record too many.
+func (s *Service) checkRoom(c *broker.Caller, a *Application) error {
+	if a.State != "" {
+		return nil
+	}
+	if applications.Len(s.records) >= maxApplications {
+		return refusal.New(refusal.Conflict, "there are %d applications, which is the limit; closed ones are forgotten after %d days", maxApplications, closedDays)
+	}
+	if s.count(func(a Application) bool { return a.Applicant == c.User && a.State != Approved }) >= maxUnapproved {
+		return refusal.New(refusal.Conflict, "you have %d pending or closed applications, which is the limit; closed ones are forgotten after %d days", maxUnapproved, closedDays)
+	}
+	return nil
+}
+
+func (s *Service) count(matches func(Application) bool) (n int64) {
+	for r := range applications.Ascend(s.records, "") {
+		if matches(r.Value) {
+			n++
+		}
+	}
+	return n
+}
+
+func (s *Service) factsOf(r Request) *facts {
+	u, known := s.opts.Access.Lookup(r.Owner)
+	f := &facts{Request: r, ownerExists: known && !u.Disabled || !s.opts.Access.Enabled()}
+	f.owned = 1 + s.count(func(a Application) bool {
+		return a.live() && a.Kind == r.Kind && a.Owner == r.Owner && a.Name != r.Name
+	})
+	if r.Kind == Topic {
+		t, _ := s.b.Topic(r.Name)
+		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
+		f.Queues = cmp.Or(r.Queues, int64(t.WriteQueues), int64(s.b.Config().DefaultQueues))
+		f.RetentionHours = cmp.Or(r.RetentionHours, hours(cmp.Or(own, s.b.Config().RetentionTime)))
+	}
+	return f
+}

@@ -1,0 +1,127 @@
+package approval
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	environments   = records.Table[Environment]("environment")
+	policies       = records.Table[store.Policy](store.Policies)
+	environmentKey = "environment" // in both
+
+	maxDays = 3660
+)
+
+// The modes of an environment.
+const (
+	Open       = "open"       // no application is needed
+	Trial      = "trial"      // what nobody adopts expires
+	Controlled = "controlled" // nothing is used before it is approved
+)
+
+// Environment says how topics and groups come to be.
+type Environment struct {
+	Name      string `json:"name,omitempty" doc:"Like production; default: the mode."`
+	Mode      string `json:"mode" enum:"open,trial,controlled"`
+	URL       string `json:"url,omitempty" doc:"At which people reach this server, for the link in a refusal."`
+	TrialDays int    `json:"trial_days,omitempty" doc:"How long a trial keeps what nobody adopts; default 30."`
+	WarnDays  int    `json:"warn_days,omitempty" doc:"How long before an expiry the alarm fires; default 7, or half of a shorter time."`
+	TermDays  int    `json:"term_days,omitempty" doc:"How long an approval lasts unless it is renewed; default: for ever."`
+	Rules     []Rule `json:"rules,omitzero" doc:"If absent, the default rules."`
+}
+
+// Checked returns the environment with its defaults, or says what is wrong with it.
+func (e Environment) Checked() (Environment, error) {
+	if e.Mode = strings.ToLower(e.Mode); !slices.Contains([]string{Open, Trial, Controlled}, e.Mode) {
+		return e, invalid("mode is %.100q; open, trial and controlled are possible", e.Mode)
+	}
+	e.Name, e.TrialDays = cmp.Or(e.Name, e.Mode), cmp.Or(e.TrialDays, 30)
+	shortest := min(e.TrialDays, cmp.Or(e.TermDays, maxDays))
+	if e.Mode != Trial {
+		shortest = cmp.Or(e.TermDays, maxDays)
+	}
+	e.WarnDays = cmp.Or(e.WarnDays, min(7, (shortest+1)/2))
+	if err := cmp.Or(
+		checkText("name", &e.Name, 1, maxName), checkText("url", &e.URL, 0, 200), checkNumber("trial_days", e.TrialDays, 1, maxDays),
+		checkNumber("term_days", e.TermDays, 0, maxDays), checkNumber("warn_days", e.WarnDays, 1, shortest),
+		checkNumber("the number of rules", len(e.Rules), 0, maxRules),
+	); err != nil {
+		return e, err
+	}
+	e.URL = strings.TrimSuffix(strings.TrimRight(e.URL, "/"), "/console")
+	if u, err := url.Parse(e.URL); e.URL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(e.URL, "@?# ")) {
+		return e, invalid("url is not like https://mq.example.com, without a login or a query")
+	}
+	if e.Rules == nil {
+		e.Rules = defaultRules
+	}
+	e.Rules = slices.Clone(e.Rules)
+	for i := range e.Rules {
+		if err := e.Rules[i].check(); err != nil {
+			return e, invalid("rule %d (%.64q): %v", i+1, e.Rules[i].Name, err)
+		}
+	}
+	return e, nil
+}
+
+// Environment is the one in force: open, until one is set. Its rules must not be changed.
+func (s *Service) Environment() Environment {
+	if r, ok := environments.Get(s.records, environmentKey); ok {
+		return r.Value
+	}
+	e, _ := Environment{Mode: Open}.Checked() // which is valid
+	return e
+}
+
+// SetEnvironment replaces the environment. What is in use goes on working: when it becomes controlled, so do the producer groups that are connected.
+func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Environment) (Environment, error) {
+	e, err := e.Checked()
+	if err := cmp.Or(c.Require(broker.Administrator), err); err != nil {
+		return e, err
+	}
+	err = s.exclusively(func() error {
+		old := s.Environment()
+		if err := s.prepare(ctx, old.Mode, e.Mode); err != nil {
+			return err
+		}
+		return s.b.Audit.Record(ctx, c, audit.Change{Action: "update", Kind: "environment", Name: e.Name, Before: old, After: e}, environments.Put(environmentKey, e),
+			policies.Put(environmentKey, store.Policy{Environment: e.Name, Controlled: e.Mode == Controlled, URL: e.URL}))
+	})
+	if err != nil {
+		return e, err
+	}
+	s.opts.Settle(ctx)
+	s.report(ctx, s.exclusively(func() error { return s.trackTrials(ctx) }))
+	return e, nil
+}
+
+// prepare stores what has to be there before the mode changes.
+func (s *Service) prepare(ctx context.Context, from, to string) error {
+	if from != Trial && to == Trial {
+		return s.trackTrials(ctx) // forgets what an earlier trial may have left
+	}
+	if from == Controlled || to != Controlled || s.opts.Producers == nil {
+		return nil
+	}
+	names, err := s.opts.Producers(ctx)
+	if err != nil {
+		return err
+	}
+	var changes []records.Change
+	for _, name := range names {
+		if _, known := Producer.permits().Get(s.records, name); !known && message.ValidGroup(name) == nil && !s.reserved(Producer, name) {
+			changes = append(changes, Producer.permits().Put(name, true))
+		}
+	}
+	return s.records.WriteAll(ctx, changes...)
+}

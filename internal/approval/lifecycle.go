@@ -1,0 +1,148 @@
+package approval
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// change has f change an application, which is empty if there is none, and stores it with its permit and the audit event.
+func (s *Service) change(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, f func(*Application) error) (a Application, err error) {
+	err = s.exclusively(func() error {
+		old, _ := applications.Get(s.records, kind.key(name))
+		a = old.Value
+		if err := f(&a); err != nil {
+			return err
+		}
+		return s.save(ctx, c, action, old, &a)
+	})
+	if err != nil {
+		return Application{}, err
+	}
+	s.opts.Settle(ctx)
+	return a, nil
+}
+
+func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old records.Row[Application], a *Application) error {
+	a.Updated = s.records.Now()
+	change := audit.Change{Action: action, Kind: "application", Name: old.Key, After: a}
+	if old.Version != 0 {
+		change.Before = old.Value
+	}
+	writes := []records.Change{applications.Put(old.Key, *a).If(old.Version), trials.Delete(old.Key)}
+	if was, is := old.Value.granted() != nil, a.granted() != nil; was != is {
+		writes = append(writes, a.Kind.permits().Put(a.Name, is))
+	}
+	return s.b.Audit.Record(ctx, c, change, writes...)
+}
+
+// step is change for the owner, or an operator, of an application that is in one of some states.
+func (s *Service) step(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, from []State, f func(*Application) error) (Application, error) {
+	if err := c.Require(broker.Developer); err != nil {
+		return Application{}, err
+	}
+	return s.change(ctx, c, action, kind, name, func(a *Application) error {
+		if a.State == "" {
+			return notFound(kind, name)
+		}
+		if err := a.requireOwner(c); err != nil {
+			return err
+		}
+		if !slices.Contains(from, a.State) {
+			return refusal.New(refusal.Conflict, "cannot %s the application for %s %s: it is %s", action, kind, name, a.State)
+		}
+		return f(a)
+	})
+}
+
+// grant approves an application. What it is for is made first: if that fails, nothing is approved.
+func (s *Service) grant(ctx context.Context, c *broker.Caller, a *Application) error {
+	if !a.Adopted || !s.exists(a.Kind, a.Name) {
+		if err := s.provide(ctx, c, &a.Request); err != nil {
+			return err
+		}
+	}
+	a.State, a.Previous, a.Revoked = Approved, nil, false
+	s.beginTerm(a)
+	return nil
+}
+
+func (s *Service) beginTerm(a *Application) {
+	a.Expires, a.Warned = time.Time{}, false
+	if days := s.Environment().TermDays; days > 0 {
+		a.Expires = s.records.Now().AddDate(0, 0, days)
+	}
+}
+
+// Approve grants a pending application, whatever the rules have found.
+func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name, comment string) (Application, error) {
+	return s.review(ctx, c, "approve", kind, name, comment, func(a *Application) error { return s.grant(ctx, c, a) })
+}
+
+// Reject turns a pending application down. If it is a change, what was approved before stays.
+func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name, comment string) (Application, error) {
+	return s.review(ctx, c, "reject", kind, name, comment, func(a *Application) error {
+		if a.State = Rejected; a.Previous != nil {
+			a.Request, a.State, a.Previous, a.Findings = *a.Previous, Approved, nil, nil
+		}
+		return nil
+	})
+}
+
+func (s *Service) review(ctx context.Context, c *broker.Caller, action string, kind Kind, name, comment string, f func(*Application) error) (Application, error) {
+	if err := cmp.Or(c.Require(broker.Operator), checkText("comment", &comment, 0, maxText)); err != nil {
+		return Application{}, err
+	}
+	return s.step(ctx, c, action, kind, name, []State{Pending}, func(a *Application) error {
+		a.Reviewer, a.Comment = c.User, comment
+		return f(a)
+	})
+}
+
+// Renew begins a new term. An application that has ended is judged by the rules again.
+func (s *Service) Renew(ctx context.Context, c *broker.Caller, kind Kind, name string) (Application, error) {
+	return s.step(ctx, c, "renew", kind, name, []State{Approved, Pending, Ended}, func(a *Application) error {
+		if a.granted() != nil {
+			s.beginTerm(a)
+			return nil
+		}
+		a.Adopted = s.exists(kind, name)
+		return s.decide(ctx, c, a)
+	})
+}
+
+// End ends or withdraws an application. Nothing is deleted, but a controlled environment refuses sends to the topic, or the group's requests.
+func (s *Service) End(ctx context.Context, c *broker.Caller, kind Kind, name string) (Application, error) {
+	return s.step(ctx, c, "end", kind, name, []State{Approved, Pending}, func(a *Application) error {
+		a.Revoked = a.Revoked || c.User != "" && !a.belongsTo(c)
+		a.end()
+		return nil
+	})
+}
+
+func (a *Application) end() {
+	a.Request = *cmp.Or(a.Previous, &a.Request)
+	a.State, a.Previous, a.Expires, a.Warned = Ended, nil, time.Time{}, false
+}
+
+// Transfer hands an approved application over. The rules about owners apply; what they would leave to a reviewer needs an operator.
+func (s *Service) Transfer(ctx context.Context, c *broker.Caller, kind Kind, name, owner string) (Application, error) {
+	return s.step(ctx, c, "transfer", kind, name, []State{Approved}, func(a *Application) error {
+		if err := checkOwnerName(&owner); err != nil {
+			return err
+		}
+		a.Owner, a.Applicant = owner, ""
+		rules := slices.DeleteFunc(slices.Clone(s.Environment().Rules), func(r Rule) bool { return r.Check != checkOwner && r.Check != "quota" })
+		findings, err := judge(rules, s.factsOf(a.Request))
+		if len(findings) > 0 && !c.Role.Includes(broker.Operator) {
+			return refusal.New(refusal.NoPermission, "only an operator can hand this over, because of %v", findings[0])
+		}
+		return err
+	})
+}

@@ -1,0 +1,108 @@
+package daemon
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// ReadDocument reads a YAML or JSON file into a struct of strings, integers, slices and structs. Keys are the fields' JSON names, in any case and
+// with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
+func ReadDocument(path string, into any) error {
+	content, err := readText(path)
+	if err != nil {
+		return err
+	}
+	var root *yaml.Node
+	for decoder := yaml.NewDecoder(strings.NewReader(oddSpaces.Replace(content))); ; {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF) && root == nil:
+			return errors.New("is empty")
+		case errors.Is(err, io.EOF):
+			return decodeNode(root, "the file", reflect.ValueOf(into).Elem())
+		case err != nil:
+			return explainYAML(content, err)
+		case document.Content[0].Tag == "!!null":
+		case root != nil:
+			return fmt.Errorf("line %d: a second document begins: keep one", document.Line)
+		default:
+			root = document.Content[0]
+		}
+	}
+}
+
+// wholeNumber leaves out what is ambiguous: 010, 1.000 and 1,000.
+var wholeNumber = regexp.MustCompile(`^(0|[1-9][\d_]*)(\.0)?$`)
+
+func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
+	wrong := func(what string) error { return fmt.Errorf("line %d: %s %s", n.Line, name, what) }
+	switch n = anchored(n); {
+	case v.Kind() == reflect.Struct && n.Kind == yaml.MappingNode:
+		return decodeFields(n, v)
+	case v.Kind() == reflect.Struct:
+		return wrong(`needs lines of "name: value"`)
+	case v.Kind() == reflect.Slice && n.Kind == yaml.SequenceNode:
+		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
+		for i, item := range n.Content {
+			if err := decodeNode(item, "an item of "+name, v.Index(i)); err != nil {
+				return err
+			}
+		}
+	case v.Kind() == reflect.Slice:
+		return wrong(`needs a list: begin each item with "- ", or write [] for none`)
+	case n.Kind != yaml.ScalarNode:
+		return wrong("needs a single value: put it in quotes if it begins with a bracket")
+	case n.Tag == "!!null":
+		return wrong("has no value: give it one, or remove the line")
+	case strings.ContainsRune(n.Value, utf8.RuneError):
+		return wrong("is not UTF-8: save the file in that encoding")
+	case strings.Contains(n.Value, "${") || strings.Contains(n.Value, "{{"):
+		return wrong("has a placeholder that nobody filled in")
+	case v.Kind() == reflect.String:
+		v.SetString(strings.TrimSpace(n.Value))
+	default:
+		digits := wholeNumber.FindStringSubmatch(strings.TrimSpace(n.Value))
+		if digits == nil {
+			return wrong(fmt.Sprintf("is %q: write a whole number without a unit or separators, like 10000", n.Value))
+		}
+		number, err := strconv.ParseInt(strings.ReplaceAll(digits[1], "_", ""), 10, v.Type().Bits())
+		if err != nil {
+			return wrong("is too large")
+		}
+		v.SetInt(number)
+	}
+	return nil
+}
+
+func decodeFields(n *yaml.Node, v reflect.Value) error {
+	var names []string
+	for field := range v.Type().Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		names = append(names, name)
+	}
+	bare, lines := strings.NewReplacer("-", "", "_", "").Replace, map[int]int{}
+	for entry := range slices.Chunk(n.Content, 2) {
+		key := entry[0]
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(bare(name), bare(key.Value)) })
+		if i < 0 {
+			return fmt.Errorf("line %d: %q is not known here; possible are %s", key.Line, key.Value, strings.Join(names, ", "))
+		}
+		if first, twice := lines[i]; twice {
+			return fmt.Errorf("line %d: %s is set in line %d already", key.Line, key.Value, first)
+		}
+		lines[i] = key.Line
+		if err := decodeNode(entry[1], key.Value, v.Field(i)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

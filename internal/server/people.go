@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/access"
+	"github.com/metaqio/metaq/internal/approval"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/manage"
+)
+
+// openPeople makes the services for users and for applications.
+func (n *Server) openPeople() {
+	o := access.Options{Settle: n.Settle, Log: daemon.Throttle(n.log, refusedEvery)}
+	if n.data != nil {
+		o.Folder = n.data.Path
+	}
+	n.access = access.New(n.broker, o)
+	n.approval = approval.New(approval.Options{Broker: n.broker, Access: n.access, Producers: n.producerGroups, Settle: n.Settle, Log: n.log})
+}
+
+var producerGroupsOp = manage.Define("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) ([]string, error) {
+	return slices.Collect(maps.Keys(s.Clients.AllProducers())), nil
+})
+
+// producerGroups lists those that are connected. It fails rather than leave one out, which would then be refused.
+func (n *Server) producerGroups(ctx context.Context) ([]string, error) {
+	names, missing, err := producerGroupsOp.All(ctx, n.manage, &broker.Caller{}, struct{}{})
+	if len(missing) > 0 {
+		err = refusal.New(refusal.Unavailable, "the producers of shard %s are unknown, because it does not answer: see metaq cluster status", strings.Join(missing, ", "))
+	}
+	return slices.Concat(names...), err
+}
+
+// forTools is the address of this machine for a tool that has reached it at one. Once there are users, a local tool has to stay on loopback.
+func (n *Server) forTools(reached netip.Addr) netip.Addr {
+	if n.broker.Secured() {
+		return reached
+	}
+	return n.addresses.outside(reached)
+}
+
+// secretSetting matches name=value of a setting that may hold a credential.
+var secretSetting = regexp.MustCompile(`(?i)^[^=]*(secret|password|token|credential|header)|://.*[@?]`)
+
+// overrideFor is override with an audit event for each setting.
+func (n *Server) overrideFor(ctx context.Context, values map[string]string, by *broker.Caller) error {
+	before := n.opts.Reload.Current().Settings
+	ctx, cancel := n.broker.Audit.Outlast(ctx)
+	defer cancel()
+	if err := n.override(ctx, values, by.Actor()); err != nil {
+		return err
+	}
+	after := n.opts.Reload.Current().Settings
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		n.broker.Audit.Note(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: name, Before: audited(before, name), After: audited(after, name)})
+	}
+	return nil
+}
+
+// audited is the value of a setting as the audit trail has it.
+func audited(s daemon.Settings, name string) string {
+	value := s.Extra[name]
+	if i := slices.IndexFunc(daemon.Table, func(t daemon.Setting) bool { return t.Name == name }); i >= 0 {
+		value = daemon.Table[i].Value(s)
+	}
+	if value != "" && secretSetting.MatchString(name+"="+value) {
+		return "(hidden)"
+	}
+	return value
+}
