@@ -163,9 +163,13 @@ func (l *load) addJava(g group, stock bool) {
 	l.mu.Lock()
 	l.acked["java-once"], l.acked[javaPlain], l.consumed["java"] = nil, nil, map[string]bool{}
 	l.mu.Unlock()
+	lines := bufio.NewScanner(out)
+	slow := time.AfterFunc(3*limit, func() { cmd.Process.Kill() }) // its start takes seconds of processor time
+	started := lines.Scan()
+	slow.Stop()
 	l.running.Go(func() {
 		defer cmd.Wait()
-		for lines := bufio.NewScanner(out); lines.Scan(); {
+		for lines.Scan() {
 			event, body, a := "", "", ack{}
 			switch fmt.Sscan(lines.Text(), &event, &body, &a.shard, &a.id, &a.offset, &a.took); event {
 			case "stored":
@@ -177,6 +181,7 @@ func (l *load) addJava(g group, stock bool) {
 			}
 		}
 	})
+	require.True(l.t, started, "the Java client does not start")
 	l.awaitProgress()
 	l.mu.Lock()
 	defer l.mu.Unlock()

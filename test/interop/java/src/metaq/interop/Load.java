@@ -32,12 +32,13 @@ public final class Load {
     public static void main(String[] args) throws Exception {
         String servers = args[0];
         String topic = args[1];
-        consume(servers, topic);
         DefaultMQProducer once = producer(servers, "once", false);
         DefaultMQProducer plain = producer(servers, "plain", Boolean.parseBoolean(args[2]));
+        System.out.println("started");
         // With a selector the client never retries.
         new Thread(() -> send("java-once", topic, message -> once.send(message, (queues, m, key) -> queues.get(0), null))).start();
         new Thread(() -> send("java-plain", topic, plain::send)).start();
+        consume(servers, topic);
         System.in.readAllBytes();
         ended = true;
     }
@@ -89,6 +90,7 @@ public final class Load {
         try {
             consumer.start();
         } catch (IllegalStateException slow) { // on a busy machine the first route takes longer than the client waits
+            System.err.println("the consumer starts again: " + slow);
             consumer.shutdown();
             consume(servers, topic);
         }
