@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	// maxQueued bounds the bytes that wait for one node, but for the last message. More is dropped, and raft sends it again.
-	maxQueued = 64 << 20
 	// receiveWindow is how many bytes are read from a node before the shard has to have taken them.
 	receiveWindow = 8 << 20
 	bufferBytes   = 64 << 10
@@ -28,36 +26,6 @@ const (
 type route struct {
 	to         uint64
 	heartbeats bool
-}
-
-// outbox holds the messages of a route.
-type outbox struct {
-	filled chan struct{}
-
-	mu       sync.Mutex // guards the following
-	messages []raftlog.Message
-	queued   int // their weight
-	taken    int // that of those that are being written
-}
-
-func (o *outbox) put(m raftlog.Message) {
-	o.mu.Lock()
-	if o.queued+o.taken < maxQueued {
-		o.messages, o.queued = append(o.messages, m), o.queued+weight(&m)
-	}
-	o.mu.Unlock()
-	select {
-	case o.filled <- struct{}{}:
-	default:
-	}
-}
-
-// take returns what waits. It counts against the bound until the next call.
-func (o *outbox) take() (messages []raftlog.Message) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	messages, o.messages, o.taken, o.queued = o.messages, nil, o.queued, 0
-	return messages
 }
 
 // Send queues a message for another replica, or drops it. It does not block.
@@ -103,15 +71,10 @@ func write(ctx context.Context, c net.Conn, o *outbox) error {
 	defer end(nil)
 	context.AfterFunc(ctx, func() { c.Close() })
 	listening.Go(func() { end(hearPulse(c)) })
-	w := bufio.NewWriterSize(c, bufferBytes)
+	var e encoder
 	for {
 		for batch := o.take(); batch != nil; batch = o.take() {
-			for i := range batch {
-				if err := writeMessage(w, &batch[i]); err != nil {
-					return err
-				}
-			}
-			if err := w.Flush(); err != nil {
+			if err := e.write(c, batch...); err != nil {
 				return err
 			}
 		}
@@ -152,9 +115,9 @@ func (r *Replica) receive(from uint64, c net.Conn) {
 // read reads no further while the shard is behind, so TCP holds the sender back.
 func (r *Replica) read(ctx context.Context, from uint64, in *bufio.Reader) error {
 	s, self := r.shard.Load(), r.node.Self().ID
-	for {
+	for d := new(decoder); ; {
 		for window := receiveWindow; window > 0; {
-			m, err := readMessage(in)
+			m, err := d.read(in)
 			if err != nil {
 				return err
 			}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -36,12 +37,12 @@ func TestANodeThatReadsNothingCostsBoundedMemory(t *testing.T) {
 		}
 		require.Len(t, o.messages, maxQueued>>20-1, "and one is being written")
 		for range maxQueued >> 20 {
-			_, err := readMessage(theirs)
+			_, err := new(decoder).read(theirs)
 			require.NoError(t, err)
 		}
 		synctest.Wait()
 		o.put(appending(t, []byte("there is room again")))
-		got, err := readMessage(theirs)
+		got, err := new(decoder).read(theirs)
 		require.NoError(t, err)
 		require.Equal(t, "there is room again", string(got.Frames[0]))
 
@@ -79,20 +80,61 @@ func TestStreamsAreOnlyForNodesOfTheCluster(t *testing.T) {
 
 func FuzzMessage(f *testing.F) {
 	var seed bytes.Buffer
-	require.NoError(f, writeMessage(&seed, new(appending(f, []byte("frame")))))
+	require.NoError(f, new(encoder).write(&seed, appending(f, []byte("frame"))))
 	f.Add(seed.Bytes())
 	f.Add([]byte("\xff\xff\xff\xff"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := readMessage(bytes.NewReader(b))
+		m, err := new(decoder).read(bytes.NewReader(b))
 		if err != nil {
 			return
 		}
 		var wire bytes.Buffer
-		require.NoError(t, writeMessage(&wire, &m))
-		again, err := readMessage(&wire)
+		var frames [][]byte // writing releases them
+		for _, f := range m.Frames {
+			frames = append(frames, bytes.Clone(f))
+		}
+		require.NoError(t, new(encoder).write(&wire, m))
+		again, err := new(decoder).read(&wire)
 		require.NoError(t, err)
 		require.Equal(t, m.String(), again.String())
-		require.Equal(t, m.Frames, again.Frames)
+		require.True(t, slices.EqualFunc(frames, again.Frames, bytes.Equal))
 		require.Zero(t, wire.Len())
+	})
+}
+
+func TestFramesOfAllSizesKeepTheirOrder(t *testing.T) {
+	var e encoder
+	var d decoder
+	for count := range 12 {
+		frame := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, []int{1, copyBytes, copyBytes + 1, 0}[i%4]) }
+		var wire bytes.Buffer
+		var batch []raftlog.Message
+		for i := range 15 * count {
+			batch = append(batch, appending(t, frame(i)))
+		}
+		require.NoError(t, e.write(&wire, batch...))
+		for i := range batch {
+			m, err := d.read(&wire)
+			require.NoError(t, err)
+			require.Equal(t, frame(i), m.Frames[0])
+			m.Release()
+		}
+		require.Zero(t, wire.Len())
+	}
+}
+
+func TestNewsOfACommitWaitsForEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o, entries := &outbox{filled: make(chan struct{}, 1)}, appending(t, []byte("frame"))
+		news, begun := entries, time.Now()
+		news.Frames = nil
+		o.put(news)
+		require.Nil(t, o.take())
+		<-o.filled
+		require.Equal(t, lingerTime, time.Since(begun))
+		require.Len(t, o.take(), 1)
+		o.put(news)
+		o.put(entries)
+		require.Equal(t, []raftlog.Message{entries}, o.take())
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/raftlog"
 )
@@ -16,24 +18,19 @@ const (
 	maxFrame  = 32 << 20 // twice the largest batch of a shard
 )
 
-func writeChunk(w io.Writer, b []byte) error {
-	if _, err := w.Write(binary.BigEndian.AppendUint32(nil, uint32(len(b)))); err != nil {
-		return err
-	}
-	_, err := w.Write(b)
-	return err
-}
+// copyBytes is the size up to which copying a frame is cheaper than having the kernel gather it.
+const copyBytes = 2 << 10
 
-func readChunk(r io.Reader, limit uint32) ([]byte, error) {
-	var word [4]byte
-	if _, err := io.ReadFull(r, word[:]); err != nil {
+// readChunk reads into the memory that buffer gives. word has room for the length.
+func readChunk(r io.Reader, word []byte, limit uint32, buffer func(size int) []byte) ([]byte, error) {
+	if _, err := io.ReadFull(r, word[:4]); err != nil {
 		return nil, err
 	}
-	size := binary.BigEndian.Uint32(word[:])
+	size := binary.BigEndian.Uint32(word[:4])
 	if size > limit {
 		return nil, fmt.Errorf("a chunk has %d bytes, the limit is %d", size, limit)
 	}
-	b := make([]byte, size)
+	b := buffer(int(size))
 	_, err := io.ReadFull(r, b)
 	return b, err
 }
@@ -43,35 +40,67 @@ func writeJSON(w io.Writer, v any) error {
 	if err != nil {
 		return err
 	}
-	return writeChunk(w, b)
+	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
+	return err
 }
 
 func readJSON(r io.Reader, v any) error {
-	b, err := readChunk(r, maxHeader)
+	b, err := readChunk(r, make([]byte, 4), maxHeader, func(size int) []byte { return make([]byte, size) })
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(b, v)
 }
 
-func writeMessage(w io.Writer, m *raftlog.Message) error {
-	header, err := m.AppendHeader(nil)
-	if err == nil {
-		err = writeChunk(w, header)
-	}
-	for i := 0; err == nil && i < len(m.Frames); i++ {
-		err = writeChunk(w, m.Frames[i])
-	}
-	return err
+// encoder writes messages with one system call, and reuses its memory.
+type encoder struct {
+	small          []byte // headers, lengths and short frames
+	parts, writing net.Buffers
 }
 
-func readMessage(r io.Reader) (m raftlog.Message, err error) {
-	header, err := readChunk(r, maxHeader)
+// write releases the messages, unless it fails.
+func (e *encoder) write(w io.Writer, messages ...raftlog.Message) (err error) {
+	b, parts, from := e.small[:0], e.parts[:0], 0
+	for i := range messages {
+		at := len(b)
+		if b, err = messages[i].AppendHeader(append(b, 0, 0, 0, 0)); err != nil {
+			return err
+		}
+		binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
+		for _, f := range messages[i].Frames {
+			if b = binary.BigEndian.AppendUint32(b, uint32(len(f))); len(f) <= copyBytes && len(b) < bufferBytes {
+				b = append(b, f...)
+			} else {
+				parts, from = append(parts, b[from:], f), len(b)
+			}
+		}
+	}
+	if from < len(b) {
+		parts = append(parts, b[from:])
+	}
+	e.small, e.parts, e.writing = b, parts, parts
+	if _, err := e.writing.WriteTo(w); err != nil {
+		return err
+	}
+	for i := range messages {
+		messages[i].Release()
+	}
+	return nil
+}
+
+// decoder reads messages, and reuses its memory.
+type decoder struct {
+	word   [4]byte
+	header []byte
+}
+
+func (d *decoder) read(r io.Reader) (m raftlog.Message, err error) {
+	d.header, err = readChunk(r, d.word[:], maxHeader, func(size int) []byte { return slices.Grow(d.header[:0], size)[:size] })
 	if err == nil {
-		m, err = raftlog.ParseHeader(header)
+		m, err = raftlog.ParseHeader(d.header)
 	}
 	for i := 0; err == nil && i < len(m.Frames); i++ {
-		m.Frames[i], err = readChunk(r, maxFrame)
+		m.Frames[i], err = readChunk(r, d.word[:], maxFrame, m.Buffer)
 	}
 	return m, err
 }
@@ -81,7 +110,7 @@ func weight(m *raftlog.Message) int {
 	const overhead = 256
 	n := overhead
 	for _, f := range m.Frames {
-		n += overhead + len(f)
+		n += overhead + cap(f)
 	}
 	return n
 }
