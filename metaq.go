@@ -58,9 +58,24 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	go func() { // Close waits for it
 		defer close(b.done)
 		defer stop()
-		b.err = errors.Join(node.Run(ctx), node.Close())
+		b.err = run(ctx, node, o)
 	}()
 	return b, nil
+}
+
+// run serves and closes a node, and opens it anew whenever it needs a snapshot.
+func run(ctx context.Context, node *server.Server, o Options) error {
+	for {
+		again, err := node.CloseAfter(node.Run(ctx))
+		if !again {
+			return err
+		}
+		if node, err = open(ctx, o); ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
 }
 
 func open(ctx context.Context, o Options) (*server.Server, error) {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -23,7 +24,8 @@ type Node struct {
 	c    *Cluster
 	addr string
 
-	turn    sync.Mutex // held while it is stopped or started; guards disk
+	turn    sync.Mutex // held while it is stopped or started; guards disk and boots
+	boots   int        // power cuts so far
 	disk    *vfs.MemFS
 	process atomic.Pointer[process] // the last one
 
@@ -90,7 +92,7 @@ func (n *Node) start() {
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{stop: stop, done: make(chan struct{})}
 	o := server.Options{
-		Settings: settings, Disk: n.disk, NoLoop: true, Now: n.c.config.clock.now, Log: n.c.config.log.With("node", n.addr),
+		Settings: settings, Disk: n.disk, Boot: strconv.Itoa(n.boots), NoLoop: true, Now: n.c.config.clock.now, Log: n.c.config.log.With("node", n.addr),
 		Listen: func(_, address string) (net.Listener, error) { return n.listen(p, address) },
 		Dial: func(ctx context.Context, _, to string) (net.Conn, error) {
 			return n.c.network.dial(ctx, n.addr, to, &p.killed)
@@ -114,7 +116,10 @@ func (p *process) run(ctx context.Context, o server.Options) error {
 	p.set(s)
 	err = s.Run(ctx)
 	p.set(nil)
-	return errors.Join(err, s.Close())
+	if again, err := s.CloseAfter(err); !again {
+		return err
+	}
+	return p.run(ctx, o)
 }
 
 func (p *process) set(s *server.Server) {
@@ -168,7 +173,9 @@ func (n *Node) crash(percent int, silent bool) {
 	}
 	n.eachGate(func(g *gate) { g.silence(silent); g.cut() }) // first: nobody may hear of what is not on the copy
 	n.c.network.drop(n.addr)
-	n.disk = crashed(n.disk, percent)
+	if n.disk = crashed(n.disk, percent); percent < 100 {
+		n.boots++
+	}
 	p.stop()
 }
 

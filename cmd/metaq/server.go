@@ -17,7 +17,7 @@ import (
 // serverFlags are the settings that have a flag of their own; all others are given with --set.
 var serverFlags = []string{
 	"data", "bind", "allow-anonymous", "nameserver-port", "broker-port", "vip-port", "grpc-port", "http-port", "cluster", "shard",
-	"durability", "sync-interval", "advertise", "nameservers", "ready-file", "log-level", "join", "cluster-secret-file",
+	"durability", "sync-interval", "advertise", "nameservers", "ready-file", "log-level", "join", "learner", "cluster-secret-file",
 }
 
 // settingsFlags are the flags of every command that reads a server's configuration.

@@ -11,10 +11,12 @@ import (
 // callTime bounds the work on a request.
 const callTime = 30 * time.Second
 
-// What a request asks for. All but the first two are for the control shard's leader.
+// What a request asks for. All but the first three are for the control shard's leader.
 const (
 	opState      = "state"
 	opStatus     = "status"
+	opVolunteer  = "volunteer"
+	opPromote    = "promote"
 	opAdmit      = "admit"
 	opMoveLeader = "move-leader"
 	opRemove     = "remove"
@@ -153,6 +155,8 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		return nil, errStarting
 	case r.Op == opStatus:
 		return n.Status(ctx), nil
+	case r.Op == opVolunteer:
+		return "", n.volunteer()
 	case own.Leader != own.Self.ID:
 		return n.forward(ctx, r)
 	case !own.Leading:
@@ -163,6 +167,8 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		return n.moveLeader(ctx, r)
 	case r.Op == opRemove:
 		return n.remove(ctx, r)
+	case r.Op == opPromote:
+		return n.promote(ctx, r)
 	case r.Op == opAdd:
 		return n.add(ctx, r)
 	case r.Op == opReplace:

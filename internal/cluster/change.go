@@ -21,8 +21,10 @@ func (n *Node) admit(ctx context.Context, address string) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	switch own, id := n.state(), s.Self.ID; {
-	case s.Admitted || slices.Contains(own.Voters, id):
+	case s.Admitted || s.placed(own.replicaState):
 		return nil
+	case s.staysLearner():
+		return n.change(ctx, own, own.without(own.Voters, address), append(own.without(own.Learners, address), id))
 	case slices.Contains(own.Learners, id):
 		return n.change(ctx, own, append(own.without(own.Voters, address), id), own.without(own.Learners, address))
 	default:
@@ -76,7 +78,7 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 		return fmt.Sprintf("%s is removed. Now %s", r.Node, status.Summary), nil
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
-	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && s.Up }):
+	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && !s.Learner && s.Up }):
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)

@@ -26,6 +26,10 @@ const maxID = 1 << 53
 func (n *Node) Form(ctx context.Context) (Record, error) {
 	r, step := n.record.Load(), n.resume
 	switch {
+	case r.Fenced:
+		return Record{}, ErrFenced
+	case r.Cluster == "" && r.Self.Learner && n.opts.HasData:
+		return Record{}, errLearnerFounds
 	case r.Cluster == "":
 		step = n.enter
 		n.opts.Log.Info("looking for the cluster; a new one forms when all nodes answer", "join", strings.Join(n.opts.Join, ","))
@@ -103,7 +107,7 @@ func (n *Node) checkFounder(s *sighting) error {
 	plan := func(s *state) Shared {
 		return Shared{"join": strings.Join(s.Join, ","), "shards": strconv.Itoa(s.WantedShards)}
 	}
-	return cmp.Or(n.opts.Shared.check(s.Shared), plan(n.state()).check(plan(&s.state)))
+	return cmp.Or(n.check(s.Self, s.Shared), plan(n.state()).check(plan(&s.state)))
 }
 
 // findSelf returns the address at which this process has answered, if any.
@@ -149,13 +153,14 @@ func (n *Node) adopt(address string, members []sighting) (done bool, err error) 
 		return false, nil
 	}
 	s := members[i]
-	if err := n.opts.Shared.check(s.Shared); err != nil {
+	if err := n.check(s.Self, s.Shared); err != nil {
 		return false, fmt.Errorf("node %s: %w", s.address, err)
 	}
 	n.learn(s.Self, s.Known)
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
 	return true, n.commit(func(r *Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
+		r.Former = s.Former
 	})
 }
 
@@ -164,7 +169,9 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 	founders := slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return !s.HasData })
 	switch len(founders) {
 	case 0:
-		founders = all
+		if founders = slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return s.Self.Learner }); len(founders) == 0 {
+			return false, errLearnerFounds
+		}
 	case 1:
 	default:
 		if n.opts.HasData {

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/metaqio/metaq/internal/placement"
 	"github.com/metaqio/metaq/internal/raftlog"
 	"github.com/metaqio/metaq/internal/shard"
@@ -32,6 +34,12 @@ type Options struct {
 	Layout     func() placement.Layout
 	SaveLayout func(context.Context, placement.Layout) error
 
+	Learner      bool         // see Member; it counts when the node joins
+	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit
+
+	Format, DataFormat int                    // the newest data format that the program reads, and that of the folder
+	Raise              func(format int) error // notes a newer one in the folder; may be nil
+
 	Record  Record             // as it was saved last; zero in a new folder
 	Save    func(Record) error // durably and atomically
 	HasData bool               // the shard's folder is not empty
@@ -50,6 +58,9 @@ type Node struct {
 	join     atomic.Pointer[[]string]
 	control  *Replica
 	stopping atomic.Bool
+	stranded atomic.Bool
+	needs    atomic.Int64  // see neededFormat
+	throttle *rate.Limiter // of feeds
 	ready    chan struct{}
 
 	saving sync.Mutex // guards saved; before mu
@@ -61,7 +72,8 @@ type Node struct {
 	handlers map[string]func(uint64, net.Conn)
 	replicas map[string]*Replica // that are attached, without control
 	copied   map[string]int64    // bytes of the copies that are under way, by shard
-	problems map[string]string   // that were logged last, by address
+	feeds    map[*feed]SnapshotStatus
+	problems map[string]string // that were logged last, by address
 }
 
 // New makes a node. It has to be given its connections ([Node.Accept]) from now on.
@@ -72,16 +84,24 @@ func New(o Options) *Node {
 	if o.Layout == nil {
 		o.Layout = func() placement.Layout { return placement.Layout{} }
 	}
+	if o.SnapshotRate == nil {
+		o.SnapshotRate = func() int64 { return 0 }
+	}
 	n := &Node{
 		tasks: newTasks(context.Background()), opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record,
 		replicas: map[string]*Replica{}, copied: map[string]int64{}, problems: map[string]string{},
+		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes),
 	}
 	n.control, n.handlers = n.NewReplica(o.Shard), map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch}
 	if n.join.Store(new([]string)); !n.discovers() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
 	}
 	n.view.Store(&view{map[uint64]peer{}, make(chan struct{})})
-	o.Record.Self.Advertise = o.Advertise
+	n.needs.Store(int64(max(o.DataFormat, firstFormat)))
+	o.Record.Self.Advertise, o.Record.Self.Format = o.Advertise, o.Format
+	if o.Record.Cluster == "" {
+		o.Record.Self.Learner = o.Learner
+	}
 	n.record.Store(&o.Record)
 	return n
 }

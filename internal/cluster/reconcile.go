@@ -17,12 +17,16 @@ const (
 	maxLag = 2 * pulseTime
 )
 
-// Run follows the layout until ctx ends, or returns [ErrMoved].
+// Run follows the layout until ctx ends, or returns [ErrMoved] or [ErrStranded].
 func (r *Replica) Run(ctx context.Context) error {
 	var back handBack
+	var still standstill
 	for n := r.node; pause(ctx, retryPause); {
 		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
 		switch s := l.Find(r.name); {
+		case still.stranded(own, func() *state { return r.stateAt(ctx, own.Leader) }):
+			n.opts.Log.Warn("this replica cannot catch up by the log", "shard", r.name, "reason", ErrStranded)
+			return ErrStranded
 		case s == nil:
 		case own.Leading:
 			if r != n.control {

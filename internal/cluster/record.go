@@ -14,6 +14,7 @@ type Member struct {
 	Address   string `json:"address"`             // as in --join; it never changes
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Learner   bool   `json:"learner,omitempty"`   // it copies every shard, and never votes
+	Format    int    `json:"format,omitempty"`    // the newest data format that its release reads
 }
 
 // Record is what a node keeps on its disk. See docs/formats/README.md.
@@ -23,8 +24,12 @@ type Record struct {
 	Founders     []uint64 `json:"founders,omitempty"` // the first voters
 	SegmentBytes int64    `json:"segmentBytes,omitempty"`
 	Opened       bool     `json:"opened,omitempty"`   // the shard's folder was made
-	Admitted     bool     `json:"admitted,omitempty"` // the node has been a voter: it never asks for that again
+	Admitted     bool     `json:"admitted,omitempty"` // the node has been a voter or a permanent learner: it never asks for that again
 	Known        []Member `json:"known,omitempty"`    // all that it has heard of; the log says which of them are members
+
+	Promoted bool     `json:"promoted,omitempty"` // it is a permanent learner on its way to a vote
+	Former   []string `json:"former,omitempty"`   // the clusters that this one was recovered from
+	Fenced   bool     `json:"fenced,omitempty"`   // another cluster was recovered from this one
 
 	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
 	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
@@ -35,7 +40,7 @@ type Holding struct {
 	Port      int    `json:"port"`
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Held      bool   `json:"held,omitempty"`      // it has a replica, in the folder of the shard's name
-	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one
+	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one, or began to copy it
 }
 
 func (r *Record) find(id uint64) (Member, bool) {
@@ -54,7 +59,7 @@ type Shared map[string]string
 // check says how those of another node differ.
 func (s Shared) check(theirs Shared) error {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if s[name] != theirs[name] {
+		if name != neededFormat && s[name] != theirs[name] {
 			return fmt.Errorf("its %s is %s, not %s: start all nodes with the same", name, theirs[name], s[name])
 		}
 	}

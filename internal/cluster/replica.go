@@ -46,6 +46,7 @@ func (r *Replica) Attach(s *shard.Shard) {
 	r.shard.Store(s)
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeSnapshot, r.serveSnapshot)
+	r.handle(purposeResume, r.serveResume)
 	if n := r.node; r != n.control {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -68,6 +69,7 @@ func (r *Replica) Close() {
 	delete(n.replicas, r.name)
 	delete(n.handlers, r.purpose(purposeRaft))
 	delete(n.handlers, r.purpose(purposeSnapshot))
+	delete(n.handlers, r.purpose(purposeResume))
 	n.mu.Unlock()
 	r.stop()
 }

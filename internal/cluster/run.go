@@ -15,7 +15,7 @@ const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
 // ErrRemoved ends the Run of a node that is no member any more.
 var ErrRemoved = errors.New("this node was removed from its cluster: to join again, start it with an empty data folder")
 
-// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends.
+// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends. Errors: [ErrRemoved], [ErrFenced], [ErrStranded].
 func (n *Node) Run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -25,10 +25,13 @@ func (n *Node) Run(ctx context.Context) error {
 	watching.Go(func() { n.awaitReady(ctx) })
 	watching.Go(func() { n.gossip(ctx) })
 	watching.Go(func() { n.spread(ctx) })
-	watching.Go(func() { _ = n.control.Run(ctx) }) // it never moves
+	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves
 	for surveyed := (time.Time{}); pause(ctx, urgentSurvey); {
+		if n.Stranded() {
+			return ErrStranded
+		}
 		own := n.state()
-		if err := n.commit(func(r *Record) { r.Admitted = r.Admitted || slices.Contains(own.Voters, r.Self.ID) }); err != nil {
+		if err := n.noteAdmission(); err != nil {
 			n.opts.Throttled.Warn("the list of nodes cannot be saved; it is tried again", "error", err)
 		}
 		if own.serves() && len(n.Members()) == len(own.members()) && time.Since(surveyed) < routineSurvey {
@@ -42,7 +45,9 @@ func (n *Node) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *state) serves() bool { return s.Leader != 0 && s.votes(s.Self.ID) && !s.InDoubt }
+func (s *state) serves() bool {
+	return s.Leader != 0 && s.placed(s.replicaState) && len(s.Outgoing) == 0 && !s.InDoubt
+}
 
 // watchLeader logs who leads.
 func (n *Node) watchLeader(ctx context.Context) {
@@ -71,15 +76,15 @@ func (n *Node) tend(ctx context.Context) error {
 		addresses = n.everywhere()
 	}
 	for _, s := range n.survey(ctx, slices.Compact(addresses)...) {
+		if err := n.fence(&s); err != nil {
+			return err
+		}
 		err := n.obstacle(&s)
 		if n.report(s.address, cmp.Or(err, s.checkGap(own), s.checkClock())); err != nil {
 			continue
 		}
-		if err := n.state().checkGap(&s.state); err != nil {
-			n.opts.Throttled.Error("this node cannot catch up", "problem", err)
-		}
 		switch n.learn(s.Self, s.Known); {
-		case !s.Leading || s.Term < own.Term || slices.Contains(s.Voters, own.Self.ID):
+		case !s.Leading || s.Term < own.Term || own.placed(s.replicaState):
 		case !own.Admitted:
 			n.apply(ctx, &s)
 		case !slices.Contains(s.members(), own.Self.ID):

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -14,28 +17,28 @@ import (
 const (
 	// stallTime ends a copy that gets nowhere. The receiver may have a whole segment to sync.
 	stallTime = 2 * time.Minute
-	// A copy that has failed is begun again after a pause that doubles up to maxCopyPause.
+	// A copy that has failed is resumed after a pause that doubles up to maxCopyPause.
 	maxCopyPause = 5 * time.Second
 )
 
-// Copy returns when the shard can be opened: a node that comes after the founders first gets a snapshot from the leader. It follows [Node.Form].
+// Copy returns when the shard can be opened: a node that comes after the founders, or was stranded, first gets a snapshot. It follows [Node.Form].
 func (n *Node) Copy(ctx context.Context, o shard.Options) error {
-	if n.opts.HasData || slices.Contains(o.Voters, o.ID) {
+	if !shard.Discarded(o) && (n.opts.HasData || slices.Contains(o.Voters, o.ID)) {
 		return nil
 	}
 	return n.control.Copy(ctx, o)
 }
 
-// Copy returns when the replica's folder has a snapshot of the leader, or ctx has ended.
+// Copy returns when the replica's folder has a snapshot, when ctx has ended, or with [ErrFenced].
 func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
 	n := r.node
 	defer r.noteCopied(0)
 	for wait := retryPause; ; wait = min(2*wait, maxCopyPause) {
 		err := r.copyOnce(ctx, o)
-		if err == nil {
-			return nil
+		if err == nil || errors.Is(err, ErrFenced) {
+			return err
 		}
-		n.opts.Throttled.Warn("the leader's data are not copied yet; it is tried again", "shard", r.name, "error", err)
+		n.opts.Throttled.Warn("the shard is not copied yet; it is tried again", "shard", r.name, "error", err)
 		if !pause(ctx, wait) {
 			return context.Cause(ctx)
 		}
@@ -49,45 +52,84 @@ func (r *Replica) noteCopied(bytes int64) {
 	r.node.copied[r.name] = bytes
 }
 
+// copyOnce asks one replica after the other, the leader first. Each goes on where the last has ended, so damage on one of them does no harm.
 func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 	n := r.node
+	var sources []*state
 	for _, s := range n.survey(ctx, n.everywhere()...) {
+		if err := n.fence(&s); err != nil {
+			return err
+		}
 		err := n.obstacle(&s)
 		if n.report(s.address, err); err != nil {
 			continue
 		}
-		s.replicaState = s.replica(r.name)
-		if n.learn(s.Self, s.Known); !s.Leading {
-			continue
+		switch n.learn(s.Self, s.Known); {
+		case s.replica(r.name).Leader == s.Self.ID:
+			sources = slices.Insert(sources, 0, s.of(r.name))
+		case s.replica(r.name).Applied > 0:
+			sources = append(sources, s.of(r.name))
 		}
-		c, err := n.Dial(ctx, s.Self.ID, r.purpose(purposeSnapshot))
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		progress := func(bytes int64) {
-			r.noteCopied(bytes)
-			n.opts.Throttled.Info("copying the leader's data", "shard", r.name, "leader", s.address, "bytes", bytes, "log_bytes", s.Applied-s.LogStart)
-		}
-		to, err := shard.OpenCopy(o)
-		if err != nil {
-			return err
-		}
-		if err = within(ctx, c, func() error { return to.Receive(&transfer{conn: c, progress: progress}) }); err == nil {
-			err = to.Install()
-		}
-		return errors.Join(err, to.Close())
 	}
-	return errNoLeader
+	var errs []error
+	for _, s := range sources {
+		if slices.ContainsFunc(sources, func(other *state) bool { return other.LogStart > s.Applied }) {
+			continue // its copy would be stranded at once
+		}
+		err := r.copyFrom(ctx, o, s)
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		if errors.As(err, new(*commitlog.CorruptError)) {
+			n.opts.Throttled.Error("the log of another node is damaged, and is not copied: replace that node once another has the shard",
+				"shard", r.name, "node", s.Self.Address, "error", err)
+		}
+		errs = append(errs, fmt.Errorf("from %s: %w", s.Self.Address, err))
+	}
+	return cmp.Or(errors.Join(errs...), errNoLeader)
 }
 
-func (r *Replica) serveSnapshot(from uint64, c net.Conn) {
-	n := r.node
-	defer c.Close()
-	if err := r.shard.Load().WriteSnapshot(r.life, &transfer{conn: c}, commitlog.Span{}); err != nil {
-		m, _ := n.Member(from)
-		n.opts.Throttled.Warn("a new node has not got its copy", "node", m.Address, "error", err)
+func (r *Replica) copyFrom(ctx context.Context, o shard.Options, source *state) (err error) {
+	to, err := shard.OpenCopy(o)
+	if err != nil {
+		return err
 	}
+	defer func() { err = errors.Join(err, to.Close()) }()
+	if err := r.fetch(ctx, to, source); err != nil {
+		return err
+	}
+	after := r.stateAt(ctx, source.Self.ID) // its data may have come to need a newer format meanwhile
+	if after.Self.ID == 0 {
+		return errors.New("it has not confirmed the data format of its snapshot")
+	}
+	if err := r.node.Raise(after.Shared.needs()); err != nil {
+		return err
+	}
+	return to.Install()
+}
+
+func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) error {
+	n, purpose, had := r.node, purposeResume, usable(to.Has, source.LogStart)
+	if source.Self.Format == 0 {
+		purpose, had = purposeSnapshot, 0
+	}
+	c, err := n.Dial(ctx, source.Self.ID, r.purpose(purpose))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	progress := func(bytes int64) {
+		r.noteCopied(bytes)
+		n.opts.Throttled.Info("copying the shard", "shard", r.name, "from", source.Self.Address, "bytes", bytes, "log_bytes", source.Applied-source.LogStart)
+	}
+	return within(ctx, c, func() error {
+		if purpose == purposeResume {
+			if err := writeJSON(c, to.Has); err != nil {
+				return err
+			}
+		}
+		return to.Receive(bufio.NewReaderSize(&transfer{conn: c, read: had, progress: progress}, bufferBytes))
+	})
 }
 
 // transfer is a connection that must not stall.
@@ -103,9 +145,4 @@ func (t *transfer) Read(b []byte) (int, error) {
 	n, err := t.conn.Read(b)
 	t.read += int64(n)
 	return n, err
-}
-
-func (t *transfer) Write(b []byte) (int, error) {
-	t.conn.SetDeadline(time.Now().Add(stallTime))
-	return t.conn.Write(b)
 }

@@ -19,6 +19,8 @@ type Status struct {
 	Summary  string        `json:"summary"`  // the same in words
 	Nodes    []NodeStatus  `json:"nodes"`
 	Shards   []ShardStatus `json:"shards"` // the control shard first
+
+	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
 }
 
 // ShardStatus is how a shard is.
@@ -82,7 +84,7 @@ func (n *Node) Status(ctx context.Context) Status {
 			st.Survives, weakest = spare, ", because of shard "+s.Name
 		}
 	}
-	st.Summary = summarize(st.Nodes, st.Survives) + weakest
+	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
 	return st
 }
 
@@ -134,8 +136,8 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 			s.err = errNoReplica
 		default:
 			gap := r.checkGap(leader)
-			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || gap != nil, s.Version, furthest-r.Applied
-			s.err = cmp.Or(gap, s.checkClock())
+			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || r.Full || gap != nil, s.Version, furthest-r.Applied
+			s.err = cmp.Or(gap, r.checkDisk(), s.checkClock())
 		}
 		if s.err != nil {
 			node.Problem = s.err.Error()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ const openTime = 5 * time.Second
 const (
 	purposeRaft     = "raft"
 	purposeSnapshot = "snapshot"
+	purposeResume   = "resume" // a snapshot of what the dialer lacks
 	purposeWatch    = "watch"
 	purposeCall     = "call" // the only one that needs no more than the secret
 )
@@ -36,7 +38,7 @@ func (n *Node) Dial(ctx context.Context, to uint64, purpose string) (net.Conn, e
 		return nil, fmt.Errorf("the address of node %d is not known yet", to)
 	}
 	r := n.record.Load()
-	c, err := n.at(m.Address).open(ctx, hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.opts.Shared})
+	c, err := n.at(m.Address).open(ctx, hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.shared()})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", m.Address, err)
 	}
@@ -171,7 +173,7 @@ func (n *Node) handler(h hello) (func(uint64, net.Conn), error) {
 	case serve == nil:
 		return nil, fmt.Errorf("it serves no streams for %q: run the same release of metaq everywhere", h.Purpose)
 	}
-	if err := h.Shared.check(n.opts.Shared); err != nil {
+	if err := cmp.Or(h.Shared.check(n.opts.Shared), n.checkFormats(h.From, h.Shared)); err != nil {
 		return nil, err
 	}
 	n.learn(h.From, nil)

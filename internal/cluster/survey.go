@@ -22,7 +22,6 @@ var (
 	errStarting  = errors.New("it is starting, or waits for the other nodes")
 	errNoReplica = errors.New("its replica of the shard is not open yet")
 	errForeign   = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
-	errStranded  = errors.New("retention has deleted entries that it lacks: stop it, empty its data folder and start it again")
 	errReplaced  = errors.New("a node with another data folder has its address now")
 )
 
@@ -41,6 +40,7 @@ type state struct {
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open
 	Copied       map[string]int64        `json:"copied,omitempty"`
+	Snapshots    []SnapshotStatus        `json:"snapshots,omitempty"` // that it sends
 	Stopping     bool                    `json:"stopping,omitempty"`
 }
 
@@ -62,7 +62,7 @@ type replicaState struct {
 func (n *Node) state() *state {
 	o := &n.opts
 	s := &state{
-		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.named(), Shared: o.Shared, HasData: o.HasData, Clock: time.Now(),
+		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.named(), Shared: n.shared(), HasData: o.HasData, Clock: time.Now(),
 		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards,
 	}
 	s.Replicas = map[string]replicaState{n.control.name: s.replicaState}
@@ -71,7 +71,7 @@ func (n *Node) state() *state {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s.Copied = maps.Clone(n.copied)
+	s.Copied, s.Snapshots = maps.Clone(n.copied), slices.Collect(maps.Values(n.feeds))
 	return s
 }
 
@@ -104,17 +104,6 @@ func (s *state) of(shard string) *state {
 
 func (s replicaState) members() []uint64 {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Voters, s.Learners, s.Outgoing))))
-}
-
-// votes says that a node is a voter, and no change is under way.
-func (s *state) votes(id uint64) bool { return slices.Contains(s.Voters, id) && len(s.Outgoing) == 0 }
-
-// checkGap says whether a node cannot catch up with a leader, which needs the last entry that both have.
-func (s *state) checkGap(leader *state) error {
-	if leader.Leading && leader.LogStart > 0 && s.LogEnd <= leader.LogStart && s.LogEnd < leader.LogEnd {
-		return errStranded
-	}
-	return nil
 }
 
 // sighting is what was found at an address.
@@ -171,7 +160,14 @@ func (n *Node) obstacle(s *sighting) error {
 	case len(s.Voters) == 0:
 		return errStarting
 	}
-	return n.opts.Shared.check(s.Shared)
+	return n.check(s.Self, s.Shared)
+}
+
+func (s replicaState) checkDisk() error {
+	if s.Full {
+		return errors.New("its disk is full or read-only: make room, then it goes on by itself")
+	}
+	return nil
 }
 
 func (s *sighting) checkClock() error {

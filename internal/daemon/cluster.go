@@ -90,6 +90,9 @@ func hidden(field func(*Settings) *string) binding {
 // validateJoin is the part of Validate that concerns a cluster.
 func (s Settings) validateJoin(fail func(format string, args ...any)) {
 	if len(s.Join) == 0 {
+		if s.Learner {
+			fail("learner: it copies a cluster, so name that with --join")
+		}
 		if s.Shards > 1 {
 			fail("shards: a single server has one; more need a cluster (--join)")
 		}

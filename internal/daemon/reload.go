@@ -17,7 +17,7 @@ type Reload struct {
 
 	mu          sync.Mutex // guards the following; held while subscribers are called, so that they see values in order
 	state       State
-	subscribers []func(State)
+	subscribers []*func(State)
 }
 
 // A State is the settings in force, and how they came about. Its maps must not be changed.
@@ -41,11 +41,16 @@ func (r *Reload) Current() State {
 }
 
 // Subscribe has fn called now, and after each change. fn must not call the Reload.
-func (r *Reload) Subscribe(fn func(State)) {
+func (r *Reload) Subscribe(fn func(State)) (cancel func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.subscribers = append(r.subscribers, fn)
+	r.subscribers = append(r.subscribers, &fn)
 	fn(r.state)
+	return func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.subscribers = slices.DeleteFunc(r.subscribers, func(f *func(State)) bool { return f == &fn })
+	}
 }
 
 // Do reads all sources again. Settings that cannot change while the server runs keep their value, and are named in the log; when
@@ -146,7 +151,7 @@ func (r *Reload) publish(next State) (changed int) {
 	}
 	if !reflect.DeepEqual(old.Settings, next.Settings) || !maps.Equal(old.Overrides, next.Overrides) {
 		for _, fn := range r.subscribers {
-			fn(next)
+			(*fn)(next)
 		}
 	}
 	return changed

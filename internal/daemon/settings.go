@@ -55,6 +55,11 @@ type Settings struct {
 	CheckpointInterval  time.Duration
 	CheckBytesPerSecond int64 // 0 = never
 
+	// Replicas.
+	Learner                bool
+	SnapshotBytesPerSecond int64 // 0 = no limit
+	RetentionFollowerWait  time.Duration
+
 	// Retention.
 	RetentionTime  time.Duration
 	CompactionLag  time.Duration

@@ -109,6 +109,18 @@ var Table = []Setting{
 		Name: "cluster-secret", Group: "Cluster",
 		Help:    "The secret itself, for use as an environment variable. `cluster-secret-file` takes precedence.",
 		binding: hidden(func(s *Settings) *string { return &s.ClusterSecret }),
+	}, {
+		Name: "learner", Group: "Cluster", Default: "false",
+		Help:    "Join as a copy of all shards that neither votes nor is waited for. See [Learners](replicas.md#learners).",
+		binding: toggle(func(s *Settings) *bool { return &s.Learner }),
+	}, {
+		Name: "snapshot-bytes-per-second", Group: "Cluster", Default: "64MiB", Unit: "bytes, 0 = no limit", Reloadable: true,
+		Help:    "Rate at which a node sends [snapshots](replicas.md#snapshots), all together. Keep it above the rate of sends.",
+		binding: size(func(s *Settings) *int64 { return &s.SnapshotBytesPerSecond }, 0, 1<<40),
+	}, {
+		Name: "retention-follower-wait", Group: "Cluster", Default: "30m", Reloadable: true,
+		Help:    "How long retention keeps segments for a replica that lacks them. It does not wait above `disk-max-use`.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionFollowerWait }, 0, 365*24*time.Hour),
 	},
 
 	{

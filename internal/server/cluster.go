@@ -9,7 +9,6 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -48,21 +47,46 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.cluster, err = n.newNode(folder); err != nil {
 		return err
 	}
+	n.raise = n.cluster.Require
+	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
 	defer n.acceptNodes(ln)()
 	if n.place, err = n.cluster.Form(ctx); err != nil {
 		return err
 	}
+	if s.Learner != n.place.Self.Learner {
+		n.log.Warn("learner is not used: it counts only when a node joins, and `metaq cluster promote` gives a vote", "learner", s.Learner, "used", n.place.Self.Learner)
+	}
 	if size := n.place.SegmentBytes; size != 0 && size != s.SegmentBytes {
 		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", s.SegmentBytes, "used", size)
 	}
-	if err := n.cluster.Copy(ctx, n.replicated(shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, s.Shard), Log: n.log})); err != nil {
+	if err := n.cluster.Copy(ctx, n.replicated(n.controlFolder(folder))); err != nil {
 		return err
 	}
 	if err := n.open(folder); err != nil {
 		return err
 	}
 	return n.cluster.Attach(n.broker.Shard())
+}
+
+func (n *Server) controlFolder(folder string) shard.Options {
+	return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, n.opts.Settings.Shard), Log: n.log}
+}
+
+// CloseAfter is Close, given the error of Run. again says that the node needs a snapshot of the control shard, which it takes when it is opened anew.
+func (n *Server) CloseAfter(ran error) (again bool, err error) {
+	if err = n.Close(); err == nil && errors.Is(ran, cluster.ErrStranded) {
+		return true, nil
+	}
+	return false, errors.Join(ran, err)
+}
+
+// discardStranded has the next start copy the control shard, if that cannot catch up. REQUIRES: the broker is closed.
+func (n *Server) discardStranded(folder string) error {
+	if !n.cluster.Stranded() {
+		return nil
+	}
+	return shard.Discard(n.controlFolder(folder))
 }
 
 func (n *Server) newNode(folder string) (*cluster.Node, error) {
@@ -75,15 +99,20 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look for data: %w", err)
 	}
+	format := 0
+	if n.data != nil {
+		format = n.data.Node.Format
+	}
 	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
 	return cluster.New(cluster.Options{
-		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place, HasData: len(files) > 0,
+		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place,
+		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
+		Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
 		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return shards.Layout(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
-			"program's data format": strconv.Itoa(daemon.FormatVersion),
 		},
 		Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
 	}), nil
@@ -100,7 +129,7 @@ func (n *Server) savePlace(folder string, r cluster.Record) error {
 		if r.FirstShards > 0 || len(r.Shards) > 0 {
 			format = daemon.ShardsFormat
 		}
-		if err := n.data.Raise(format); err != nil {
+		if err := errors.Join(n.data.Raise(format), n.cluster.Raise(format)); err != nil {
 			return err
 		}
 	}
@@ -137,8 +166,8 @@ func (n *Server) replicated(o shard.Options) shard.Options {
 	if n.cluster == nil {
 		return o
 	}
-	o.ID, o.Voters, o.Send = n.place.Self.ID, n.place.Founders, n.cluster.Send
-	o.SegmentBytes = cmp.Or(n.place.SegmentBytes, o.SegmentBytes)
+	o.ID, o.Voters, o.Send, o.Raise = n.place.Self.ID, n.place.Founders, n.cluster.Send, n.cluster.Raise
+	o.SegmentBytes, o.Boot = cmp.Or(n.place.SegmentBytes, o.SegmentBytes), n.opts.Boot
 	return o
 }
 

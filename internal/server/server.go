@@ -46,6 +46,8 @@ type Options struct {
 	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
 	Listen func(network, address string) (net.Listener, error)
 	Dial   cluster.DialFunc // reaches other nodes: default a net.Dialer's
+	// Boot is that of shard.Options, for a Disk that is not the machine's.
+	Boot string
 	// Now is the clock of all that the broker does later, as in broker.Options.
 	Now func() time.Time
 	Log *slog.Logger // default: nothing is logged
@@ -92,7 +94,10 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(n.Run(ctx), n.Close())
+	if again, err := n.CloseAfter(n.Run(ctx)); !again {
+		return err
+	}
+	return Run(ctx, o)
 }
 
 // Open opens the ports, locks the data folder and recovers the data. Clients may connect from then on; they are served by Run.
@@ -346,7 +351,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes
 	c.ColdBytesPerSec, c.RetentionTime, c.RetentionBytes = s.ColdReadBytesPerSecond, s.RetentionTime, s.RetentionBytes
-	c.CompactionLag = s.CompactionLag
+	c.CompactionLag, c.FollowerWait = s.CompactionLag, s.RetentionFollowerWait
 	c.DiskMaxUse, c.DiskStopUse = float64(s.DiskMaxUse)/100, float64(s.DiskStopUse)/100
 	c.TransactionTimeout, c.TransactionInterval = s.TransactionTimeout, s.TransactionCheckInterval
 	c.TransactionChecks, c.RejectTransactions = s.TransactionCheckMax, s.RejectTransactions

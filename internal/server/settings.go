@@ -22,7 +22,7 @@ const storeAgain = time.Second
 // followSettings puts the stored overrides into force, and all changes from now on. Retention must not have begun.
 func (n *Server) followSettings() {
 	n.opts.Reload.Restore(n.storedOverrides())
-	n.opts.Reload.Subscribe(func(s daemon.State) {
+	cancel := n.opts.Reload.Subscribe(func(s daemon.State) {
 		overrides := map[string]string{}
 		for name, o := range s.Overrides {
 			overrides[name] = o.Value
@@ -39,6 +39,7 @@ func (n *Server) followSettings() {
 		default:
 		}
 	})
+	n.closers = append(n.closers, func() error { cancel(); return nil })
 }
 
 func (n *Server) storedOverrides() map[string]daemon.Override {

@@ -80,7 +80,7 @@ func TestAStopEndsTheWaitForOtherNodes(t *testing.T) {
 	g[0].awaitAnswer("start it with --join", "cluster", "status")
 }
 
-// TestASurvivorGoesOnAlone does what the manual says about a majority that is gone.
+// TestASurvivorGoesOnAlone does what the manual says about going back to a single server.
 func TestASurvivorGoesOnAlone(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -70,40 +69,4 @@ func TestAFolderOfTheFirstReleaseFoundsACluster(t *testing.T) {
 			n.awaitAnswer("order 7", "message", "get", "--topic", "orders", "--key", "order-7")
 		}
 	}
-}
-
-func TestANodeThatRetentionHasOvertakenSaysWhatToDo(t *testing.T) {
-	t.Parallel()
-	g := newGroup(t)
-	small := []string{"--set=segment-bytes=1MiB", "--set=max-message-bytes=256KiB", "--set=retention-bytes=2MiB", g.join()}
-	g.start(small...)
-	g[2].kill()
-	g[0].admin(func(ctx context.Context, a *admin.Client) error {
-		return a.PutTopic(ctx, topic, admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead | admin.PermWrite})
-	})
-	body := strings.Repeat("x", 200_000)
-	for range 18 {
-		g[0].admin(func(ctx context.Context, a *admin.Client) error {
-			route, err := a.Route(ctx, topic)
-			if err == nil {
-				_, err = a.Send(ctx, route.WriteQueues()[0], admin.Outgoing{Body: []byte(body)})
-			}
-			return err
-		})
-	}
-	g[0].awaitLog("old segments dropped")
-	g[1].awaitLog("old segments dropped")
-	for _, n := range g[:2] { // they have the entries in memory still
-		n.kill()
-		n.start(small...)
-	}
-	g[2].start(small...)
-	g[2].awaitLog("empty its data folder")
-	g[0].awaitAnswer("retention has deleted entries that it lacks", "cluster", "status")
-	g[2].kill()
-	require.NoError(t, os.RemoveAll(g[2].path("data")))
-	g[2].start(small...)
-	g.awaitWhole()
-	g[2].lead()
-	require.NotEmpty(t, g[2].read(topic))
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -69,16 +70,42 @@ func (u *unit) awaitData(ctx context.Context, o shard.Options) {
 	link := node.NewReplica(u.name)
 	defer link.Close()
 	for copied := false; !copied && ctx.Err() == nil && !node.Founds(u.name); {
-		wanted := node.Wants(u.name)
+		wanted, epoch := node.Wants(u.name), u.epoch()
 		meanwhile, end := context.WithCancel(ctx)
 		var copying sync.WaitGroup
 		if wanted {
-			copying.Go(func() { copied = link.Copy(meanwhile, o) == nil; end() })
+			copying.Go(func() {
+				if copied = u.enterEpoch(meanwhile, o, epoch) && link.Copy(meanwhile, o) == nil; copied {
+					end()
+				}
+			})
 		}
-		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || node.Founds(u.name) })
+		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != epoch || node.Founds(u.name) })
 		end()
 		copying.Wait()
 	}
+}
+
+func (u *unit) epoch() int { return Layout(u.opts.Control).Find(u.name).Epoch }
+
+// enterEpoch deletes what is left of an earlier log of the shard, which a copy must not go on with. It tries until ctx ends.
+func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {
+	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch && !node.Founds(u.name); {
+		held, err := node.Holding(u.name), shard.Secede(o)
+		if held.Epoch = epoch; err == nil {
+			err = node.Hold(u.name, held)
+		}
+		if err == nil {
+			break
+		}
+		u.log.Warn("the shard cannot be copied yet; it is tried again", "error", err)
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(settleTime):
+		}
+	}
+	return true
 }
 
 // awaitLayout returns when something is true of the layout, or ctx has ended.

@@ -55,7 +55,7 @@ func (u *unit) runReplica(ctx context.Context, r *replica) error {
 	g.Add("log", r.failure)
 	g.Add("connections", func(ctx context.Context) error { return u.serve(ctx, r.broker) })
 	g.Add("replica", r.link.Run)
-	if err := g.Run(ctx); !errors.Is(err, cluster.ErrMoved) {
+	if err := g.Run(ctx); !errors.Is(err, cluster.ErrMoved) && !errors.Is(err, cluster.ErrStranded) {
 		return err
 	}
 	return u.discard()

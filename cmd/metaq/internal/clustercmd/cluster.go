@@ -14,6 +14,6 @@ func New() *cobra.Command {
 		Short:   "Show brokers and their configuration, and manage the nodes of a cluster",
 		Example: "  metaq cluster show\n  metaq cluster config --broker broker-a",
 	})
-	cmd.AddCommand(newShow(), newConfig(), newStatus(), newMoveLeader(), newAdd(), newRemove(), newReplace(), newRebalance(), newSecret())
+	cmd.AddCommand(newShow(), newConfig(), newStatus(), newMoveLeader(), newAdd(), newRemove(), newReplace(), newRebalance(), newPromote(), newRecover(), newSecret())
 	return cmd
 }

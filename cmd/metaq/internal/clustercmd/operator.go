@@ -30,9 +30,13 @@ func addMoveFlags(cmd *cobra.Command) *operatorFlags { return addFlags(cmd, 24*t
 func addFlags(cmd *cobra.Command, timeout time.Duration) *operatorFlags {
 	f := &operatorFlags{}
 	cmd.Flags().StringVarP(&f.server, "server", "s", cmp.Or(os.Getenv(cli.ServerVariable), "127.0.0.1:9876"), "`ADDRESS` of any node; several are separated by ;")
-	cmd.Flags().StringVar(&f.secretFile, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
+	addSecretFlag(cmd, &f.secretFile)
 	cmd.Flags().DurationVar(&f.timeout, "timeout", timeout, "for the whole command")
 	return f
+}
+
+func addSecretFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
 }
 
 // run calls fn with the first node that tells the status.

@@ -34,6 +34,9 @@ func newStatus() *cobra.Command {
 					cli.Done(cmd, "%s %s", s.Name, s.Waiting)
 				}
 			}
+			for _, s := range status.Snapshots {
+				cli.Done(cmd, "%s", s)
+			}
 			if cli.Done(cmd, "%s", status.Summary); !led {
 				return errors.New("there is no leader: one is elected as soon as a majority of the voters is ready and connected")
 			}

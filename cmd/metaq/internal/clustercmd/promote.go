@@ -1,0 +1,25 @@
+package clustercmd
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/cluster"
+)
+
+func newPromote() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "promote NODE",
+		Short:   "Give a learner a vote",
+		Long:    "Makes a node that joined with --learner a voter as soon as it has caught up, and waits until it has its share of the shards.",
+		Example: "  metaq cluster promote d:10911 --dry-run\n  metaq cluster promote d:10911",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+	}
+	node, dryRun := addMoveFlags(cmd), cli.DryRunFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return node.change(cmd, func(ctx context.Context, o cluster.Operator) (string, error) { return o.Promote(ctx, args[0], *dryRun) })
+	}
+	return cmd
+}

@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// ErrStranded ends the Run of a replica that cannot catch up by the log. Its shard is to be closed, discarded and copied.
+var ErrStranded = errors.New("retention has deleted entries that it lacks, so it takes a snapshot")
+
+const (
+	// stillTime is how long a replica has to stand still before it asks its leader why.
+	stillTime = time.Second
+	// stuckTime is how long one has to whose log may yet turn out to connect with the leader's.
+	stuckTime = 30 * time.Second
+)
+
+// overtaken says that a leader cannot send what follows a position: it needs the last entry that both have. It need not have committed anything, for
+// this very replica may be its majority.
+func (s *state) overtaken(position int64) bool {
+	return s.Leader == s.Self.ID && s.LogStart > 0 && position <= s.LogStart && position < s.LogEnd
+}
+
+// checkGap says whether a node cannot catch up with a leader.
+func (s *state) checkGap(leader *state) error {
+	if leader.overtaken(s.LogEnd) {
+		return ErrStranded
+	}
+	return nil
+}
+
+// standstill tells a replica that is stranded from one that has nothing to do.
+type standstill struct {
+	at      replicaState
+	ask     time.Time // the leader, next
+	suspect time.Time // since when what it has applied is overtaken
+}
+
+// stranded takes a look at the replica, and now and then one at its leader.
+func (w *standstill) stranded(own replicaState, leader func() *state) bool {
+	if own.Leader == 0 || own.Leading || own.Leader != w.at.Leader || own.Applied != w.at.Applied || own.LogEnd != w.at.LogEnd {
+		*w = standstill{at: own, ask: time.Now().Add(stillTime)}
+	}
+	if time.Now().Before(w.ask) {
+		return false
+	}
+	l := leader()
+	if w.ask = time.Now().Add(routineSurvey); !l.overtaken(own.Applied) {
+		w.suspect = time.Time{}
+		return false
+	}
+	if w.suspect.IsZero() {
+		w.suspect, w.ask = time.Now(), time.Now().Add(stillTime) // the replica may have moved while the leader was asked
+		return false
+	}
+	return l.overtaken(own.LogEnd) || time.Since(w.suspect) >= stuckTime // its tail has diverged, or it is in doubt
+}
+
+// stateAt asks a node about its replica of the shard; zero if it does not tell.
+func (r *Replica) stateAt(ctx context.Context, id uint64) *state {
+	m, _ := r.node.Member(id)
+	if s := r.node.survey(ctx, m.Address)[0]; r.node.obstacle(&s) == nil && s.Self.ID == id {
+		return s.of(r.name)
+	}
+	return new(state)
+}
+
+// Stranded says that [Node.Run] has ended with [ErrStranded].
+func (n *Node) Stranded() bool { return n.stranded.Load() }
