@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/netip"
 	"reflect"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,15 +69,23 @@ type Client interface {
 // suite has the scenarios as its methods.
 type suite struct{ door Door }
 
-// Run runs each scenario as a parallel subtest, with a broker of its own behind the door.
-func Run(t *testing.T, door Door) {
+// Run runs each scenario as a parallel subtest, with a broker of its own behind the door. A door that has only some operations names
+// the scenarios that apply by their beginnings, without "Test".
+func Run(t *testing.T, door Door, only ...string) {
 	s := reflect.ValueOf(suite{door})
+	unused := slices.Clone(only)
 	for i := range s.NumMethod() {
-		t.Run(s.Type().Method(i).Name, func(t *testing.T) {
+		name := s.Type().Method(i).Name
+		begins := func(prefix string) bool { return strings.HasPrefix(name, "Test"+prefix) }
+		if unused = slices.DeleteFunc(unused, begins); len(only) > 0 && !slices.ContainsFunc(only, begins) {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s.Method(i).Interface().(func(*testing.T))(t)
 		})
 	}
+	require.Empty(t, unused, "no such scenarios")
 }
 
 // refusedFor says whether an error stands for a reason.

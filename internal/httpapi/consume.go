@@ -24,6 +24,7 @@ type receiving struct {
 	Tag       string `query:"tag" doc:"A tag, or several like a||b. The group passes over other messages."`
 	SQL       string `query:"sql" doc:"Or an SQL92 condition on properties."`
 	Ordered   bool   `query:"ordered" doc:"A queue gives nothing more until what it gave is acknowledged."`
+	Attempt   string `query:"attempt" maxLength:"128" doc:"With ordered: a request that repeats this name gets the same messages."`
 	From      string `query:"from" enum:"earliest,latest" default:"earliest" doc:"Where a new group begins; latest skips only a queue with old messages (new-group-start-bytes)."`
 }
 
@@ -50,7 +51,7 @@ func (a *API) consumeRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *receiving) (manage.Page[manage.Delivery], error) {
 			return listed(m.Receive(ctx, c, manage.Receive{
 				Topic: in.Topic, Group: in.Group, Max: in.Max, Wait: in.Wait.value, Invisible: cmp.Or(in.Invisible.value, defaultInvisible),
-				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
+				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
 			}))
 		})
 	route(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {

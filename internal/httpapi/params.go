@@ -34,7 +34,7 @@ type span struct{ value time.Duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *span) UnmarshalText(text []byte) (err error) {
-	if s.value, err = time.ParseDuration(string(text)); err != nil || s.value < 0 {
+	if s.value, err = time.ParseDuration(string(text)); err != nil {
 		return errors.New("expected a duration like 500ms, 30s or 2h")
 	}
 	return nil

@@ -187,6 +187,9 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 	if s, err = m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f, BodyLimit: bodyLimit}); err != nil {
 		return nil, 0, err
 	}
+	if _, err := s.at(Shard{Broker: m.opts.Broker}); err != nil { // its filter is wrong
+		return nil, 0, err
+	}
 	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
 	s.Before = cursor{}
 	for _, p := range parts {

@@ -48,6 +48,9 @@ func (p Progress) key() string { return fmt.Sprintf("%s %s %05d", p.Topic, p.Sha
 func (s Shard) progress(name string, topics ...string) (list []Progress) {
 	a := s.admin()
 	for _, topic := range topics {
+		if _, ok := s.hosted(topic); !ok {
+			continue
+		}
 		for _, b := range a.Backlog(name, topic) {
 			p := Progress{
 				Topic: topic, Shard: s.Name, Queue: b.Queue, Offset: int64(b.Offset), Oldest: int64(b.Oldest), Min: int64(b.Min), Max: int64(b.Max),

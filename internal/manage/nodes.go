@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
 )
@@ -73,7 +74,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
 	}
 	if !dryRun {
-		if err := m.audit(context.WithoutCancel(ctx), c, auditChange{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
+		if err := m.audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
 			outcome += "; that is not in the audit log: " + err.Error()
 		}
 	}
@@ -82,7 +83,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
 func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "move-leader", node, dryRun, func(o cluster.Operator) (string, error) {
+	return m.operate(ctx, c, "move leader", node, dryRun, func(o cluster.Operator) (string, error) {
 		o.Shard = shard
 		return o.MoveLeader(ctx, node, dryRun)
 	})

@@ -27,7 +27,7 @@ func (o offsetsOf) check(s Shard) error {
 	if _, ok := s.Group(o.Group); !ok {
 		return noGroup(o.Group)
 	}
-	if _, ok := s.Topic(o.Topic); !ok {
+	if _, ok := s.hosted(o.Topic); !ok {
 		return noTopic(o.Topic)
 	}
 	return nil

@@ -22,8 +22,9 @@ type Receive struct {
 	Max             int32
 	Wait, Invisible time.Duration
 	Tag, SQL        string
-	Ordered         bool // a queue gives nothing more until what it gave is acknowledged
-	FromLatest      bool // a new group skips old messages
+	Ordered         bool   // a queue gives nothing more until what it gave is acknowledged
+	Attempt         string // names such a request, so that it can be repeated
+	FromLatest      bool   // a new group skips old messages
 	Shard           string
 	Queue           *int32
 }
@@ -38,7 +39,7 @@ func (r *Receive) request() (*popping.Request, error) {
 	kind, text, err := expression(r.Tag, r.SQL)
 	request := &popping.Request{
 		Group: []byte(r.Group), Topic: []byte(r.Topic), QueueID: -1, Max: r.Max, Invisible: r.Invisible.Milliseconds(), Wait: r.Wait,
-		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered,
+		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt),
 	}
 	set(&request.QueueID, r.Queue)
 	return request, err

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -144,7 +145,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		cancel()
 		return Resend{}, err
 	}
-	if err := m.audit(ctx, c, auditChange{Action: "resend", Kind: "group", Name: group, After: r}); err != nil {
+	if err := m.audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r}); err != nil {
 		m.resends.end(job, err)
 		return Resend{}, err
 	}
@@ -232,5 +233,5 @@ func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string)
 			}
 		}
 	})
-	return m.audit(ctx, c, auditChange{Action: "cancel-resend", Kind: "group", Name: r.Group, Before: r})
+	return m.audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
 }

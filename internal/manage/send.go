@@ -114,9 +114,7 @@ func (o *Outgoing) parcel(topic string, maxBytes int) (p parcel, err error) {
 }
 
 var ensureTopicOp = defineChange("ensure-topic", func(ctx context.Context, s Shard, name string) (entry.Topic, error) {
-	err := s.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, s.Caller.Addr)
-	t, _ := s.Topic(name)
-	return t, err
+	return s.admin().EnsureTopic(ctx, name)
 })
 
 // writable finds a topic that is sent to, and makes it if that is allowed. Classic clients learn from routes what may be written.

@@ -92,16 +92,20 @@ var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.Reca
 func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) error {
 	t, err := timerOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
 	if err == nil {
-		_, err = m.Recall(ctx, c, t.Topic, t.Handle)
+		_, err = recallOp.On(ctx, m, c, t.Shard, timers.RecallRequest{Topic: t.Topic, Handle: t.Handle})
 	}
 	return err
 }
 
 // Recall cancels a delayed message by the handle that its sender got, and gives its id.
 func (m *Service) Recall(ctx context.Context, c *broker.Caller, topic, handle string) (string, error) {
+	if err := c.Require(clientRole(c)); err != nil {
+		return "", err
+	}
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil || !slices.Contains(m.shards(), h.Broker) {
 		h.Broker = m.Control() // which says what is wrong
 	}
-	return recallOp.as(ctx, m, c, clientRole(c), h.Broker, timers.RecallRequest{Topic: topic, Handle: handle})
+	producer := &broker.Caller{Protocol: c.Protocol, User: c.User, Addr: c.Addr} // with a role, each recall would be audited
+	return recallOp.On(ctx, m, producer, h.Broker, timers.RecallRequest{Topic: topic, Handle: handle})
 }

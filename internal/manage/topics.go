@@ -1,12 +1,14 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,10 +31,16 @@ func stored(queues []admin.QueueStats) (messages int64) {
 	return messages
 }
 
+// hosted finds a topic, unless all its messages are in another shard.
+func (s Shard) hosted(name string) (entry.Topic, bool) {
+	t, ok := s.Topic(name)
+	return t, ok && (cmp.Or(admin.HomeOf(&t), s.Name) == s.Name || stored(s.admin().Bounds(name)) > 0)
+}
+
 var topicSizesOp = Define("topic-sizes", func(_ context.Context, s Shard, names []string) ([]TopicSummary, error) {
 	list := make([]TopicSummary, len(names))
 	for i, name := range names {
-		if t, ok := s.Topic(name); ok {
+		if t, ok := s.hosted(name); ok {
 			list[i] = TopicSummary{Shards: []string{s.Name}, Queues: max(t.ReadQueues, t.WriteQueues), Messages: stored(s.admin().Bounds(name))}
 		}
 	}
@@ -82,7 +90,7 @@ type Queue struct {
 }
 
 var topicOp = Define("topic", func(ctx context.Context, s Shard, name string) (Topic, error) {
-	found, ok := s.Topic(name)
+	found, ok := s.hosted(name)
 	if !ok {
 		return Topic{}, noTopic(name)
 	}

@@ -1,0 +1,18 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// EnsureTopic makes a topic as the caller's first send would, for one who has to know its queues before that.
+func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, error) {
+	err := a.f.Store.AdmitNewTopic(name)
+	if err == nil {
+		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
+	}
+	t, _ := a.f.Store.Topic(name)
+	return t, err
+}
