@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -168,7 +169,7 @@ func TestEveryLeafHasAnExampleWithItsName(t *testing.T) {
 
 func TestSmallTexts(t *testing.T) {
 	for ordinal, want := range map[int32]string{513: "5.5.0", 479: "5.3.3", 399: "4.9.3", 253: "4.2.0", 232: "4.1.0-SNAPSHOT", 37: "37"} {
-		require.Equal(t, want, clientVersion(ordinal))
+		require.Equal(t, want, clients.VersionName(ordinal))
 	}
 	for us, want := range map[float64]string{1: "1 µs", 999.4: "999 µs", 1500: "1.50 ms", 12345: "12.3 ms", 2.5e6: "2.50 s"} {
 		require.Equal(t, want, micros(us))

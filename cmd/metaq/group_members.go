@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/clients"
 )
 
 func newGroupMembers() *cobra.Command {
@@ -27,7 +28,7 @@ func newGroupMembers() *cobra.Command {
 			}
 			g := cli.Grid{Header: []any{"CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS"}}
 			for _, member := range m.Members {
-				g.Add(member.ClientID, member.Addr, member.Language, clientVersion(member.Version), strings.Join(member.Brokers, " "))
+				g.Add(member.ClientID, member.Addr, member.Language, clients.VersionName(member.Version), strings.Join(member.Brokers, " "))
 			}
 			if err := cli.Print(cmd, *output, m, g); err != nil || *output != cli.FormatTable {
 				return err
@@ -52,22 +53,4 @@ func newGroupMembers() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// clientVersion names a version of the classic protocol: releases from 4.0.0 on are numbered evenly.
-func clientVersion(ordinal int32) string {
-	const first4, first5, perMinor, perPatch = 213, 413, 20, 2
-	major, from := int32(4), ordinal-first4
-	if ordinal >= first5 {
-		major, from = 5, ordinal-first5
-	}
-	if from < 0 {
-		return fmt.Sprint(ordinal)
-	}
-	release := from + from%perPatch // a snapshot has the number before its release's
-	text := fmt.Sprintf("%d.%d.%d", major, release/perMinor, release%perMinor/perPatch)
-	if release != from {
-		text += "-SNAPSHOT"
-	}
-	return text
 }
