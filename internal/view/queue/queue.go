@@ -43,6 +43,7 @@ type Queue struct {
 	persisted message.QueueOffset // entries before it are in the store
 	firstNo   int64               // number of mem[0]
 	mem       []*chunk
+	newest    *chunk  // the last of mem, unless that is empty
 	recent    []Entry // not in the store yet, of a queue that has no chunks
 	ahead     atomic.Pointer[ahead]
 	min       atomic.Int64 // smallest offset that can be read; only grows, see raise
@@ -96,7 +97,9 @@ func (q *Queue) put(off message.QueueOffset, pos message.Position, size, tag int
 			return false
 		}
 	}
-	q.mem[len(q.mem)-1][i] = indexed{pos, size, tag}
+	if c := q.newest; c != nil { // always; the compiler's own check would read the chunk, which with many queues is in no cache
+		c[i] = indexed{pos, size, tag}
+	}
 	return true
 }
 
@@ -127,7 +130,7 @@ func (q *Queue) grow(no int64) error {
 			return fmt.Errorf("%w: index of %s queue %d: chunk %d has %d entries instead of %d", kv.ErrDamaged, q.topic.Name, q.id, no, found, want)
 		}
 	}
-	q.mem = append(q.mem, c)
+	q.mem, q.newest = append(q.mem, c), c
 	return nil
 }
 
