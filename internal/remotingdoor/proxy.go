@@ -30,11 +30,11 @@ type proxy struct {
 	spent   bool          // it has refused a request, or the hop is broken
 	rest    time.Time     // it is not tried again before
 
-	sent  map[int32]*pending // by opaque
-	queue []*pending         // still to be passed on
-	count uint64             // requests so far
-	bytes int                // that it keeps
-	held  bool               // they are too many, and the session is not read
+	sent  unanswered
+	queue []*pending // still to be passed on
+	count uint64     // requests so far
+	bytes int        // that it keeps
+	held  bool       // they are too many, and the session is not read
 
 	beat   lastBeat
 	timed  bool // advance is to come
@@ -50,7 +50,7 @@ type pending struct {
 	bounced      int
 	number       uint64
 	since        time.Time // it is in the queue
-	next, last   *pending  // with the same opaque; the first one knows the last
+	next         *pending  // in a pendingList
 }
 
 var pendings = sync.Pool{New: func() any { return new(pending) }}
@@ -69,7 +69,7 @@ const (
 var errFateUnknown = fmt.Errorf("%w: the leader was lost before it answered", remoting.ErrClosed)
 
 func (w *replicaWorker) newProxy(s *remoting.Session) *proxy {
-	p, r := &proxy{w: w, s: s, sent: map[int32]*pending{}}, w.d.replica
+	p, r := &proxy{w: w, s: s}, w.d.replica
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.proxies[p] = struct{}{}
@@ -100,7 +100,7 @@ func (p *proxy) serve(c *protocol.Command) {
 	if !c.IsOneway() {
 		r := p.keep(c)
 		r.direct = true
-		p.await(r)
+		p.sent.add(r)
 	}
 	p.beat.note(c.Code, p.s.Frame())
 	w.dispatch(p.local, c)
@@ -140,26 +140,11 @@ func (p *proxy) enqueue(r *pending) {
 	p.queue = append(p.queue, r)
 }
 
-// await notes that the leader has a request.
-func (p *proxy) await(r *pending) {
-	r.next = nil
-	if first := p.sent[r.opaque]; first != nil {
-		first.last.next, first.last = r, r
-	} else {
-		p.sent[r.opaque], r.last = r, r
-	}
-}
-
 // answered takes an answer of the leader, and says whether it is for the client.
 func (p *proxy) answered(opaque int32, bounce bool) bool {
-	r := p.sent[opaque]
-	switch {
-	case r == nil:
+	r := p.sent.take(opaque)
+	if r == nil {
 		return false
-	case r.next == nil:
-		delete(p.sent, opaque)
-	default:
-		p.sent[opaque], r.next.last = r.next, r.last
 	}
 	if bounce = bounce && r.bounced < maxBounces; bounce {
 		r.bounced++
@@ -168,7 +153,7 @@ func (p *proxy) answered(opaque int32, bounce bool) bool {
 	} else if p.account(-r.size()); r.direct {
 		pendings.Put(r)
 	}
-	if len(p.sent) == 0 && !p.leaving.IsZero() {
+	if p.sent.empty() && !p.leaving.IsZero() {
 		p.soon()
 	}
 	return !bounce
@@ -274,7 +259,7 @@ func (p *proxy) pass(r *pending) {
 	p.beat.note(r.code, r.frame)
 	free := r.size()
 	if !r.oneWay {
-		p.await(r)
+		p.sent.add(r)
 		free = 0
 	}
 	if p.hop != nil {
@@ -303,7 +288,7 @@ func (p *proxy) leave(next broker.Leader) {
 	case p.hop != nil && !p.hop.open:
 	case unsafe, p.hop != nil && next.ID == 0 && !p.spent: // it may only have been silent for a moment
 		wait = hold
-	case len(p.sent) > 0: // messages that a pop has taken would be invisible
+	case !p.sent.empty(): // messages that a pop has taken would be invisible
 		wait = 4 * lookAgain
 	}
 	if time.Since(p.leaving) < wait {
@@ -313,22 +298,18 @@ func (p *proxy) leave(next broker.Leader) {
 		p.giveUp(errFateUnknown)
 		return
 	}
-	for _, r := range p.sent {
-		for ; r != nil; r = r.next {
-			p.enqueue(r)
-		}
+	for r := range p.sent.all {
+		p.enqueue(r)
 	}
-	clear(p.sent)
+	p.sent = unanswered{}
 	slices.SortFunc(p.queue, func(a, b *pending) int { return cmp.Compare(a.number, b.number) })
 }
 
 // unsafe says whether the leader has a request that must not be served twice.
 func (p *proxy) unsafe() bool {
-	for _, r := range p.sent {
-		for ; r != nil; r = r.next {
-			if !repeatable(r.code) {
-				return true
-			}
+	for r := range p.sent.all {
+		if !repeatable(r.code) {
+			return true
 		}
 	}
 	return false
@@ -353,7 +334,7 @@ func (p *proxy) expire() {
 		p.refuse(r)
 		lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
 	}
-	if lost && len(p.sent) == 0 { // official clients keep to a name server as long as its connection lasts
+	if lost && p.sent.empty() { // official clients keep to a name server as long as its connection lasts
 		p.giveUp(remoting.ErrClosed)
 	}
 }
