@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -41,7 +42,38 @@ func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 				a := n.call(protocol.ReqQueryTopicsByConsumer, nil, "group", "last")
 				require.NotContains(t, string(a.Body), "orders")
 			}
+			if format >= 5 {
+				n.requireRecords(format)
+			}
 		}
+	}
+}
+
+// requireRecords looks at the further shards, and signs in to see the records.
+func (n *node) requireRecords(format int) {
+	t, spread := n.t, map[place]string{}
+	for _, shard := range []string{"broker-a", "broker-b", "broker-c"} {
+		for offset := range int64(2) {
+			spread[place{queue{shard, 0}, offset}] = "spread"
+		}
+	}
+	require.Equal(t, spread, n.read("spread"))
+	password, err := os.ReadFile(fmt.Sprintf("testdata/format%d.password", format))
+	require.NoError(t, err)
+	eventually(t, func() error {
+		login := command(t.Context(), binary, "access", "login", "admin", "--server", n.address, "--timeout=1m")
+		login.Stdin, login.Stderr = bytes.NewReader(password), t.Output()
+		session, err := login.Output()
+		return errors.Join(err, os.WriteFile(n.path("session"), session, 0o600))
+	})
+	for line, text := range map[string]string{
+		"access user list":                "ada@example.com",
+		"access token list":               "deploy",
+		"environment show":                "archive",
+		"application show topic invoices": "bookkeeping",
+		"audit user":                      "ada",
+	} {
+		n.awaitAnswer(text, append(strings.Fields(line), "--token-file", n.path("session"))...)
 	}
 }
 

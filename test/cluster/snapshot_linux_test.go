@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -43,9 +44,11 @@ func (n *node) contents() map[string]any {
 		found[topic] = n.read(topic)
 		require.Len(n.t, found[topic], count, topic)
 	}
-	n.admin(func(ctx context.Context, a *admin.Client) (err error) {
-		found["group"], err = a.Group(ctx, "billing")
+	n.admin(func(ctx context.Context, a *admin.Client) error {
+		group, err := a.Group(ctx, "billing")
+		found["group"] = group.Brokers[:min(len(group.Brokers), 1)] // of the first shard
 		offsets, offsetsErr := a.Offsets(ctx, "billing", "orders")
+		offsets = slices.DeleteFunc(offsets, func(o admin.GroupOffset) bool { return o.Broker != "broker-a" })
 		found["offsets"], _ = json.Marshal(offsets) // without the broker's address
 		return errors.Join(err, offsetsErr)
 	})

@@ -2,6 +2,7 @@
 """Usage: write.py PROGRAM FORMAT. Has a program write the folders of a data format: see README.md."""
 
 import json
+import os
 import socket
 import struct
 import subprocess
@@ -26,6 +27,28 @@ def lock_queue(host: str) -> None:
         assert b"orders" in conn.recv(4096)
 
 
+def add_records(program: str, host: str, number: int) -> None:
+    """Adds what came with format 5, and keeps the administrator's password."""
+
+    def run(command: str, stdin: str = "", token: str = "") -> str:
+        line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
+        return subprocess.check_output(line, input=stdin, text=True, env=os.environ | {"METAQ_TOKEN": token})
+
+    run("cluster rebalance --shards 3 --yes")
+    run("topic create spread --queues 1")
+    run("message send --topic spread --body spread --count 6")
+    password = run("access init")
+    (HERE / f"format{number}.password").write_text(password)
+    session = run("access login admin", stdin=password).strip()
+    for command in (
+        "access user add ada --role developer --email ada@example.com",
+        "access token create deploy --scope developer --days 3650",
+        "environment set open --name archive --yes",
+        "apply topic invoices --owner ada --purpose bookkeeping --rate 200",
+    ):
+        run(command, token=session)
+
+
 def write(program: str, number: int, folder: Path) -> None:
     """Raises the folder of format 1, and packs what each node leaves."""
     hosts = [f"127.251.{number}.{i + 1}" for i in range(3 if number >= 4 else 1)]
@@ -39,6 +62,8 @@ def write(program: str, number: int, folder: Path) -> None:
         if number >= 3:
             for command in ("cluster config maxMessageSize=54321", "offset delete --group last --topic orders --yes"):
                 subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
+        if number >= 5:
+            add_records(program, hosts[0], number)
     finally:
         for i, server in enumerate(servers):
             (server.kill if i == 1 else server.terminate)()
