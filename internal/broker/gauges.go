@@ -72,6 +72,9 @@ var (
 	errFailed     = errors.New("the shard has failed or is stopping")
 )
 
+// Refusing says whether the disk is fuller than disk-stop-use allows.
+func (b *Broker) Refusing() bool { return b.store.Refusing.Load() != nil }
+
 // Ready is nil while sends are accepted, or can be passed on to a leader; else why they are not.
 func (b *Broker) Ready() error {
 	if err := b.store.Shard.Failure(); err != nil {

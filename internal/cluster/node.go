@@ -33,6 +33,8 @@ type Options struct {
 	// Layout reads that from the control shard, and SaveLayout stores the next one if that is still its Version. They are called only after Attach.
 	Layout     func() placement.Layout
 	SaveLayout func(context.Context, placement.Layout) error
+	// Refusing says that the disk is too full for sends, though it may still take the log. It is called only after Attach; nil: never.
+	Refusing func() bool
 
 	Learner      bool         // see Member; it counts when the node joins
 	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit

@@ -23,6 +23,10 @@ func (r *Replica) Run(ctx context.Context) error {
 	var still standstill
 	for n := r.node; pause(ctx, retryPause); {
 		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
+		if own.Leading && (own.Full || own.Refusing) {
+			r.leaveFullDisk(ctx, own)
+			own = r.state()
+		}
 		switch s := l.Find(r.name); {
 		case still.stranded(own, func() *state { return r.stateAt(ctx, own.Leader) }):
 			n.opts.Log.Warn("this replica cannot catch up by the log", "shard", r.name, "reason", ErrStranded)
@@ -122,8 +126,7 @@ func (h *handBack) due(own replicaState, preferred *state, layout uint64, now ti
 	if now.Sub(h.marked) > maxLag {
 		h.mark, h.marked = own.Applied, now
 	}
-	return preferred.Self.ID != own.Leader && preferred.serves() && !preferred.Stopping && !preferred.Full &&
-		preferred.Applied >= h.mark && now.Sub(h.since) >= h.pause
+	return preferred.Self.ID != own.Leader && preferred.fitToLead(h.mark) && now.Sub(h.since) >= h.pause
 }
 
 func (h *handBack) offered(now time.Time) {

@@ -46,7 +46,8 @@ type state struct {
 
 // replicaState is what a node says of one of its replicas.
 type replicaState struct {
-	Full     bool     `json:"full,omitempty"` // its disk takes no writes
+	Full     bool     `json:"full,omitempty"`     // its disk takes no writes
+	Refusing bool     `json:"refusing,omitempty"` // see Options
 	Term     uint64   `json:"term"`
 	Leader   uint64   `json:"leader"`
 	Leading  bool     `json:"leading"` // and it has applied what earlier leaders left
@@ -81,6 +82,7 @@ func (r *Replica) state() (s replicaState) {
 		now := sh.Status()
 		s.Term, s.Leader, s.InDoubt, s.Applied, s.Full = now.Term, now.Leader, now.InDoubt, int64(sh.Applied()), sh.Full()
 		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
+		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
 		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing
 	}

@@ -1,0 +1,22 @@
+package cluster
+
+import (
+	"context"
+	"time"
+)
+
+// leaveFullDisk gives the lead to a voter that has room, if there is one. It takes a second, so that a cluster of full disks is not asked all the time.
+func (r *Replica) leaveFullDisk(ctx context.Context, own replicaState) {
+	defer pause(ctx, time.Second)
+	for _, id := range own.Voters {
+		if s := r.stateAt(ctx, id); id != own.Leader && s.fitToLead(own.Applied) && r.shard.Load().MoveLead(id) == nil {
+			r.node.opts.Throttled.Warn("the disk is full, so the lead goes to another node", "shard", r.name, "node", s.Self.Address)
+			return
+		}
+	}
+}
+
+// fitToLead says that a replica has applied the log up to a position, and would take sends.
+func (s *state) fitToLead(applied int64) bool {
+	return s.serves() && !s.Stopping && !s.Full && !s.Refusing && s.Applied >= applied
+}
