@@ -47,6 +47,7 @@ type queue struct {
 	id           int32
 	at           map[int]*send // by offset
 	read         int           // its consumer's next offset
+	polled       time.Time     // when that has last had an answer
 	commits      []commit      // acknowledged
 }
 
@@ -129,7 +130,7 @@ func (w *world) received(q *queue, offset int, r *message.Record) *send {
 	return s
 }
 
-// audit reads everything again, and compares it with all that was acknowledged or delivered before.
+// audit reads again all that retention keeps, and compares it with all that was acknowledged or delivered before.
 func (w *world) audit() {
 	w.logf("AUDIT")
 	for _, q := range w.ledger.queues {
@@ -163,13 +164,17 @@ func (c *client) auditMessages(q *queue) {
 	w := c.w
 	var owed []*send
 	for _, s := range w.ledger.sends {
-		if s.queue == q && (s.offset >= 0 || w.quiet && s.fate == delivered) {
+		if s.queue == q && (s.offset >= 0 || s.fate == delivered) {
 			owed = append(owed, s)
 		}
 	}
 	next := 0
 	for more := true; more; {
 		w.await(patience, func() error {
+			first := number(c.insist(q.command(protocol.ReqGetMinOffset, "audit")), "offset")
+			if next = max(next, first); first > q.read {
+				w.violate("message", "%s begins at %d, and was read only up to %d", q, first, q.read)
+			}
 			got, err := c.pull(q, "audit", next, 0)
 			next, more = next+len(got), len(got) > 0
 			return err

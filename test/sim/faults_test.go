@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/cluster"
 )
 
 // fault is something that happens to a cluster. inject returns when it is over.
@@ -36,13 +38,14 @@ var faults = []fault{
 	{"clock step", survivable, (*world).stepClock},
 	{"slow disk", 0, func(w *world, m *machine) { w.hold(&m.slow) }},
 	{"stalled disk", survivable, func(w *world, m *machine) { w.hold(&m.stalled) }},
-	{"full disk", kills, func(w *world, m *machine) { w.hold(&m.full) }},
+	{"full disk", kills | survivable, func(w *world, m *machine) { w.hold(&m.full) }},
 	{"failing disk", kills | forgets, func(w *world, m *machine) { w.hold(&m.failing) }},
 	{"moved lead", 0, (*world).moveLead},
 	{"rebalancing", operation, (*world).rebalance},
 	{"rolling restart", operation, (*world).roll},
 	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
-	{"added node", operation, (*world).add},
+	{"absence beyond retention", operation | kills | forgets, (*world).strand},
+	{"added node", operation | retires, (*world).add},
 	{"removed node", operation | retires, (*world).remove},
 }
 
@@ -78,7 +81,7 @@ func (w *world) hold(counters ...*int) {
 	for _, c := range counters {
 		*c++
 	}
-	sleep(w.between(0, pick(w, 2*time.Second, 8*time.Second, 20*time.Second)))
+	sleep(w.between(0, pick(w, 2*time.Second, 10*time.Second, 40*time.Second)))
 	if w.mustServe {
 		w.awaitService(time.Minute)
 	}
@@ -162,14 +165,31 @@ func (w *world) moveLead(m *machine) {
 // rebalance spreads the shards. A cluster that has only one may get a second.
 func (w *world) rebalance(*machine) {
 	w.wanted = max(w.wanted, pick(w, 1, 2))
+	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+		return o.Rebalance(ctx, w.wanted, false)
+	})
+	w.loadShards()
+}
+
+// operate repeats an operator's command until it succeeds.
+func (w *world) operate(command func(context.Context, cluster.Operator) (string, error)) {
 	w.await(patience, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
-		outcome, err := w.operator(pick(w, w.nodes...)).Rebalance(ctx, w.wanted, false)
-		w.logf("rebalance: %q, %v", outcome, err)
+		outcome, err := command(ctx, w.operator(pick(w, w.nodes...)))
+		w.logf("the operator is told %q, %v", outcome, err)
 		return err
 	})
-	w.loadShards()
+}
+
+// strand keeps a node away until a shard's log has moved on. Then it interrupts the snapshot that the node needs.
+func (w *world) strand(m *machine) {
+	up := m.down(m.crash)
+	w.flood(pick(w, w.shards...))
+	sleep(10 * time.Second)
+	up()
+	sleep(w.between(0, 8*time.Second))
+	w.outage(m, pick(w, m.crash, m.cutPower))
 }
 
 func (w *world) roll(*machine) {
@@ -179,14 +199,21 @@ func (w *world) roll(*machine) {
 	}
 }
 
-// add starts a new node. A cluster of five loses one first.
+// add starts a new node, perhaps as a learner that is promoted later. A cluster of five loses one first.
 func (w *world) add(old *machine) {
 	if len(w.nodes) == 5 {
 		w.remove(old)
 	}
 	m := w.newMachine()
 	w.nodes = append(w.nodes, m)
-	m.start()
+	m.learner = w.oneIn(3)
+	if m.start(); m.learner {
+		sleep(w.between(0, 10*time.Second))
+		w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+			return o.Promote(ctx, m.String(), false)
+		})
+		m.learner = false
+	}
 }
 
 // remove takes a node out, dead or alive. A cluster of three gets a fourth first.
@@ -199,14 +226,11 @@ func (w *world) remove(m *machine) {
 		m.down(m.cutPower)
 	}
 	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })
-	w.await(patience, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		outcome, err := w.operator(pick(w, rest...)).Remove(ctx, m.String(), false)
-		if w.logf("remove %s: %q, %v", m.ip, outcome, err); err != nil && w.consistsOf(rest) != nil {
-			return err
+	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+		if w.consistsOf(rest) == nil {
+			return "an earlier attempt has succeeded", nil
 		}
-		return nil
+		return o.Remove(ctx, m.String(), false)
 	})
 	m.down(m.cutPower)
 	w.nodes = rest

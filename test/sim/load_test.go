@@ -13,11 +13,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-const mainTopic, dedupTopic, producers = "main", "dedup", "producers"
+const mainTopic, dedupTopic, floodTopic, producers = "main", "dedup", "flood", "producers"
 
 func (w *world) startLoad() {
-	w.await(patience, func() error { return w.createTopic(dedupTopic, "+dedup=unique-key,+dedup.window.count=4096") })
+	w.await(patience, func() error {
+		return w.createTopic(dedupTopic, "+dedup=unique-key,+dedup.window.count=4096,+shard=broker-a")
+	})
 	w.await(patience, func() error { return w.createTopic(mainTopic, "") })
+	w.await(patience, func() error { return w.createTopic(floodTopic, "") })
 	w.loadShards()
 	q, c := w.newQueue(w.shards[0], dedupTopic, 0), &client{w: w, shard: w.shards[0]}
 	w.repeat(3*time.Second, func() { c.sendTwice(q) })
@@ -114,10 +117,26 @@ func (c *client) sendBurst(q *queue) {
 	answered.Wait()
 }
 
-// sendTwice sends a message to a topic with deduplication until it has been acknowledged twice.
+// flood sends a shard more than retention keeps, in waves that let its consumers keep up.
+func (w *world) flood(shard string) {
+	c, filler := &client{w: w, shard: shard}, &send{queue: &queue{topic: floodTopic}, size: 16 << 10}
+	for range 4 {
+		w.waves++
+		since := time.Now()
+		behind := func(q *queue) bool { return q.shard == shard && q.polled.Before(since) }
+		w.await(patience, func() error {
+			return unless(!slices.ContainsFunc(w.ledger.queues, behind), "%s answers no pull", shard)
+		})
+		for range retentionBytes / 3 / filler.size {
+			c.insist(filler.command(0))
+		}
+	}
+}
+
+// sendTwice sends a message to a topic with deduplication until it has been acknowledged twice, unless a flood may wash its key away.
 func (c *client) sendTwice(q *queue) {
 	s := c.w.newSend("deduplicated message", q)
-	for acks, end := 0, time.Now().Add(time.Minute); acks < 2 && !passed(end); sleep(c.w.between(0, 3*time.Second)) {
+	for acks, end, waves := 0, time.Now().Add(time.Minute), c.w.waves; acks < 2 && waves == c.w.waves && !passed(end); sleep(c.w.between(0, 3*time.Second)) {
 		if a, err := c.call(s.command(0)); refused(a, err) == nil {
 			c.w.promise(s, delivered)
 			c.w.place(s, number(a, "queueOffset"))
@@ -203,7 +222,10 @@ func (c *client) consume(q *queue) {
 	w := c.w
 	for n := 0; ; sleep(w.between(0, time.Second)) {
 		group := fmt.Sprint("group-", n)
-		got, _ := c.pull(q, group, q.read, callTime-time.Second)
+		got, err := c.pull(q, group, q.read, callTime-time.Second)
+		if err == nil {
+			q.polled = time.Now()
+		}
 		if q.read += len(got); len(got) == 0 || w.quiet || !w.oneIn(4) {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 const secret = "the secret of a simulated cluster"
 
 // segmentBytes is less than the setting allows: segments end often, and the simulated disk copies a whole file for each sync.
-const segmentBytes = 128 << 10
+const segmentBytes, retentionBytes = 128 << 10, 1 << 20
 
 // machine is a host with a disk and a clock. Like a service manager, it restarts its server unless that is held down.
 type machine struct {
@@ -31,7 +32,9 @@ type machine struct {
 	running *process // nil: none
 	off     bool     // it has no power
 	leaving bool     // an operator has asked for its removal
-	trap    func()   // called in the middle of some write to the disk
+	learner bool     // it joins as one
+	boots   int
+	trap    func() // called in the middle of some write to the disk
 
 	held, slow, stalled, full, failing int // how many faults make it so
 }
@@ -60,6 +63,9 @@ func (p *process) Write(line []byte) (int, error) {
 	if !p.dead() {
 		_, text, _ := strings.Cut(string(line), " level=")
 		p.w.logf("%s %s", p.ip, strings.TrimSpace(text))
+		if strings.Contains(text, cluster.ErrStranded.Error()) {
+			p.w.Effects["replicas behind the log's start"]++
+		}
 	}
 	return len(line), nil
 }
@@ -75,14 +81,15 @@ func (m *machine) start() {
 	}
 	values := maps.Clone(m.w.settings)
 	values["bind"], values["join"] = m.ip.String(), strings.Join(join, ",")
+	values["learner"] = strconv.FormatBool(m.learner)
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{machine: m, ports: map[uint16]*listener{}, stop: stop}
 	m.running, m.off = p, false
 	o := server.Options{
-		Settings: must(server.Settings(values)), Disk: p.mount(), Listen: p.listen, Dial: p.dial, NoLoop: true,
+		Settings: must(server.Settings(values)), Disk: p.mount(), Listen: p.listen, Dial: p.dial, NoLoop: true, Boot: strconv.Itoa(m.boots),
 		Now: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.NewTextHandler(p, nil)),
 	}
-	o.Settings.SegmentBytes = segmentBytes
+	o.Settings.SegmentBytes, o.Settings.RetentionBytes = segmentBytes, retentionBytes
 	go func() { p.exit(server.Run(ctx, o)) }()
 }
 
@@ -119,7 +126,7 @@ func (m *machine) crash() {
 // cutPower keeps a random part of what was not synced, and closes no connection.
 func (m *machine) cutPower() {
 	m.w.logf("%s has no power", m.ip)
-	m.off = true
+	m.off, m.boots = true, m.boots+1
 	m.kill(m.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 45 * m.w.rng.IntN(3), RNG: m.w.rng}))
 }
 

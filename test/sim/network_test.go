@@ -17,7 +17,6 @@ const (
 	window     = 256 << 10              // unread bytes at which a writer waits
 	retransmit = 200 * time.Millisecond // TCP's first timeout
 	keepAlive  = 150 * time.Second      // until TCP finds that a machine is gone
-	never      = 1000 * time.Hour
 )
 
 // link is the way from one machine to another. Its fields count the faults that act on it.
@@ -59,6 +58,8 @@ type conn struct {
 	unread   int // bytes in incoming
 	taken    int // of its first segment
 	wake     *time.Timer
+	alarm    time.Time // for which wake is set
+	waiting  bool      // for wake
 	closed   bool
 	broken   bool // a reset is on its way to this end
 
@@ -70,7 +71,7 @@ type conn struct {
 }
 
 func (p *process) newConn(port uint16, from *machine) *conn {
-	c := &conn{owner: p, address: netip.AddrPortFrom(p.ip, port), from: p.w.link(from, p.machine), wake: time.NewTimer(never)}
+	c := &conn{owner: p, address: netip.AddrPortFrom(p.ip, port), from: p.w.link(from, p.machine), wake: time.NewTimer(0)}
 	p.conns = append(p.conns, c)
 	return c
 }
@@ -87,8 +88,10 @@ func (c *conn) Read(b []byte) (int, error) {
 		case passed(c.readBy):
 			return 0, netError("read", os.ErrDeadlineExceeded)
 		case len(c.incoming) == 0 || !passed(c.incoming[0].due):
+			c.waiting = true
 			c.schedule()
 			<-c.wake.C
+			c.waiting, c.alarm = false, time.Time{}
 		case c.from.cut > 0:
 			s := c.incoming[0]
 			s.due = time.Now().Add(min(retransmit+time.Since(s.sent), 15*time.Second))
@@ -106,17 +109,16 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // schedule wakes the reader when it has something to do.
 func (c *conn) schedule() {
-	wait := never
-	if len(c.incoming) > 0 {
-		wait = time.Until(c.incoming[0].due)
-	}
-	if !c.readBy.IsZero() {
-		wait = min(wait, time.Until(c.readBy))
-	}
+	at := c.readBy
 	if c.closed {
-		wait = 0
+		at = time.Now()
+	} else if len(c.incoming) > 0 && (at.IsZero() || c.incoming[0].due.Before(at)) {
+		at = c.incoming[0].due
 	}
-	c.wake.Reset(wait)
+	if c.waiting && !at.IsZero() && !at.Equal(c.alarm) {
+		c.alarm = at
+		c.wake.Reset(time.Until(at))
+	}
 }
 
 // expect puts a segment on its way to this end.
@@ -151,7 +153,6 @@ func (c *conn) Write(b []byte) (int, error) {
 			if !c.last.due.IsZero() {
 				c.peer.unread += len(b)
 			}
-			c.owner.w.digest.Write(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano())))
 			return c.owner.w.digest.Write(b)
 		case c.peer.unread >= window:
 			sleep(10 * time.Millisecond)
@@ -165,6 +166,7 @@ func (c *conn) Write(b []byte) (int, error) {
 // nextSegment begins a segment. TCP turns lost packets into delay and resets, and hides doubled ones, so Raft's messages are also lost and doubled above it.
 func (c *conn) nextSegment() *segment {
 	w, l := c.owner.w, c.peer.from
+	w.digest.Write(binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixNano())))
 	if c.raft && w.oneIn(10) {
 		c.old = c.last
 	}
@@ -226,7 +228,7 @@ func (p *process) listen(_, address string) (net.Listener, error) {
 	if l := p.ports[port]; l != nil && !l.closed {
 		return nil, netError("listen", syscall.EADDRINUSE)
 	}
-	p.ports[port] = &listener{address: netip.AddrPortFrom(p.ip, port), wake: time.NewTimer(never)}
+	p.ports[port] = &listener{address: netip.AddrPortFrom(p.ip, port), wake: time.NewTimer(0)}
 	return p.ports[port], nil
 }
 

@@ -91,7 +91,7 @@ func enter(t *testing.T, story func(*world)) {
 
 // spawn plays the test's story in a new process, so that no run depends on an earlier one.
 func spawn(t *testing.T, seed uint64) (wait func() result) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$", "-child", fmt.Sprint("-seed=", seed))
 	cmd.Env = []string{"METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC"}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
@@ -108,7 +108,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 		}
 		if err != nil {
 			at := max(0, bytes.Index(out, []byte("\ngoroutine "))-500)
-			return result{Seconds: 300, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // about a run's length, so that the test ends
+			return result{Seconds: 500, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // about a run's length, so that the test ends
 		}
 		require.NoError(t, json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &r))
 		return r

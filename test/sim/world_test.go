@@ -53,6 +53,7 @@ type world struct {
 	served  map[string]time.Time // when each has last acknowledged a send
 	ledger  ledger
 	writers sync.WaitGroup
+	waves   int  // of floods so far
 	quiet   bool // clients write no more
 }
 
@@ -63,10 +64,11 @@ func newWorld(seed uint64) *world {
 		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
 	}
 	w.syncTime = pick(w, 500*time.Microsecond, 5*time.Millisecond, 30*time.Millisecond)
-	w.wanted = []int{3, 3, 1, 1}[seed%4]
+	w.wanted = []int{1, 3, 1}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
 		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "checkpoint-interval": pick(w, "10s", "1m"),
+		"retention-follower-wait": "5s", "snapshot-bytes-per-second": pick(w, "256KiB", "0"),
 		"shards": fmt.Sprint(w.wanted), "disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 	}
 	w.logf("seed %d: syncs take %s, %v", seed, w.syncTime, w.settings)
@@ -84,7 +86,7 @@ func newWorld(seed uint64) *world {
 
 // collectGarbage does so while all else waits. Left to itself, the collector would reorder goroutines.
 func collectGarbage() {
-	for range time.Tick(20 * time.Second) {
+	for range time.Tick(30 * time.Second) {
 		synctest.Wait()
 		runtime.GC()
 	}
