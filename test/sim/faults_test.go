@@ -46,7 +46,7 @@ var faults = []fault{
 	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
 	{"absence beyond retention", operation | kills | forgets, (*world).strand},
 	{"added node", operation | retires, (*world).add},
-	{"removed node", operation | retires, (*world).remove},
+	{"removed node", operation | retires, (*world).shrink},
 }
 
 // episode injects a fault and up to three that overlap it, and waits until the cluster has recovered.
@@ -164,7 +164,7 @@ func (w *world) moveLead(m *machine) {
 
 // rebalance spreads the shards. A cluster that has only one may get a second.
 func (w *world) rebalance(*machine) {
-	w.wanted = max(w.wanted, pick(w, 1, 2))
+	w.wanted = max(w.wanted, pick(w, 1, 1, 1, 2))
 	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
 		return o.Rebalance(ctx, w.wanted, false)
 	})
@@ -216,12 +216,20 @@ func (w *world) add(old *machine) {
 	}
 }
 
-// remove takes a node out, dead or alive. A cluster of three gets a fourth first.
-func (w *world) remove(m *machine) {
+// shrink removes nodes until three are left. A cluster of three gets a fourth first.
+func (w *world) shrink(m *machine) {
 	if len(w.nodes) == 3 {
 		w.add(nil)
 		w.await(patience, w.healthy)
 	}
+	if w.remove(m); len(w.nodes) > 3 {
+		w.await(patience, w.healthy)
+		w.remove(pick(w, w.nodes...))
+	}
+}
+
+// remove takes a node out, dead or alive.
+func (w *world) remove(m *machine) {
 	if m.leaving = true; w.oneIn(2) {
 		m.down(m.cutPower)
 	}

@@ -30,12 +30,15 @@ var (
 	child     = flag.Bool("child", false, "play one seed in this process (internal)")
 )
 
+// usualSeconds is about how much time a seed simulates.
+const usualSeconds = 550
+
 func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
 	enter(t, (*world).play)
 	total, seed, repeated := result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}}, *firstSeed, 0
 	var ahead []func() result // runs that have begun, from seed on
 	for ; total.Seconds < *seconds; seed++ {
-		for len(ahead) == 0 || seed > *firstSeed && len(ahead) < runtime.NumCPU() {
+		for len(ahead) == 0 || len(ahead) < 2*runtime.NumCPU() && total.Seconds+len(ahead)*usualSeconds < *seconds {
 			ahead = append(ahead, spawn(t, seed+uint64(len(ahead))))
 		}
 		var again func() result
@@ -65,7 +68,7 @@ var promises = []string{"message", "deduplicated message", "offset", "timer", "t
 
 func TestTheCheckerFindsAPlantedLoss(t *testing.T) {
 	enter(t, (*world).playLoss)
-	found := strings.Join(spawn(t, 1)().Violations, "\n")
+	found := strings.Join(spawn(t, 3)().Violations, "\n")
 	for _, kind := range promises {
 		require.Regexp(t, "(?m)^"+kind+": .* is lost", found)
 	}
@@ -108,7 +111,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 		}
 		if err != nil {
 			at := max(0, bytes.Index(out, []byte("\ngoroutine "))-500)
-			return result{Seconds: 500, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // about a run's length, so that the test ends
+			return result{Seconds: usualSeconds, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // so that the test ends
 		}
 		require.NoError(t, json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &r))
 		return r

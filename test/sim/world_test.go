@@ -64,7 +64,7 @@ func newWorld(seed uint64) *world {
 		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
 	}
 	w.syncTime = pick(w, 500*time.Microsecond, 5*time.Millisecond, 30*time.Millisecond)
-	w.wanted = []int{1, 3, 1}[seed%3]
+	w.wanted = []int{3, 1, 1}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
 		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "checkpoint-interval": pick(w, "10s", "1m"),
