@@ -14,7 +14,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 FIRST = HERE / "../../../internal/server/testdata/34f9de6/stopped.tar.zst"
 PORT = 21911
-FLAGS = ["--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1", "--set=retention-time=3650d"]
+FLAGS = ["--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1", "--set=retention-time=3650d", "--set=segment-bytes=9MiB"]
 
 
 def lock_queue(host: str) -> None:
