@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,10 +20,11 @@ import (
 
 // showFlags say what of a log is shown.
 type showFlags struct {
-	topic string
-	from  int64
-	limit int
-	admin bool
+	several bool // shards are shown
+	topic   string
+	from    int64
+	limit   int
+	admin   bool
 }
 
 func newLogShow() *cobra.Command {
@@ -48,6 +50,9 @@ func newLogShow() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if f.several = len(dirs) > 1; f.several && f.from > 0 {
+			return cli.Usagef("--from is a position in one shard: name its folder, such as %s", filepath.Dir(dirs[0]))
+		}
 		if f.admin {
 			return f.showChanges(cmd, *output, dirs)
 		}
@@ -68,6 +73,14 @@ func newLogShow() *cobra.Command {
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
+// shard names that of a log, if it has to be told from others.
+func (f *showFlags) shard(dir string) string {
+	if !f.several {
+		return ""
+	}
+	return doctor.ShardOf(dir)
+}
+
 // show prints a log. left counts down to the end.
 func (f *showFlags) show(w io.Writer, output cli.Format, dir string, left *int) error {
 	return commitlog.Walk(dir, nil, message.Position(f.from), func(_ string, frame commitlog.Frame) error {
@@ -75,6 +88,7 @@ func (f *showFlags) show(w io.Writer, output cli.Format, dir string, left *int) 
 		if f.topic != "" && len(s.Items) == 0 {
 			return nil
 		}
+		s.Shard = f.shard(dir)
 		if err := s.print(w, output); err != nil {
 			return err
 		}
@@ -110,6 +124,7 @@ func (f *showFlags) frame(frame commitlog.Frame, most int) *shownFrame {
 
 // shownFrame is a frame as it is printed.
 type shownFrame struct {
+	Shard    string      `json:"shard,omitempty"` // if several are shown
 	Position int64       `json:"position"`
 	Kind     string      `json:"kind"`
 	Index    uint64      `json:"index"`
@@ -138,6 +153,9 @@ func (s *shownFrame) print(w io.Writer, output cli.Format) error {
 		}
 		_, err = w.Write(append(b, '\n'))
 		return err
+	}
+	if s.Shard != "" {
+		fmt.Fprint(w, s.Shard, " ")
 	}
 	durability := ""
 	if s.Async {

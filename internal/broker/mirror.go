@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mirrorActor is how the log names who copies.
-const mirrorActor = "control shard"
+// MirrorActor is how the log names who copies.
+const MirrorActor = "control shard"
 
 // A mirror looks for changes each mirrorPeriod, and compares everything each mirrorAudit.
 const mirrorPeriod, mirrorAudit = 100 * time.Millisecond, 5 * time.Second
@@ -81,7 +81,7 @@ func (m *Mirror) reach(ctx context.Context, at message.Position) error {
 
 // copy deletes, notes that by taking over the tombstones, and only then creates: so nothing new is deleted when it is repeated.
 func (m *Mirror) copy(ctx context.Context, from, to *catalog) (err error) {
-	admin, deleted := m.b.Admin(&Caller{Protocol: mirrorActor}), false
+	admin, deleted := m.b.Admin(&Caller{Protocol: MirrorActor}), false
 	for key := range from.tables[registry.Tombstones] {
 		switch kind, name := registry.ParseTombstone(key); {
 		case to.tables[registry.Tombstones][key] != nil:
@@ -160,7 +160,7 @@ func (b *Broker) catalog() *catalog {
 		c.groups[name] = &st.Groups.Get([]byte(name)).Group
 	}
 	b.pops.Modes(func(group, topic string, m pop.Mode) {
-		c.modes[entry.PopMode{Group: group, Topic: topic, Pop: m.Pop, Share: m.Share, Actor: mirrorActor}] = true
+		c.modes[entry.PopMode{Group: group, Topic: topic, Pop: m.Pop, Share: m.Share, Actor: MirrorActor}] = true
 	})
 	for _, name := range mirroredTables() {
 		t := st.Records.Table(name)
@@ -176,12 +176,12 @@ func (b *Broker) catalog() *catalog {
 func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
 	for name, t := range c.topics {
 		if has := other.topics[name]; has == nil || !has.Equal(t) {
-			commands = append(commands, &entry.PutTopic{Topic: *t, Actor: mirrorActor})
+			commands = append(commands, &entry.PutTopic{Topic: *t, Actor: MirrorActor})
 		}
 	}
 	for name, g := range c.groups {
 		if has := other.groups[name]; has == nil || !has.Equal(g) {
-			commands = append(commands, &entry.PutGroup{Group: *g, Actor: mirrorActor})
+			commands = append(commands, &entry.PutGroup{Group: *g, Actor: MirrorActor})
 		}
 	}
 	for mode := range c.modes {

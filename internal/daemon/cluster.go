@@ -49,6 +49,9 @@ func ReadCluster(disk vfs.FS, folder string, v any) error {
 	return nil
 }
 
+// ReadClusterFile is ReadCluster on the machine's disk.
+func ReadClusterFile(folder string, v any) error { return ReadCluster(vfs.Default, folder, v) }
+
 // WriteCluster replaces what ReadCluster reads.
 func WriteCluster(disk vfs.FS, folder string, v any) error {
 	b, err := json.Marshal(v)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -72,7 +73,8 @@ func checkData(f *findings, s daemon.Settings) {
 		f.add(Warn, "log", err.Error(), "")
 		return
 	}
-	for _, log := range logs {
+	checkShards(f, dir)
+	for _, log := range slices.DeleteFunc(logs, inTransit) {
 		checkSegments(f, log, time.Now())
 		checkShardFiles(f, filepath.Dir(log), held, s, time.Now())
 	}
@@ -109,7 +111,7 @@ func checkNode(f *findings, dir string) {
 
 // checkSegments looks at the files of a log: present, in order, and not from the future.
 func checkSegments(f *findings, log string, now time.Time) {
-	check := "log " + filepath.Base(filepath.Dir(log))
+	check := "log " + ShardOf(log)
 	list, err := logSegments(log)
 	if err != nil {
 		f.add(Fail, check, err.Error(), "correct its owner or mode")

@@ -28,7 +28,7 @@ func Logs(dir string) ([]string, error) {
 		}
 		dirs = slices.DeleteFunc(dirs, func(path string) bool {
 			info, err := os.Stat(path)
-			return err != nil || !info.IsDir()
+			return err != nil || !info.IsDir() || pattern != "log" && inTransit(path)
 		})
 		if len(dirs) > 0 {
 			return dirs, nil

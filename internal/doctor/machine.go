@@ -89,8 +89,8 @@ func checkDisk(f *findings, s daemon.Settings) {
 		f.add(Fail, "disk", found, fmt.Sprintf("free some space: sends are refused above %d %% (disk-stop-use)", s.DiskStopUse))
 	case s.DiskMaxUse > 0 && use > s.DiskMaxUse:
 		f.add(Warn, "disk", found, fmt.Sprintf("free some space: old segments are dropped early above %d %% (disk-max-use)", s.DiskMaxUse))
-	case free*int64(st.Bsize) < 2*s.SegmentBytes:
-		f.add(Warn, "disk", found, "there is no room for two segments (segment-bytes)")
+	case free*int64(st.Bsize) < 2*s.SegmentBytes*int64(shardsOnDisk(s)):
+		f.add(Warn, "disk", found, "there is no room for two segments (segment-bytes) of each shard")
 	case st.Files > 0 && st.Ffree < 1000:
 		f.add(Warn, "disk", fmt.Sprintf("%s, but it takes only %d more files", found, st.Ffree), "remove files that nobody needs: a server makes new ones all the time")
 	default:

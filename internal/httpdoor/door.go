@@ -32,6 +32,8 @@ type Options struct {
 	Broker *broker.Broker
 	// Connections counts the connections of all ports.
 	Connections func() remoting.Stats
+	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
+	BrokerAt func(port int) (b *broker.Broker, release func())
 	// Ready says why the node's other shards are not ready; may be nil.
 	Ready func() error
 	// Version is that of the program.

@@ -42,8 +42,8 @@ func (d *Door) routes() http.Handler {
 	mux.Handle("/metrics", reading(d.metrics().ServeHTTP))
 	mux.Handle("/healthz", reading(d.health))
 	mux.Handle("/readyz", reading(d.ready))
-	mux.Handle(transactionsPath, reading(d.restricted(d.transactions)))
-	mux.Handle(timersPath, reading(d.restricted(d.timers)))
+	mux.Handle(transactionsPath, reading(d.restricted(d.ofShard(d.transactions))))
+	mux.Handle(timersPath, reading(d.restricted(d.ofShard(d.timers))))
 	mux.Handle(profilePath, http.HandlerFunc(d.profiles))
 	mux.HandleFunc("/", d.unknown)
 	if d.opts.API != nil {

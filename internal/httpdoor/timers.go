@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/view/timer"
@@ -38,13 +39,12 @@ type timerRow struct {
 }
 
 // timers lists messages that wait for their time, the next ones first, or the one at a position.
-func (d *Door) timers(w http.ResponseWriter, r *http.Request) {
+func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q, at, err := timerQuery(r.URL.Query())
 	if err != nil {
 		fail(w, http.StatusBadRequest, "bad-request", err.Error())
 		return
 	}
-	b := d.opts.Broker
 	var found timers.List
 	if at < 0 {
 		found, err = b.Admin(callerOf(r)).Timers(q)

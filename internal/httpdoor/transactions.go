@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/message"
@@ -42,7 +43,7 @@ type transaction struct {
 }
 
 // transactions lists what nobody has decided yet, the oldest first.
-func (d *Door) transactions(w http.ResponseWriter, r *http.Request) {
+func (d *Door) transactions(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q := r.URL.Query()
 	after, err := number(q.Get("after"), -1, 1<<62, -1)
 	if err != nil {
@@ -54,8 +55,8 @@ func (d *Door) transactions(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusBadRequest, "bad-request", "limit: "+err.Error())
 		return
 	}
-	found := d.opts.Broker.Admin(callerOf(r)).Transactions(message.Position(after), q.Get("group"), int(limit))
-	list := transactionList{Shard: d.opts.Broker.Config().Name, Open: found.Open, Transactions: []transaction{}, Next: int64(found.Next)}
+	found := b.Admin(callerOf(r)).Transactions(message.Position(after), q.Get("group"), int(limit))
+	list := transactionList{Shard: b.Config().Name, Open: found.Open, Transactions: []transaction{}, Next: int64(found.Next)}
 	for i := range found.Transactions {
 		list.Transactions = append(list.Transactions, shownTransaction(&found.Transactions[i]))
 	}

@@ -82,6 +82,16 @@ func (n *Server) Borrow(shard string) (b *broker.Broker, release func()) {
 	return n.host.Borrow(shard)
 }
 
+// borrowAt is Borrow for the shard that has a port.
+func (n *Server) borrowAt(port int) (b *broker.Broker, release func()) {
+	for _, name := range n.host.Names() {
+		if n.cluster.Holding(name).Port == port {
+			return n.Borrow(name)
+		}
+	}
+	return n.Borrow(n.opts.Settings.Shard)
+}
+
 // Leader tells who leads a shard.
 func (n *Server) Leader(shard string) broker.Leader {
 	if shard == n.opts.Settings.Shard {

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -114,6 +116,16 @@ func (m *member) stored(t *testing.T, topic string) string {
 	return string(end)
 }
 
+func (m *member) page(t *testing.T, path string) string {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	a, err := client.Get("http://" + m.addr + path)
+	require.NoError(t, err)
+	defer a.Body.Close()
+	body, err := io.ReadAll(a.Body)
+	require.NoError(t, err)
+	return string(body)
+}
+
 // route is the addresses of a topic's shards.
 func (m *member) route(t *testing.T, topic string) map[string]string {
 	t.Helper()
@@ -172,6 +184,9 @@ func TestEachNodeLeadsAShardAndAnswersForAll(t *testing.T) {
 		})
 		require.Contains(t, string(all[0].at(s.Name).does(t, protocol.ReqGetBrokerConfig, "").Body), "brokerName="+s.Name)
 		require.Len(t, all[0].route(t, s.Name), 1)
+		for _, page := range []string{"/timers", "/transactions"} {
+			require.Contains(t, leader.at(s.Name).page(t, page), s.Name)
+		}
 		ask := `{"topic":"T","consumerGroup":"G","clientId":"c","strategyName":"AVG","messageModel":"BROADCASTING"}`
 		require.Equal(t, 6, strings.Count(string(all[0].at(s.Name).does(t, protocol.ReqQueryAssignment, ask).Body), "queueId"))
 	}

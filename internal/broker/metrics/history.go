@@ -12,7 +12,7 @@ type point struct{ puts, gets, found, missed int64 }
 // history keeps a sample every ten seconds, and those of the last two midnights.
 type history struct {
 	mu        sync.Mutex // guards the following
-	samples   []point   // the newest last, ten minutes' worth
+	samples   []point    // the newest last, ten minutes' worth
 	morning   point
 	yesterday point
 	day       int // of the year, of morning

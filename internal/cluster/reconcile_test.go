@@ -1,0 +1,34 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
+	own := replicaState{Term: 1, Leader: 1, Applied: 100, Voters: []uint64{1, 2, 3}}
+	fit := state{Record: Record{Self: Member{ID: 2}}, Process: "first", replicaState: own}
+	var h handBack
+	now := time.Now()
+	waited := func(preferred state) (d time.Duration) {
+		for own.Term++; d < time.Hour && !h.due(own, &preferred, 1, now); d += retryPause {
+			now = now.Add(retryPause)
+		}
+		return d
+	}
+	for _, spoil := range []func(*state){
+		func(s *state) { s.Stopping = true }, func(s *state) { s.InDoubt = true }, func(s *state) { s.Full = true }, func(s *state) { s.Applied = 99 },
+	} {
+		unfit := fit
+		spoil(&unfit)
+		require.Equal(t, time.Hour, waited(unfit))
+	}
+	for lost := range 10 {
+		require.Equal(t, min(minReturnPause<<lost, maxReturnPause), waited(fit))
+		h.offered(now)
+	}
+	fit.Process = "restarted"
+	require.Equal(t, minReturnPause, waited(fit))
+}
