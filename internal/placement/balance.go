@@ -20,7 +20,8 @@ func (l Layout) Balance(nodes []string) Layout {
 	for i := 1; i < len(l.Shards); i++ {
 		l.fill(&l.Shards[i], nodes)
 	}
-	for l.moveReplica(nodes) {
+	relieve := func(node string) bool { return l.shed(node, l.keeps(node)-1, new(without(nodes, node))) }
+	for slices.ContainsFunc(slices.SortedStableFunc(slices.Values(nodes), by(func(n string) int { return -l.keeps(n) })), relieve) {
 	}
 	for _, s := range l.Shards {
 		slices.Sort(s.Nodes)
@@ -83,14 +84,19 @@ func (l Layout) fill(s *Shard, nodes []string) {
 	}
 }
 
-// moveReplica moves a follower of each shard where that evens out two nodes, and says whether there was any.
-func (l Layout) moveReplica(nodes []string) (moved bool) {
-	for i := 1; i < len(l.Shards) && len(nodes) > Replicas; i++ {
-		s := &l.Shards[i]
-		from, to := slices.MaxFunc(without(s.Nodes, s.Preferred), by(l.keeps)), slices.MinFunc(without(nodes, s.Nodes...), by(l.keeps))
-		if l.keeps(from) > l.keeps(to)+1 {
-			s.Nodes, moved = append(without(s.Nodes, from), to), true
+// shed moves a follower from a node to one that keeps fewer shards than limit, if need be by way of others, and says whether it could.
+func (l Layout) shed(from string, limit int, untried *[]string) bool {
+	for _, to := range slices.SortedStableFunc(slices.Values(*untried), by(l.keeps)) {
+		i := slices.IndexFunc(l.Shards, func(s Shard) bool {
+			return s.Preferred != from && slices.Contains(s.Nodes, from) && !slices.Contains(s.Nodes, to)
+		})
+		if i < 0 || !slices.Contains(*untried, to) {
+			continue
+		}
+		if *untried = without(*untried, to); l.keeps(to) < limit || l.shed(to, limit, untried) {
+			l.Shards[i].Nodes = append(without(l.Shards[i].Nodes, from), to)
+			return true
 		}
 	}
-	return moved
+	return false
 }
