@@ -77,7 +77,7 @@ func checkDisk(f *findings, s daemon.Settings) {
 		f.add(Warn, "disk", fmt.Sprintf("%s: %v", dir, err), "")
 		return
 	}
-	blocks, free := int64(st.Blocks), int64(st.Bavail)
+	blocks, free := int64(st.Blocks-st.Bfree)+int64(st.Bavail), int64(st.Bavail) // without reserved ones, as the server counts
 	if blocks == 0 {
 		f.add(Warn, "disk", dir+": the size of its disk is unknown", "")
 		return
