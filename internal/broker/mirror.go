@@ -113,6 +113,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 	defer tick.Stop()
 	var copied int64
 	var audited, warned time.Time
+	var tables []<-chan struct{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -120,11 +121,15 @@ func (m *Mirror) Run(ctx context.Context) error {
 		case <-tick.C:
 		}
 		changes := m.control.store.Topics.Changes() + m.control.store.Groups.Changes()
-		if changes == copied && time.Since(audited) < mirrorAudit {
+		var now []<-chan struct{} // a table gets another one with each change
+		for _, name := range mirroredTables() {
+			now = append(now, m.control.store.Records.Changed(name))
+		}
+		if changes == copied && slices.Equal(now, tables) && time.Since(audited) < mirrorAudit {
 			continue
 		}
 		if err := m.Sync(ctx, 0); err == nil {
-			copied, audited = changes, time.Now()
+			copied, tables, audited = changes, now, time.Now()
 		} else if ctx.Err() == nil && time.Since(warned) > time.Minute {
 			warned = time.Now()
 			m.b.store.Log.Warn("changes of topics and groups are not copied from the control shard yet; that is tried again", "error", err)

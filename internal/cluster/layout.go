@@ -65,9 +65,16 @@ func (n *Node) spread(ctx context.Context) {
 	}
 }
 
-// fits says that a layout is for the nodes that there are.
+// fits says that a layout is for the nodes that there are. New ones get no share while an old one is down: they may be meant to replace it, and
+// would take replicas from those that work.
 func (n *Node) fits(l placement.Layout) bool {
-	return len(l.Shards) == 0 || slices.Equal(n.hosts(l), l.Shards[0].Nodes)
+	if len(l.Shards) == 0 {
+		return true
+	}
+	hosts, placed, v := n.hosts(l), l.Shards[0].Nodes, n.view.Load()
+	gone := func(address string) bool { return !slices.Contains(hosts, address) }
+	down := func(address string) bool { return v.peers[n.voterAt(address)].state == nil }
+	return slices.Equal(hosts, placed) || len(placed) >= placement.Replicas && !slices.ContainsFunc(placed, gone) && slices.ContainsFunc(placed, down)
 }
 
 // replaceLayout stores the next layout, if it differs.

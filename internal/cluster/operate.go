@@ -74,7 +74,10 @@ func (n *Node) replace(ctx context.Context, r request) (string, error) {
 		return n.add(ctx, r)
 	case r.DryRun:
 		both := append(n.hosts(l), r.By)
-		next := l.Balance(both)
+		next := l
+		if _, up := n.view.Load().peers[n.voterAt(r.Node)]; up {
+			next = l.Balance(both)
+		}
 		next = next.Balance(slices.DeleteFunc(both, func(a string) bool { return a == r.Node }))
 		return outcome(l.Changes(next), "%s would be added, and then %s removed", r.By, r.Node), nil
 	}

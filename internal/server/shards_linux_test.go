@@ -55,6 +55,9 @@ func startThree(t *testing.T) []*member {
 func awaitPlaces(t *testing.T, all []*member) (s cluster.Status) {
 	t.Helper()
 	until(t, func() error {
+		if l := shards.Layout(all[0].broker); len(l.Shards) > 0 && len(l.Shards[0].Nodes) != len(all) {
+			return unless(false, l)
+		}
 		s = all[0].cluster.Status(t.Context())
 		return unless(len(s.Nodes) == len(all) && s.Survives > 0 &&
 			!slices.ContainsFunc(all, func(m *member) bool { return m.host.Ready() != nil || len(m.Shards()) != len(s.Shards) }) &&
@@ -201,10 +204,23 @@ func TestEachNodeLeadsAShardAndAnswersForAll(t *testing.T) {
 	startMembers(t, away)
 	require.Equal(t, away.addr, awaitPlaces(t, all).Shards[1].Leader)
 
-	o := away.cluster.Operator()
+	o := other.cluster.Operator()
 	o.Shard = "broker-b"
 	operate(t, func(ctx context.Context) (string, error) { return o.MoveLeader(ctx, other.addr, false) })
 	require.Contains(t, operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 0, true) }), "led by "+away.addr)
+
+	away.stop()
+	fresh := newMember(t)
+	fresh.join = []*member{other}
+	startMembers(t, fresh)
+	until(t, func() error {
+		_, err := o.Replace(t.Context(), away.addr, fresh.addr, false)
+		return unless(err == nil || strings.Contains(err.Error(), "is no member"), err)
+	})
+	all[slices.Index(all, away)] = fresh
+	awaitPlaces(t, all)
+	require.Len(t, fresh.Brokers(), 3)
+	require.NotEqual(t, "0", fresh.at("broker-b").stored(t, "T"))
 }
 
 func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
