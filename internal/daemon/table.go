@@ -98,7 +98,7 @@ var Table = []Setting{
 		Help:    "Number of nodes that a single DNS name in `join` must stand for before a new cluster forms.",
 		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 2, 64),
 	}, {
-		Name: "shards", Group: "Cluster", Default: "1", Unit: "0 = one per node",
+		Name: "shards", Group: "Cluster", Default: "0", Unit: "0 = one per node",
 		Help:    "Shards of a cluster that empty nodes form. Later, add shards with `metaq cluster rebalance`.",
 		binding: integer(func(s *Settings) *int { return &s.Shards }, 0, placement.MaxShards),
 	}, {

@@ -49,7 +49,7 @@ func startMembers(t *testing.T, all ...*member) {
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
 		if len(join) > 1 {
-			values["join"], values["shards"] = strings.Join(join, ","), "0"
+			values["join"] = strings.Join(join, ",")
 		}
 		s, err := Settings(values)
 		require.NoError(t, err)
