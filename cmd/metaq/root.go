@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/alarmcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/approvalcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
@@ -36,6 +37,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	)
 	root.AddCommand(
 		accesscmd.New(),
+		alarmcmd.New(),
 		approvalcmd.NewApplication(),
 		approvalcmd.NewApply(),
 		approvalcmd.NewApprove(),

@@ -100,6 +100,8 @@ var floors = []room{
 	{path: "internal/problem", floor: 6, step: 11},
 	{path: "internal/apiclient", floor: 6, step: 12},
 	{path: "internal/manage", floor: 6, step: 12},
+	{path: "internal/alarm/notify", floor: 6, step: 11},
+	{path: "internal/alarm", floor: 6, step: 14},
 	{path: "internal/httpapi", floor: 6, step: 15},
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
@@ -142,7 +144,7 @@ var owners = []owner{
 		module: "github.com/prometheus", by: []string{"internal/httpdoor", "client/prom"},
 		why: "rooms count with atomics and export plain statistics; httpdoor alone turns them into metrics, and client/prom those of clients",
 	},
-	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace"}, why: "who wants no spans should not compile them"},
+	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/httpdoor"}, why: "a client that wants no spans should not compile them"},
 	{module: "github.com/minio/minio-go/v7", by: []string{"client/bodies", "test/client/bodies"}, why: "who stores no bodies in S3 should not compile its client"},
 	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
 	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},

@@ -120,6 +120,8 @@ type Settings struct {
 	MaxAuditEvents int
 	Profiling      bool
 
+	Monitoring
+
 	// Extra are RocketMQ's keys that have no row in Table: those of the name server, and deleteWhen.
 	Extra map[string]string
 

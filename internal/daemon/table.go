@@ -27,7 +27,7 @@ const (
 )
 
 // Table lists every setting, in the order of the documentation.
-var Table = []Setting{
+var Table = append([]Setting{
 	{
 		Name: "data", Group: "Data and identity", Default: "./data", RocketMQ: []string{"storePathRootDir"},
 		Help:    "Data folder. Only one process can use it at a time.",
@@ -372,7 +372,7 @@ var Table = []Setting{
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",
 		binding: toggle(func(s *Settings) *bool { return &s.Profiling }),
 	},
-}
+}, monitoring...)
 
 // byName finds rows of Table.
 var byName = func() map[string]*Setting {

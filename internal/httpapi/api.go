@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/access"
+	"github.com/metaqio/metaq/internal/alarm"
 	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/manage"
@@ -26,6 +27,7 @@ type Options struct {
 	Manage   *manage.Service
 	Access   *access.Service   // may be nil
 	Approval *approval.Service // may be nil
+	Alarms   *alarm.Service    // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

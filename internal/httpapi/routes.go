@@ -16,6 +16,7 @@ func (a *API) register(r routes) {
 	a.pendingRoutes(r)
 	a.accessRoutes(r)
 	a.approvalRoutes(r)
+	a.alarmRoutes(r)
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
 }

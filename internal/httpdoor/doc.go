@@ -15,12 +15,12 @@
 //
 // Errors are JSON: {"error":"not-found","message":"…"}.
 //
-// Metrics are counted elsewhere, in plain atomics (package stats and its users). families.go has the one table of them:
+// Metrics are counted elsewhere, in plain atomics (package stats and its users). families.go and rocketmq.go have the table of them:
 // name, help, unit and how to read each; the collector reads all at once for a scrape, and docs/metrics.md is generated
 // from the same table.
 //
 // Goroutines: those of http.Server, one a connection, none when nobody asks.
 //
 // Files: door.go (life), listener.go (connections from elsewhere), http2.go, routes.go, transactions.go and answer.go (what is served),
-// collector.go, families.go and reference.go (metrics).
+// collector.go, families.go, rocketmq.go, ranking.go, push.go and reference.go (metrics).
 package httpdoor

@@ -3,9 +3,11 @@ package httpdoor
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +32,8 @@ var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down"
 // Options say what a door tells about.
 type Options struct {
 	Broker *broker.Broker
+	// Brokers yields those of all shards on this node, each open while it is yielded; by default only Broker.
+	Brokers iter.Seq[*broker.Broker]
 	// Connections counts the connections of all ports.
 	Connections func() remoting.Stats
 	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
@@ -52,6 +56,7 @@ type Options struct {
 // Config is what may change while a door serves.
 type Config struct {
 	MaxLags   int  // pairs of group and topic in /metrics
+	Top       int  // topics, groups or pairs with series of their own in the other metrics
 	Profiling bool // /debug/pprof is served
 }
 
@@ -62,11 +67,17 @@ type Door struct {
 	conf   atomic.Pointer[Config]
 	conns  *connListener
 	server *http.Server
+
+	collector *collector
 }
 
 // New makes a door. Connections are served once Run runs.
 func New(o Options) *Door {
+	if o.Brokers == nil {
+		o.Brokers = slices.Values([]*broker.Broker{o.Broker})
+	}
 	d := &Door{opts: o, log: o.Log, conns: newConnListener(o.Address)}
+	d.collector = &collector{door: d}
 	if d.log == nil {
 		d.log = slog.New(slog.DiscardHandler)
 	}

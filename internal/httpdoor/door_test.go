@@ -18,7 +18,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"github.com/stretchr/testify/require"
 
@@ -32,7 +31,7 @@ import (
 	"github.com/metaqio/metaq/internal/stats"
 )
 
-func openBroker(t *testing.T, fs vfs.FS) *broker.Broker {
+func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
 	t.Helper()
 	b, _, err := broker.Open(broker.Options{Shard: shard.Options{FS: fs, Dir: "a", SegmentBytes: 1 << 20, RingBytes: 1 << 20}, Config: broker.Defaults()})
 	require.NoError(t, err)
@@ -177,10 +176,6 @@ func TestMetrics(t *testing.T) {
 	} {
 		require.Contains(t, text, line+"\n")
 	}
-	for _, f := range families {
-		require.Contains(t, text, "# HELP "+f.name+" ")
-		require.Contains(t, text, "# TYPE "+f.name+" "+f.kind.String())
-	}
 	require.Contains(t, text, "\ngo_goroutines ")
 	require.Contains(t, text, "\nprocess_")
 	problems, err := promlint.New(strings.NewReader(text)).Lint()
@@ -201,24 +196,13 @@ func TestHistogramsAreCumulativeSeconds(t *testing.T) {
 	h.Observe(0)
 	h.Observe(3 * time.Millisecond)
 	h.Observe(time.Hour)
-	m := histogram(prometheus.NewDesc("x", "x", nil, nil), h.Snapshot())
-	require.NotNil(t, m)
-	reg := prometheus.NewPedanticRegistry()
-	require.NoError(t, reg.Register(fixed{m}))
-	got, err := reg.Gather()
-	require.NoError(t, err)
-	buckets := got[0].GetMetric()[0].GetHistogram()
+	buckets := inSeconds(h.Snapshot())
 	require.EqualValues(t, 3, buckets.GetSampleCount())
 	require.InDelta(t, 3600.003, buckets.GetSampleSum(), 1e-9)
 	last := buckets.GetBucket()[len(buckets.GetBucket())-1]
 	require.EqualValues(t, 2, last.GetCumulativeCount(), "an hour is above every bound")
 	require.InDelta(t, 16.777216, last.GetUpperBound(), 1e-9)
 }
-
-type fixed struct{ m prometheus.Metric }
-
-func (f fixed) Describe(ch chan<- *prometheus.Desc) { ch <- f.m.Desc() }
-func (f fixed) Collect(ch chan<- prometheus.Metric) { ch <- f.m }
 
 func TestProfilesAreOffAndThenOnlyForThisMachine(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())

@@ -2,8 +2,9 @@ package httpdoor
 
 import (
 	"runtime"
+	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/metrics"
@@ -21,19 +22,16 @@ type kind byte
 const (
 	counter kind = iota
 	gauge
-	histogramOfSeconds
+	histogram
 )
 
 func (k kind) String() string { return [...]string{"counter", "gauge", "histogram"}[k] }
 
-func (k kind) value() prometheus.ValueType {
-	if k == counter {
-		return prometheus.CounterValue
-	}
-	return prometheus.GaugeValue
+func (k kind) metricType() *dto.MetricType {
+	return [...]dto.MetricType{dto.MetricType_COUNTER, dto.MetricType_GAUGE, dto.MetricType_HISTOGRAM}[k].Enum()
 }
 
-// family is a metric: what it is called, what it says, and how it is read: by value, by each for one with labels, or by times.
+// family is a metric: what it is called, what it says, and how it is read: by value, by each for one with labels, a histogram by times or spread.
 type family struct {
 	heading string // in the documentation
 	name    string
@@ -42,9 +40,10 @@ type family struct {
 	shard   bool // it is about a shard, and carries its name
 	labels  []string
 
-	value func(s *sample) float64
-	each  func(s *sample, emit func(v float64, labels ...string))
-	times func(s *sample) stats.Snapshot
+	value  func(s *scrape) float64
+	each   func(s *scrape, emit func(v float64, labels ...string))
+	times  func(s *scrape) stats.Snapshot
+	spread func(s *scrape, emit func(h *dto.Histogram, labels ...string))
 }
 
 // The headings.
@@ -57,47 +56,42 @@ const (
 	aboutGroups      = "Topics, groups and clients"
 	aboutConnections = "Connections"
 	aboutProcess     = "Process"
+	aboutRocketMQ    = "RocketMQ 5 names"
 )
 
 // families are all metrics, in the order of the documentation.
-var families = concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), connectionFamilies(), processFamilies())
-
-func concat(lists ...[]family) (all []family) {
-	for _, l := range lists {
-		all = append(all, l...)
-	}
-	return all
-}
+var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), latencyFamilies(),
+	connectionFamilies(), processFamilies(), rocketTrafficFamilies(), rocketShardFamilies())
 
 // count is a counter that a broker keeps.
 func count(heading, name, help string, of func(*metrics.Stats) *stats.Counter) family {
-	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *sample) float64 {
+	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *scrape) float64 {
 		return float64(of(s.broker.Stats).Load())
 	}}
 }
 
 // shardCount is a counter that a shard keeps.
 func shardCount(heading, name, help string, of func(*shard.Stats) *stats.Counter) family {
-	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *sample) float64 {
+	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *scrape) float64 {
 		return float64(of(&s.broker.Shard().Stats).Load())
 	}}
 }
 
 // duration is a histogram that a shard keeps.
 func duration(name, help string, of func(*shard.Stats) *stats.Histogram) family {
-	return family{heading: aboutLog, name: name, help: help, kind: histogramOfSeconds, shard: true, times: func(s *sample) stats.Snapshot {
+	return family{heading: aboutLog, name: name, help: help, kind: histogram, shard: true, times: func(s *scrape) stats.Snapshot {
 		return of(&s.broker.Shard().Stats).Snapshot()
 	}}
 }
 
 // now is something that a shard or broker has at the moment.
-func now(heading, name, help string, value func(s *sample) float64) family {
+func now(heading, name, help string, value func(s *scrape) float64) family {
 	return family{heading: heading, name: name, help: help, kind: gauge, shard: true, value: value}
 }
 
 // position is a place in the log.
 func position(name, help string, of func(sh *shard.Shard, l *commitlog.Log) float64) family {
-	return now(aboutLog, name, help, func(s *sample) float64 { return of(s.broker.Shard(), s.broker.Shard().Log()) })
+	return now(aboutLog, name, help, func(s *scrape) float64 { return of(s.broker.Shard(), s.broker.Shard().Log()) })
 }
 
 func messageFamilies() []family {
@@ -113,14 +107,14 @@ func messageFamilies() []family {
 		{
 			heading: aboutMessages, name: "metaq_refused_requests_total", kind: counter, shard: true, labels: []string{"reason"},
 			help: "Rejected or failed requests, by reason; no-offset is normal for a new consumer group.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for r := range refusal.Reasons {
 					emit(float64(s.broker.Stats.RefusedFor[r].Load()), refusal.Reason(r).String())
 				}
 			},
 		},
 		now(aboutMessages, "metaq_sends_accepted", "1 while sends are accepted, 0 when the disk is full or the shard has failed or is not the leader.",
-			func(s *sample) float64 { return oneIf(s.broker.Ready() == nil) }),
+			func(s *scrape) float64 { return oneIf(s.broker.Ready() == nil) }),
 		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *metrics.Stats) *stats.Counter { return &s.Pulls }),
 		count(aboutMessages, "metaq_empty_pulls_total", "Pulls answered without a message.",
 			func(s *metrics.Stats) *stats.Counter { return &s.EmptyPulls }),
@@ -131,47 +125,47 @@ func messageFamilies() []family {
 		count(aboutMessages, "metaq_pulled_bytes_total", "Bytes of messages given to consumers.",
 			func(s *metrics.Stats) *stats.Counter { return &s.PulledBytes }),
 		{
-			heading: aboutMessages, name: "metaq_pull_duration_seconds", kind: histogramOfSeconds, shard: true,
+			heading: aboutMessages, name: "metaq_pull_duration_seconds", kind: histogram, shard: true,
 			help:  "Time to serve a pull, excluding long polls.",
-			times: func(s *sample) stats.Snapshot { return s.broker.Stats.PullTime.Snapshot() },
+			times: func(s *scrape) stats.Snapshot { return s.broker.Stats.PullTime.Snapshot() },
 		},
 		now(aboutMessages, "metaq_waiting_pulls", "Long-polling pulls and pops.",
-			func(s *sample) float64 { return float64(s.gauges.Waiting) }),
+			func(s *scrape) float64 { return float64(s.gauges.Waiting) }),
 		now(aboutMessages, "metaq_waiting_pulls_limit", "Maximum long-polling pulls and pops (max-waiters).",
-			func(s *sample) float64 { return float64(s.gauges.WaitingLimit) }),
+			func(s *scrape) float64 { return float64(s.gauges.WaitingLimit) }),
 		count(aboutMessages, "metaq_replies_total", "Replies delivered to requesters.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Replies }),
 		now(aboutMessages, "metaq_waiting_replies", "Replies that requesters have not confirmed yet.",
-			func(s *sample) float64 { return float64(s.gauges.Replies) }),
+			func(s *scrape) float64 { return float64(s.gauges.Replies) }),
 		now(aboutMessages, "metaq_waiting_replies_limit", "Maximum replies in flight (max-replies).",
-			func(s *sample) float64 { return float64(s.gauges.ReplyLimit) }),
+			func(s *scrape) float64 { return float64(s.gauges.ReplyLimit) }),
 		shardCount(aboutMessages, "metaq_duplicates_total", "Duplicate messages that were acknowledged but not stored (topic attribute dedup).",
 			func(s *shard.Stats) *stats.Counter { return &s.Duplicates }),
 		now(aboutMessages, "metaq_dedup_messages", "Messages in deduplication windows.",
-			func(s *sample) float64 { return float64(s.gauges.Dedup) }),
+			func(s *scrape) float64 { return float64(s.gauges.Dedup) }),
 		now(aboutMessages, "metaq_dedup_messages_limit", "Maximum messages in all deduplication windows (max-dedup-messages).",
-			func(s *sample) float64 { return float64(s.gauges.DedupLimit) }),
+			func(s *scrape) float64 { return float64(s.gauges.DedupLimit) }),
 		now(aboutMessages, "metaq_dedup_bytes", "Memory used by deduplication windows.",
-			func(s *sample) float64 { return float64(s.gauges.DedupBytes) }),
+			func(s *scrape) float64 { return float64(s.gauges.DedupBytes) }),
 		now(aboutMessages, "metaq_pool_running", "Blocking requests (cold reads, administration) in progress.",
-			func(s *sample) float64 { return float64(s.gauges.PoolRunning) }),
+			func(s *scrape) float64 { return float64(s.gauges.PoolRunning) }),
 		now(aboutMessages, "metaq_pool_waiting", "Blocking requests queued for a worker.",
-			func(s *sample) float64 { return float64(s.gauges.PoolWaiting) }),
+			func(s *scrape) float64 { return float64(s.gauges.PoolWaiting) }),
 		now(aboutMessages, "metaq_pool_waiting_limit", "Maximum queued blocking requests; further ones are rejected as busy.",
-			func(s *sample) float64 { return float64(s.gauges.PoolCapacity) }),
+			func(s *scrape) float64 { return float64(s.gauges.PoolCapacity) }),
 	}
 }
 
 func timerFamilies() []family {
 	return []family{
 		now(aboutTimers, "metaq_timers_pending", "Pending delayed messages.",
-			func(s *sample) float64 { return float64(s.gauges.Timers) }),
+			func(s *scrape) float64 { return float64(s.gauges.Timers) }),
 		count(aboutTimers, "metaq_timers_delivered_total", "Delayed messages delivered to their topics.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Delivered }),
 		{
-			heading: aboutTimers, name: "metaq_timer_lateness_seconds", kind: histogramOfSeconds, shard: true,
+			heading: aboutTimers, name: "metaq_timer_lateness_seconds", kind: histogram, shard: true,
 			help:  "Time from the due time of a delayed message to its delivery.",
-			times: func(s *sample) stats.Snapshot { return s.broker.Stats.Late.Snapshot() },
+			times: func(s *scrape) stats.Snapshot { return s.broker.Stats.Late.Snapshot() },
 		},
 		count(aboutTimers, "metaq_timers_recalled_total", "Delayed messages that were recalled before their time.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Recalled }),
@@ -180,7 +174,7 @@ func timerFamilies() []family {
 		count(aboutTimers, "metaq_timers_unread_total", "Times that a delayed message could not be read when it was due; it is tried again.",
 			func(s *metrics.Stats) *stats.Counter { return &s.TimersUnread }),
 		now(aboutTimers, "metaq_timer_overdue_seconds", "How long the earliest pending delayed message is overdue, 0 if none is.",
-			func(s *sample) float64 { return s.gauges.TimerOverdue.Seconds() }),
+			func(s *scrape) float64 { return s.gauges.TimerOverdue.Seconds() }),
 		count(aboutTimers, "metaq_sent_back_messages_total", "Messages that consumers sent back to be consumed again.",
 			func(s *metrics.Stats) *stats.Counter { return &s.SendBacks }),
 		count(aboutTimers, "metaq_dead_letters_total", "Messages that consumers sent back for the last time: they went to a dead-letter topic.",
@@ -196,7 +190,7 @@ func popFamilies() []family {
 		count(aboutPops, "metaq_pop_acknowledged_messages_total", "Popped messages that were acknowledged.",
 			func(s *metrics.Stats) *stats.Counter { return &s.PopAcks }),
 		now(aboutPops, "metaq_popped_messages", "Popped messages not yet acknowledged, excluding ordered pops.",
-			func(s *sample) float64 { return float64(s.gauges.Popped) }),
+			func(s *scrape) float64 { return float64(s.gauges.Popped) }),
 		count(aboutPops, "metaq_pop_retries_total", "Popped messages that were retried after their invisible time expired.",
 			func(s *metrics.Stats) *stats.Counter { return &s.PopRetries }),
 		count(aboutPops, "metaq_pop_dead_letters_total", "Popped messages moved to a dead-letter topic after their last attempt.",
@@ -207,15 +201,15 @@ func popFamilies() []family {
 func transactionFamilies() []family {
 	return []family{
 		now(aboutTxns, "metaq_transactions_open", "Open transactions.",
-			func(s *sample) float64 { return float64(s.gauges.Transactions) }),
+			func(s *scrape) float64 { return float64(s.gauges.Transactions) }),
 		now(aboutTxns, "metaq_transaction_oldest_age_seconds", "Age of the oldest open transaction, 0 if there is none.",
-			func(s *sample) float64 { return s.gauges.TransactionAge.Seconds() }),
+			func(s *scrape) float64 { return s.gauges.TransactionAge.Seconds() }),
 		count(aboutTxns, "metaq_transaction_checks_total", "Transaction checks sent to producers.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Checks }),
 		{
 			heading: aboutTxns, name: "metaq_transactions_ended_total", kind: counter, shard: true, labels: []string{"outcome"},
 			help: "Transactions that ended, by outcome; given-up ones went to TRANS_CHECK_MAX_TIME_TOPIC, resumed ones came back from there.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for outcome, d := range map[string]entry.Decision{
 					"committed": entry.Commit, "rolled-back": entry.Rollback, "given-up": entry.GiveUp, "resumed": entry.Resume,
 				} {
@@ -257,40 +251,40 @@ func logFamilies() []family {
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.DamagedBytes()) }),
 		position("metaq_log_ring_bytes", "Size of the memory that holds the newest part of the log (ring-bytes).",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.RingBytes()) }),
-		now(aboutLog, "metaq_log_segments", "Segments of the log.", func(s *sample) float64 { return float64(len(s.segments)) }),
-		now(aboutLog, "metaq_log_segment_bytes", "Bytes of all segments of the log.", func(s *sample) (n float64) {
+		now(aboutLog, "metaq_log_segments", "Segments of the log.", func(s *scrape) float64 { return float64(len(s.segments)) }),
+		now(aboutLog, "metaq_log_segment_bytes", "Bytes of all segments of the log.", func(s *scrape) (n float64) {
 			for _, seg := range s.segments {
 				n += float64(seg.Size)
 			}
 			return n
 		}),
 		now(aboutLog, "metaq_log_oldest_segment_timestamp_seconds", "When the newest message of the oldest segment was stored, 0 when that is not known.",
-			func(s *sample) float64 {
+			func(s *scrape) float64 {
 				if len(s.segments) == 0 {
 					return 0
 				}
-				return unix(s.segments[0].LastTime)
+				return seconds(s.segments[0].LastTime)
 			}),
 		now(aboutLog, "metaq_disk_size_bytes", "Size of the disk under the shard, 0 when that is not known.",
-			func(s *sample) float64 { return float64(s.diskTotal) }),
+			func(s *scrape) float64 { return float64(s.diskTotal) }),
 		now(aboutLog, "metaq_disk_free_bytes", "Free space on the shard's disk.",
-			func(s *sample) float64 { return float64(s.diskFree) }),
+			func(s *scrape) float64 { return float64(s.diskFree) }),
 		now(aboutLog, "metaq_disk_use_ratio", "Used fraction of the disk, which disk-max-use and disk-stop-use apply to.",
-			func(s *sample) float64 {
+			func(s *scrape) float64 {
 				if s.diskTotal == 0 {
 					return 0
 				}
 				return 1 - float64(s.diskFree)/float64(s.diskTotal)
 			}),
-		now(aboutLog, "metaq_shard_leads", "1 while this node leads the shard.", func(s *sample) float64 { return oneIf(s.broker.Shard().Leads()) }),
+		now(aboutLog, "metaq_shard_leads", "1 while this node leads the shard.", func(s *scrape) float64 { return oneIf(s.broker.Shard().Leads()) }),
 		now(aboutLog, "metaq_shard_failed", "1 when the shard has failed; the process is about to end.",
-			func(s *sample) float64 { return oneIf(s.broker.Shard().Failure() != nil) }),
+			func(s *scrape) float64 { return oneIf(s.broker.Shard().Failure() != nil) }),
 	}
 }
 
 func groupFamilies() []family {
 	number := func(name, help string, of func(g *broker.Gauges) int) family {
-		return now(aboutGroups, name, help, func(s *sample) float64 { return float64(of(&s.gauges)) })
+		return now(aboutGroups, name, help, func(s *scrape) float64 { return float64(of(&s.gauges)) })
 	}
 	return []family{
 		number("metaq_topics", "Topics, the broker's own included.", func(g *broker.Gauges) int { return g.Topics }),
@@ -299,34 +293,40 @@ func groupFamilies() []family {
 		{
 			heading: aboutGroups, name: "metaq_group_lag_messages", kind: gauge, shard: true, labels: []string{"group", "topic"},
 			help: "Messages of a topic that a consumer group has not consumed yet, for the pairs that are furthest behind (metrics-max-lags).",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for _, l := range s.lags {
-					emit(float64(l.Messages), l.Group, l.Topic)
+					emit(float64(l.uncommitted()), l.group.Name, l.Topic)
 				}
 			},
 		},
 		{
 			heading: aboutGroups, name: "metaq_group_lost_messages", kind: gauge, shard: true, labels: []string{"group", "topic"},
 			help: "Messages that retention deleted before the group consumed them, for the pairs in metaq_group_lag_messages.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for _, l := range s.lags {
-					emit(float64(l.Lost), l.Group, l.Topic)
+					emit(float64(l.Lost), l.group.Name, l.Topic)
 				}
 			},
 		},
 		count(aboutGroups, "metaq_overtaken_messages_total", "Messages that retention deleted before a group consumed them, summed over all groups.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Overtaken }),
 		now(aboutGroups, "metaq_group_lags_left_out", "Pairs of consumer group and topic that metaq_group_lag_messages leaves out.",
-			func(s *sample) float64 { return float64(s.lagsLeft) }),
+			func(s *scrape) float64 { return float64(len(s.lagsLeft)) }),
+		now(aboutGroups, "metaq_group_lag_left_out_messages", "Summed lag of the pairs that metaq_group_lag_messages leaves out.", func(s *scrape) (n float64) {
+			for _, l := range s.lagsLeft {
+				n += float64(l.uncommitted())
+			}
+			return n
+		}),
 		now(aboutGroups, "metaq_group_lags_limit", "Pairs of consumer group and topic that metaq_group_lag_messages may have (metrics-max-lags).",
-			func(s *sample) float64 { return float64(s.door.conf.Load().MaxLags) }),
+			func(s *scrape) float64 { return float64(s.conf.MaxLags) }),
 		{
 			heading: aboutGroups, name: "metaq_group_members", kind: gauge, shard: true, labels: []string{"group"},
 			help: "Connected members of the consumer groups that metaq_group_lag_messages has.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for i, l := range s.lags { // in the order of groups
-					if i == 0 || s.lags[i-1].Group != l.Group {
-						emit(float64(l.Members), l.Group)
+					if i == 0 || s.lags[i-1].group.Name != l.group.Name {
+						emit(float64(l.group.Members), l.group.Name)
 					}
 				}
 			},
@@ -334,9 +334,9 @@ func groupFamilies() []family {
 		{
 			heading: aboutGroups, name: "metaq_group_conflicts", kind: gauge, shard: true, labels: []string{"group", "kind"},
 			help: "1 while the members of a group differ in topics, filters or model, or share a client_id; at most metrics-max-lags series.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				all := s.broker.Clients.AllConflicts()
-				for _, c := range all[:min(len(all), s.door.conf.Load().MaxLags)] {
+				for _, c := range all[:min(len(all), s.conf.MaxLags)] {
 					emit(1, c.Group, c.Kind)
 				}
 			},
@@ -350,11 +350,29 @@ func groupFamilies() []family {
 	}
 }
 
+func latencyFamilies() []family {
+	latency := func(name, help string, from int) family {
+		return family{
+			heading: aboutGroups, name: name, help: help, kind: histogram, shard: true, labels: []string{"group"},
+			spread: func(s *scrape, emit func(*dto.Histogram, ...string)) {
+				for _, x := range s.timed.shown {
+					sum := from + latencyCounters - 1
+					emit(cumulative(x.counts[from:sum], seconds(x.counts[sum]), func(i int) float64 { return seconds(metrics.LatencyBounds[i]) }), x.group)
+				}
+			},
+		}
+	}
+	return []family{
+		latency("metaq_group_delivery_latency_seconds", "Time from storing a message to delivering it, sampled.", 1),
+		latency("metaq_group_ack_latency_seconds", "Time from delivering a message to its acknowledgement or commit, sampled.", 1+latencyCounters),
+	}
+}
+
 func connectionFamilies() []family {
 	listener := func(name, help string, k kind, of func(l *remoting.ListenerStats) int64) family {
 		return family{
 			heading: aboutConnections, name: name, help: help, kind: k, labels: []string{"listener"},
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for i := range s.conns.Listeners {
 					emit(float64(of(&s.conns.Listeners[i])), s.conns.Listeners[i].Name)
 				}
@@ -362,7 +380,7 @@ func connectionFamilies() []family {
 		}
 	}
 	total := func(name, help string, k kind, of func(c *remoting.Stats) int64) family {
-		return family{heading: aboutConnections, name: name, help: help, kind: k, value: func(s *sample) float64 { return float64(of(&s.conns)) }}
+		return family{heading: aboutConnections, name: name, help: help, kind: k, value: func(s *scrape) float64 { return float64(of(&s.conns)) }}
 	}
 	return []family{
 		listener("metaq_connections", "Open connections of all protocols.", gauge, func(l *remoting.ListenerStats) int64 { return l.Open }),
@@ -372,7 +390,7 @@ func connectionFamilies() []family {
 		{
 			heading: aboutConnections, name: "metaq_connections_closed_total", kind: counter, labels: []string{"reason"},
 			help: "Classic connections that have ended, by reason.",
-			each: func(s *sample, emit func(float64, ...string)) {
+			each: func(s *scrape, emit func(float64, ...string)) {
 				for reason, n := range s.conns.Closed {
 					emit(float64(n), reason)
 				}
@@ -396,11 +414,11 @@ func processFamilies() []family {
 		{
 			heading: aboutProcess, name: "metaq_build_info", kind: gauge, labels: []string{"version", "go_version"},
 			help: "Always 1; the labels say which program runs.",
-			each: func(s *sample, emit func(float64, ...string)) { emit(1, s.door.opts.Version, runtime.Version()) },
+			each: func(s *scrape, emit func(float64, ...string)) { emit(1, s.door.opts.Version, runtime.Version()) },
 		},
 		{
 			heading: aboutProcess, name: "metaq_start_timestamp_seconds", kind: gauge, help: "Start time of the server.",
-			value: func(s *sample) float64 { return unix(s.door.opts.Started.UnixMilli()) },
+			value: func(s *scrape) float64 { return seconds(s.door.opts.Started.UnixMilli()) },
 		},
 	}
 }

@@ -15,7 +15,7 @@ func Reference() string {
 			fmt.Fprintf(&b, "\n## %s\n\n| Metric | Type | Labels | Description |\n| --- | --- | --- | --- |\n", heading)
 		}
 		var labels []string
-		if f.shard {
+		if f.shard && !f.rocketMQ() {
 			labels = append(labels, "`shard`")
 		}
 		for _, l := range f.labels {

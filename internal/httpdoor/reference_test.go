@@ -22,27 +22,27 @@ func TestReferenceIsCurrent(t *testing.T) {
 func TestEachMetricIsDefinedOnceAndReadOneWay(t *testing.T) {
 	seen := map[string]bool{}
 	for _, f := range families {
-		require.True(t, strings.HasPrefix(f.name, "metaq_"), f.name)
+		require.True(t, strings.HasPrefix(f.name, "metaq_") || f.rocketMQ(), f.name)
 		require.False(t, seen[f.name], f.name)
 		seen[f.name] = true
 		require.True(t, strings.HasSuffix(f.help, ".") && !strings.Contains(f.help, ". "), "one sentence: %s", f.name)
 		require.Equal(t, f.kind == counter, strings.HasSuffix(f.name, "_total"), f.name)
 		ways := 0
-		for _, is := range []bool{f.value != nil, f.each != nil, f.times != nil} {
+		for _, is := range []bool{f.value != nil, f.each != nil, f.times != nil, f.spread != nil} {
 			if is {
 				ways++
 			}
 		}
 		require.Equal(t, 1, ways, f.name)
-		require.Equal(t, f.each != nil, len(f.labels) > 0, f.name)
-		require.Equal(t, f.times != nil, f.kind == histogramOfSeconds, f.name)
+		require.Equal(t, f.each != nil, len(f.labels) > 0 && f.spread == nil, f.name)
+		require.Equal(t, f.times != nil || f.spread != nil, f.kind == histogram, f.name)
 	}
 }
 
 func TestManualNamesMetricsAndPaths(t *testing.T) {
 	known := map[string]bool{}
 	for _, f := range families {
-		known[f.name], known[f.name+"_bucket"] = true, f.kind == histogramOfSeconds
+		known[f.name], known[f.name+"_bucket"] = true, f.kind == histogram
 	}
 	metric := regexp.MustCompile(`\bmetaq_\w+`)
 	var spans []string

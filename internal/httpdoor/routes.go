@@ -10,8 +10,6 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -133,13 +131,7 @@ func (d *Door) index(w http.ResponseWriter, r *http.Request) {
 }
 
 func (d *Door) metrics() http.Handler {
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(
-		&collector{door: d},
-		collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsGC, collectors.MetricsScheduler)),
-		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	)
-	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{
+	return promhttp.HandlerFor(d.collector, promhttp.HandlerOpts{
 		ErrorLog: metricsLog{d}, MaxRequestsInFlight: scrapes, CoalesceGather: true, EnableOpenMetrics: true, Timeout: answerTime / 2,
 	})
 }

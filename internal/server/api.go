@@ -23,7 +23,7 @@ func (n *Server) openAPI() {
 	n.openManage()
 	n.openPeople()
 	n.api = httpapi.New(httpapi.Options{
-		Manage: n.manage,
+		Manage: n.manage, Alarms: n.alarms,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: daemon.Throttle(n.log, refusedEvery),

@@ -20,7 +20,7 @@ func (n *Server) openHTTP() {
 	}
 	n.openAPI()
 	n.http = httpdoor.New(httpdoor.Options{
-		Broker: n.broker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
+		Broker: n.broker, Brokers: n.eachBroker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
 		Address: address, Config: httpConfig(n.opts.Settings), Log: daemon.Throttle(n.log, refusedEvery),
 		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
 		API: n.api.ServeHTTP, Nodes: n.api.ServeNode, Console: n.api.HasConsole(),
@@ -28,5 +28,5 @@ func (n *Server) openHTTP() {
 }
 
 func httpConfig(s daemon.Settings) httpdoor.Config {
-	return httpdoor.Config{MaxLags: s.MetricsMaxLags, Profiling: s.Profiling}
+	return httpdoor.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop, Profiling: s.Profiling}
 }

@@ -81,6 +81,7 @@ type Server struct {
 	access    *access.Service
 	approval  *approval.Service
 	api       *httpapi.API
+	monitor
 
 	closers []func() error // of what is open, in the order in which it was opened
 }
@@ -279,6 +280,9 @@ func (n *Server) open(data string) (err error) {
 	door.Settings = func() map[string]string { return n.settings().RocketMQ() }
 	n.door = remotingdoor.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
+	if err := n.openAlarms(); err != nil {
+		return err
+	}
 	n.openHTTP()
 	n.remote, err = remoting.New(n.connectionOptions())
 	if err != nil {
@@ -316,6 +320,7 @@ func (n *Server) run(ctx context.Context) error {
 		g.Add("registration", n.registrar.Run)
 	}
 	g.Add("http", n.runHTTP)
+	g.Add("monitor", n.runMonitor)
 	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.remote, n.log) })
 	if n.cluster != nil {
 		g.Add("cluster", n.cluster.Run)

@@ -21,15 +21,15 @@ type census struct {
 	Sources
 	base *counted // the last periodic reading
 
-	tables         [2]int64
+	tables         [2]int64 // their changes, when the names were sorted
 	topics, groups []string
 	ages           ages
 	dead           map[string]dead // by topic
 }
 
 // take fills in a reading, and says how many topics, groups and subscriptions it has.
-func (c *census) take(r *sample.Reading, tables [2]int64) int {
-	if c.topics == nil || tables != c.tables {
+func (c *census) take(r *sample.Reading) int {
+	if tables := [...]int64{c.Store.Topics.Changes(), c.Store.Groups.Changes()}; c.topics == nil || tables != c.tables {
 		c.Store.Shard.RLock()
 		c.tables, c.topics, c.groups = tables, slices.Collect(c.Store.Topics.Names()), slices.Collect(c.Store.Groups.Names())
 		c.Store.Shard.RUnlock()

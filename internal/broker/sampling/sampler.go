@@ -49,9 +49,9 @@ type Sampler struct {
 // counted is a reading with what it is valid for.
 type counted struct {
 	*sample.Reading
-	size   int
-	term   uint64
-	tables [2]int64
+	size  int
+	term  uint64
+	edits int64
 }
 
 // totals are the counters of the whole shard.
@@ -137,9 +137,9 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	case <-ctx.Done():
 		return s.Latest()
 	}
-	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), tables: s.tables()}
+	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
 	if s.leads() {
-		next.size = c.take(next.Reading, next.tables)
+		next.size = c.take(next.Reading)
 	}
 	if periodic && c.base != nil && c.base.term == next.term {
 		next.SetRates(c.base.Reading)
@@ -151,13 +151,17 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	return next.Reading
 }
 
-func (s *Sampler) tables() [2]int64 {
-	return [...]int64{s.src.Store.Topics.Changes(), s.src.Store.Groups.Changes()}
+// edits grows when a topic or group is changed or deleted. A new one can wait for the next reading.
+func (s *Sampler) edits() int64 {
+	st := s.src.Store
+	st.Shard.RLock()
+	defer st.Shard.RUnlock()
+	return st.Topics.Changes() + st.Groups.Changes() - int64(st.Topics.Len()+st.Groups.Len())
 }
 
 // Recent is a reading of topics and groups for a scrape: a new one, unless that is expensive and a young one is at hand.
 func (s *Sampler) Recent(ctx context.Context) *sample.Reading {
-	if l := s.latest.Load(); l.size <= small || time.Since(l.At) > maxAge || l.term != s.src.Store.Term() || l.tables != s.tables() {
+	if l := s.latest.Load(); l.size <= small || time.Since(l.At) > maxAge || l.term != s.src.Store.Term() || l.edits != s.edits() {
 		return s.count(ctx, false)
 	}
 	return s.Latest()

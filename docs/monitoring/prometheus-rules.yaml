@@ -1,0 +1,75 @@
+# Alert rules for Prometheus. They expect the job name metaq; adjust the thresholds to your workload.
+groups:
+  - name: metaq
+    rules:
+      - alert: MetaQDown
+        expr: up{job="metaq"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} does not answer."}
+      - alert: MetaQNoLeader
+        expr: max by (job, shard) (metaq_shard_leads) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "Shard {{ $labels.shard }} has no leader; run metaq cluster status."}
+      - alert: MetaQRejectsSends
+        expr: metaq_sends_accepted == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} accepts no sends; its /readyz says why."}
+      - alert: MetaQDiskFilling
+        expr: max by (instance) (metaq_disk_use_ratio > 0.8 or predict_linear(metaq_disk_free_bytes[1h], 4 * 3600) < 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "The disk of {{ $labels.instance }} fills up; enlarge it or lower the retention."}
+      - alert: MetaQDiskSlow
+        expr: histogram_quantile(0.99, rate(metaq_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Syncs on {{ $labels.instance }} are slow; look at iostat and dmesg."}
+      - alert: MetaQLogDamaged
+        expr: metaq_log_damaged_bytes > 0 or metaq_log_unreadable_total > 0
+        labels: {severity: critical}
+        annotations: {summary: "Data on {{ $labels.instance }} is corrupt; run metaq doctor."}
+      - alert: MetaQUnconsumedMessagesDeleted
+        expr: increase(metaq_overtaken_messages_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Retention deleted unconsumed messages of shard {{ $labels.shard }}."}
+      - alert: MetaQBacklog
+        expr: sum by (cluster, consumer_group) (rocketmq_consumer_lag_messages{consumer_group!="(other)"}) > 100000
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Group {{ $labels.consumer_group }} is far behind; run metaq group progress."}
+      - alert: MetaQBacklogOld
+        expr: max by (cluster, consumer_group) (rocketmq_consumer_lag_latency) > 600000
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "A message has waited ten minutes for group {{ $labels.consumer_group }}."}
+      - alert: MetaQBacklogWithoutConsumers
+        expr: metaq_group_lag_messages > 0 and on (instance, shard, group) metaq_group_members == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Messages wait for group {{ $labels.group }}, which has no consumer."}
+      - alert: MetaQGroupMembersDiffer
+        expr: metaq_group_conflicts > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "The members of group {{ $labels.group }} differ; run metaq group members."}
+      - alert: MetaQRetries
+        expr: rate(metaq_sent_back_messages_total[5m]) + rate(metaq_pop_retries_total[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "Many messages of shard {{ $labels.shard }} fail and come again."}
+      - alert: MetaQDeadLetters
+        expr: increase(metaq_dead_letters_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Shard {{ $labels.shard }} has new dead letters; metaq alarm list names the group."}
+      - alert: MetaQTransactionStuck
+        expr: max by (job, shard) (metaq_transaction_oldest_age_seconds) > 300
+        labels: {severity: warning}
+        annotations: {summary: "A transaction on shard {{ $labels.shard }} is undecided; run metaq txn list."}
+      - alert: MetaQDelayedMessagesLate
+        expr: metaq_timer_overdue_seconds > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "Shard {{ $labels.shard }} delivers delayed messages late."}

@@ -1,0 +1,124 @@
+package alarm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Kind names a condition.
+type Kind string
+
+// The kinds.
+const (
+	DeadLetters          Kind = "dead-letters"
+	Lag                  Kind = "lag"
+	LagAge               Kind = "lag-age"
+	RetryRate            Kind = "retry-rate"
+	NoConsumer           Kind = "no-consumer"
+	UnequalSubscriptions Kind = "unequal-subscriptions"
+	OffsetJump           Kind = "offset-jump"
+	LateTimers           Kind = "late-timers"
+	OldTransactions      Kind = "old-transactions"
+	RefusedSends         Kind = "refused-sends"
+	NoLeader             Kind = "no-leader"
+	Disk                 Kind = "disk"
+	DiskFull             Kind = "disk-full"
+	SlowSync             Kind = "slow-sync"
+	Damage               Kind = "damage"
+	ClockStep            Kind = "clock-step"
+	NodeDown             Kind = "node-down"
+	ReplicaBehind        Kind = "replica-behind"
+	Expiry               Kind = "expiry"
+	ReceiverFailing      Kind = "receiver-failing"
+)
+
+// The kinds of subjects.
+const (
+	ofGroup       = "group"
+	ofShard       = "shard"
+	ofNode        = "node"
+	ofApplication = "application"
+	ofReceiver    = "receiver"
+)
+
+// KindInfo describes a kind. Its texts name no subject, so that no name becomes part of a command.
+type KindInfo struct {
+	Kind        Kind   `json:"kind"`
+	SubjectKind string `json:"subject_kind"`
+	Unit        string `json:"unit" doc:"Of value and threshold; empty for a condition that either holds or not"`
+	Meaning     string `json:"meaning"`
+	Next        string `json:"next"`
+
+	threshold  float64
+	forSeconds int
+	severity   string
+}
+
+var kinds = []KindInfo{
+	{DeadLetters, ofGroup, "messages", "The group gave up on messages, which stay unprocessed until they are sent again.",
+		"Fix the consumer, then send them again from the console or with `metaq message resend`.", 0, 0, Warning},
+	{Lag, ofGroup, "messages", "The group consumes more slowly than messages arrive.",
+		"Run `metaq group progress GROUP`; if all queues are behind, add consumers.", 100_000, 300, Warning},
+	{LagAge, ofGroup, "seconds", "A message has waited long for the group: a consumer hangs, or is too slow.",
+		"Find the queue with `metaq group progress GROUP`; restart its consumer, or skip the message.", 600, 60, Critical},
+	{RetryRate, ofGroup, "per second", "Many messages fail, or are not acknowledged in time, and come again.",
+		"Look at the consumers' logs and at the services that they call.", 1, 300, Warning},
+	{NoConsumer, ofGroup, "messages", "Messages wait for a group that has no consumer.",
+		"Start the consumers, or remove an unused group with `metaq group delete GROUP`.", 0, 300, Warning},
+	{UnequalSubscriptions, ofGroup, "", "Members of the group differ in topics, filters or model, or share a client id.",
+		"Compare them with `metaq group members GROUP`, and give each application its own group.", 0, 600, Warning},
+	{OffsetJump, ofGroup, "messages", "The group skips or repeats messages, although no administrator has reset it.",
+		"If skipped messages are still stored, go back with `metaq offset reset`; if not, raise the retention.", 0, 0, Warning},
+	{LateTimers, ofShard, "seconds", "Delayed messages are delivered after their time.",
+		"Check the disk, and see with `metaq timer list` whether very many are due at once.", 10, 60, Warning},
+	{OldTransactions, ofShard, "seconds", "A producer has neither committed nor rolled back a transaction.",
+		"Start a producer of that group, or find it with `metaq txn list` and decide it yourself.", 300, 60, Warning},
+	{RefusedSends, ofShard, "per second", "Producers get errors, and their messages are not stored.",
+		"Follow the quoted refusal; `metaq_refused_requests_total` counts all reasons.", 0, 60, Critical},
+	{NoLeader, ofShard, "", "The shard serves nobody: most of its replicas are down or cut off.",
+		"Run `metaq cluster status`, and start the missing nodes.", 0, 30, Critical},
+	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
+		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
+	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",
+		"Free or add space, but delete nothing in the data folder; the node resumes by itself.", 0, 0, Critical},
+	{SlowSync, ofNode, "seconds", "The disk is slow to sync, which holds up sends.",
+		"Look at `iostat -x 1` and `dmesg` on the node, and move other work off that disk.", 0.1, 120, Warning},
+	{Damage, ofNode, "", "Stored data is corrupt, and the messages in it cannot be read on this node.",
+		"Run `metaq doctor` on the node, and replace the disk.", 0, 0, Critical},
+	{ClockStep, ofNode, "seconds", "The clock has jumped, so delayed messages may come early or late.",
+		"Check the node's time service, and have it slew the clock instead of stepping it.", 2, 0, Warning},
+	{NodeDown, ofNode, "", "A node does not answer, so the cluster survives one failure fewer.",
+		"Start the node or repair its network; `metaq cluster status` says what is at risk.", 0, 30, Critical},
+	{ReplicaBehind, ofNode, "bytes", "A replica lacks what its leader had a sample ago, and cannot take over.",
+		"Run `metaq cluster status`, and check the node's disk and network.", 0, 120, Warning},
+	{Expiry, ofApplication, "", "An application, or a topic or group on trial, is about to end.",
+		"Keep it with `metaq application renew KIND NAME` or, if it has no owner, `metaq apply KIND NAME --adopt`.", 0, 0, Warning},
+	{ReceiverFailing, ofReceiver, "", "A receiver accepts no notifications; they wait in the outbox.",
+		"Repair it or change its address, and check with `metaq alarm test RECEIVER`.", 0, 300, Warning},
+}
+
+// Kinds lists all kinds.
+func Kinds() []KindInfo { return slices.Clone(kinds) }
+
+// info is empty for a kind that this program does not know.
+func (k Kind) info() KindInfo {
+	for i := range kinds {
+		if kinds[i].Kind == k {
+			return kinds[i]
+		}
+	}
+	return KindInfo{}
+}
+
+func (k Kind) check() error {
+	if k.info().Kind != "" {
+		return nil
+	}
+	var names []string
+	for _, known := range kinds {
+		names = append(names, string(known.Kind))
+	}
+	return refusal.New(refusal.InvalidParameter, "%.40q is no kind of alarm: use one of %s", k, strings.Join(names, ", "))
+}

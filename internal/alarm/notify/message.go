@@ -1,0 +1,81 @@
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Resolved is the state of alarms that are over.
+const Resolved = "resolved"
+
+// Message tells of one or more alarms of the same kind and state. Its JSON is the body of a webhook.
+type Message struct {
+	Cluster string  `json:"cluster"`
+	Kind    string  `json:"kind"`
+	State   string  `json:"state"`
+	Meaning string  `json:"meaning"`
+	Next    string  `json:"next"`
+	Link    string  `json:"link"` // to all alarms
+	Alarms  []Alarm `json:"alarms"`
+}
+
+// Alarm is an alarm in a message. ID, FiredAt and the message's State tell a repetition from news.
+type Alarm struct {
+	ID          string    `json:"id"`
+	SubjectKind string    `json:"subject_kind"`
+	Subject     string    `json:"subject"`
+	Topic       string    `json:"topic,omitempty"`
+	Owner       string    `json:"owner,omitempty"`
+	Severity    string    `json:"severity"`
+	Summary     string    `json:"summary"`
+	Value       float64   `json:"value"`
+	Threshold   float64   `json:"threshold"`
+	FiredAt     time.Time `json:"fired_at"`
+	ResolvedAt  time.Time `json:"resolved_at,omitzero"`
+	Link        string    `json:"link"`
+}
+
+// Line makes anybody's text one line of printable UTF-8, cut after limit bytes.
+func Line(text string, limit int) string {
+	text = strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, text)
+	if len(text) > limit {
+		return strings.ToValidUTF8(text[:limit], "") + "…"
+	}
+	return text
+}
+
+func (m *Message) title() string {
+	about := m.Alarms[0].SubjectKind + " " + m.Alarms[0].Subject
+	if more := len(m.Alarms) - 1; more > 0 {
+		about += fmt.Sprintf(" and %d more", more)
+	}
+	return Line(fmt.Sprintf("[MetaQ %s] %s %s: %s", m.Cluster, strings.ToUpper(m.State), m.Kind, about), 250)
+}
+
+// text is the message for people, with as many alarms as fit into limit bytes. Escape disarms the channel's markup.
+func (m *Message) text(limit int, escape func(string) string) string {
+	advice, prefix := "\n"+m.Meaning+"\nNext: "+m.Next+"\n", ""
+	if m.State == Resolved {
+		advice, prefix = "", "It was: "
+	}
+	rest := func(n int) string { return fmt.Sprintf("\n%d more: %s\n", n, m.Link) }
+	limit -= len(advice) + len(rest(len(m.Alarms)))
+	var b strings.Builder
+	b.WriteString(escape(m.title()) + "\n")
+	for i, a := range m.Alarms {
+		entry := "\n" + prefix + escape(a.Summary) + "\n" + a.Link + "\n"
+		if b.Len()+len(entry) > limit {
+			b.WriteString(rest(len(m.Alarms) - i))
+			break
+		}
+		b.WriteString(entry)
+	}
+	return b.String() + advice
+}

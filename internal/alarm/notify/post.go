@@ -1,0 +1,159 @@
+package notify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	maxResponse  = 64 << 10
+	maxRedirects = 3
+	chatBytes    = 2048 // WeCom takes no more, and nobody reads more in a chat
+	alertsPath   = "/api/v2/alerts"
+)
+
+// Refresh is how often Alertmanager has to hear of an alarm that still fires.
+const Refresh = time.Minute
+
+// Chats have markup for mentions and links even in plain text. Only Slack's can be escaped.
+var (
+	slackMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+	chatMarkup  = strings.NewReplacer("<", "‹", ">", "›", "](", "] (")
+)
+
+type object = map[string]any
+
+// payload is a message as a channel wants it.
+func payload(t Target, m *Message, now time.Time) any {
+	switch t.Channel {
+	case Alertmanager:
+		return alerts(m, now)
+	case Slack:
+		return object{"text": m.text(chatBytes, slackMarkup.Replace), "mrkdwn": false, "unfurl_links": false}
+	case DingTalk, WeCom:
+		return object{"msgtype": "text", "text": object{"content": m.text(chatBytes, chatMarkup.Replace)}}
+	case Feishu:
+		body := object{"msg_type": "text", "content": object{"text": m.text(chatBytes, chatMarkup.Replace)}}
+		if stamp := strconv.FormatInt(now.Unix(), 10); t.Secret != "" {
+			body["timestamp"], body["sign"] = stamp, base64.StdEncoding.EncodeToString(mac(stamp+"\n"+t.Secret, nil))
+		}
+		return body
+	}
+	return m
+}
+
+func alerts(m *Message, now time.Time) (list []object) {
+	for _, a := range m.Alarms {
+		labels := object{"alertname": m.Kind, "service": "metaq", "cluster": m.Cluster, "severity": a.Severity, a.SubjectKind: a.Subject}
+		if a.Owner != "" {
+			labels["owner"] = a.Owner
+		}
+		ends := now.Add(5 * Refresh)
+		if m.State == Resolved {
+			ends = a.ResolvedAt
+		}
+		if ends.Before(a.FiredAt) { // the clock was set back; Alertmanager would refuse it
+			a.FiredAt = ends
+		}
+		list = append(list, object{
+			"labels": labels, "annotations": object{"summary": a.Summary, "description": m.Meaning, "next": m.Next},
+			"startsAt": a.FiredAt, "endsAt": ends, "generatorURL": a.Link,
+		})
+	}
+	return list
+}
+
+func mac(key string, data []byte) []byte {
+	h := hmac.New(sha256.New, []byte(key))
+	h.Write(data)
+	return h.Sum(nil)
+}
+
+func request(ctx context.Context, t Target, m *Message) (*http.Request, error) {
+	now := time.Now()
+	body, err := json.Marshal(payload(t, m, now))
+	if err != nil {
+		return nil, err
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.Address, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set("User-Agent", "MetaQ")
+	if t.Channel == Alertmanager {
+		r.URL.Path = strings.TrimSuffix(strings.TrimSuffix(r.URL.Path, "/"), alertsPath) + alertsPath
+	}
+	switch {
+	case t.Secret == "":
+	case t.Channel == Webhook:
+		r.Header.Set("X-MetaQ-Signature", "sha256="+hex.EncodeToString(mac(t.Secret, body)))
+	case t.Channel == Alertmanager:
+		r.Header.Set("Authorization", "Bearer "+t.Secret)
+	case t.Channel == DingTalk:
+		query, stamp := r.URL.Query(), strconv.FormatInt(now.UnixMilli(), 10)
+		query.Set("timestamp", stamp)
+		query.Set("sign", base64.StdEncoding.EncodeToString(mac(t.Secret, []byte(stamp+"\n"+t.Secret))))
+		r.URL.RawQuery = query.Encode()
+	}
+	return r, nil
+}
+
+func (s *Sender) post(ctx context.Context, t Target, m *Message) error {
+	r, err := request(ctx, t, m)
+	if err != nil {
+		return err
+	}
+	response, err := s.client.Do(r)
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
+	if err != nil {
+		return fmt.Errorf("post to %s: %w", r.URL.Host, err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("%s answered %d %s", r.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
+	}
+	if t.Channel != DingTalk && t.Channel != Feishu && t.Channel != WeCom {
+		return nil
+	}
+	var verdict struct { // these three refuse with status 200
+		ErrCode, Code int
+		ErrMsg, Msg   string
+	}
+	if json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(&verdict) != nil {
+		return fmt.Errorf("%s did not answer as %s does", r.URL.Host, t.Channel)
+	}
+	if code := cmp.Or(verdict.ErrCode, verdict.Code); code != 0 {
+		return fmt.Errorf("%s answered error %d: %s", r.URL.Host, code, Line(cmp.Or(verdict.ErrMsg, verdict.Msg), 200))
+	}
+	return nil
+}
+
+func checkRedirect(r *http.Request, via []*http.Request) error {
+	switch {
+	case r.Method != http.MethodPost:
+		return fmt.Errorf("a redirect with status %d would drop the message: only 307 and 308 are followed", r.Response.StatusCode)
+	case len(via) > maxRedirects:
+		return fmt.Errorf("more than %d redirects", maxRedirects)
+	case via[0].URL.Scheme == "https" && r.URL.Scheme != "https":
+		return errors.New("a redirect leads from https to http")
+	}
+	r.Header.Del("Referer") // the URL may be a secret
+	return nil
+}

@@ -1,0 +1,144 @@
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/mail"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The channels.
+const (
+	Webhook      = "webhook"
+	Email        = "email"
+	Alertmanager = "alertmanager"
+	Slack        = "slack"
+	DingTalk     = "dingtalk"
+	Feishu       = "feishu"
+	WeCom        = "wecom"
+)
+
+// Channels lists them.
+var Channels = []string{Webhook, Email, Alertmanager, Slack, DingTalk, Feishu, WeCom}
+
+const (
+	sendTime   = 15 * time.Second // for one message
+	maxAddress = 2048
+	maxSecret  = 1024
+)
+
+// Options are the operator's settings.
+type Options struct {
+	Allow        []string // hosts and networks that HTTP may reach
+	MailServer   string   // smtp://[user@]host[:port] or smtps://…; empty: no e-mail
+	MailFrom     string
+	MailPassword string
+	Dial         func(ctx context.Context, network, address string) (net.Conn, error) // default: the machine's
+}
+
+// Target is where a message goes.
+type Target struct {
+	Channel string
+	Address string // a URL, or an e-mail address
+	Secret  string // signs or authenticates a request; may be empty
+}
+
+// Sender sends messages. Any goroutine may use it.
+type Sender struct {
+	opts   Options
+	allow  allowList
+	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
+	client *http.Client
+	mailer *mailer // nil without a mail server
+}
+
+// New makes a sender. An error names the setting that is wrong.
+func New(o Options) (s *Sender, err error) {
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
+	}
+	s = &Sender{opts: o, lookup: net.DefaultResolver.LookupNetIP}
+	for _, entry := range o.Allow {
+		a, err := parseAllowed(entry)
+		if err != nil {
+			return nil, err
+		}
+		s.allow = append(s.allow, a)
+	}
+	s.client = &http.Client{
+		CheckRedirect: checkRedirect,
+		Transport: &http.Transport{ // without a proxy, which would connect for us unchecked
+			DialContext: s.dial, DisableKeepAlives: true, TLSHandshakeTimeout: sendTime, MaxResponseHeaderBytes: maxResponse,
+		},
+	}
+	if o.MailServer != "" {
+		s.mailer, err = newMailer(&o)
+	}
+	return s, err
+}
+
+// Mails says whether there is a mail server.
+func (s *Sender) Mails() bool { return s.mailer != nil }
+
+// Check says what is wrong with a target, as far as that is known without the network.
+func (s *Sender) Check(t Target) error {
+	switch {
+	case !slices.Contains(Channels, t.Channel):
+		return fmt.Errorf("%.40q is no channel: use one of %s", t.Channel, strings.Join(Channels, ", "))
+	case len(t.Address) > maxAddress:
+		return fmt.Errorf("the address has %d bytes, the limit is %d", len(t.Address), maxAddress)
+	case Line(t.Secret, maxSecret) != t.Secret:
+		return fmt.Errorf("the secret must be one line of at most %d bytes", maxSecret)
+	case t.Secret != "" && (t.Channel == Email || t.Channel == Slack || t.Channel == WeCom):
+		return fmt.Errorf("the channel %s takes no secret", t.Channel)
+	case t.Channel == Email && !s.Mails():
+		return errors.New("there is no mail server: see the setting alarm-mail-server")
+	case t.Channel == Email:
+		if a, err := mail.ParseAddress(t.Address); err != nil || a.Address != t.Address {
+			return fmt.Errorf("%.100q is no e-mail address like name@example.com", t.Address)
+		}
+		return nil
+	}
+	u, err := url.Parse(t.Address)
+	ports := map[string]string{"http": "80", "https": "443"}
+	if err != nil || ports[u.Scheme] == "" || u.Hostname() == "" {
+		return errors.New("the address is no URL that begins with http:// or https://")
+	}
+	if !s.allow.mayPermit(u.Hostname(), portNumber(cmp.Or(u.Port(), ports[u.Scheme]))) {
+		return fmt.Errorf("%.300q is %w", u.Host, ErrNotAllowed)
+	}
+	return nil
+}
+
+// Send returns nil once the target has accepted a message. Errors hold neither the secret nor the path of the URL.
+func (s *Sender) Send(ctx context.Context, t Target, m *Message) error {
+	if err := s.Check(t); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	defer cancel()
+	if t.Channel == Email {
+		return s.mail(ctx, t.Address, m)
+	}
+	return s.post(ctx, t, m)
+}
+
+// Redacted is the address without path, query and user: those of a chat's webhook are its password.
+func (t Target) Redacted() string {
+	if t.Channel == Email {
+		return t.Address
+	}
+	u, err := url.Parse(t.Address)
+	if err != nil {
+		return ""
+	}
+	return u.Scheme + "://" + u.Host + "/…"
+}

@@ -1,0 +1,95 @@
+package alarm
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+const (
+	silences       = records.Table[Silence]("alarm-silences")
+	maxSilences    = 500
+	maxSilenceDays = 90
+)
+
+// Silence holds back the notifications of alarms. Those that still fire when it ends are announced then.
+type Silence struct {
+	ID      string    `json:"id,omitempty" readOnly:"true"`
+	Kind    Kind      `json:"kind,omitempty" doc:"Empty for all"`
+	Subject string    `json:"subject,omitempty" doc:"A name, or a prefix that ends with *; empty for all"`
+	Until   time.Time `json:"until"`
+	Reason  string    `json:"reason,omitempty"`
+	By      string    `json:"by,omitempty" readOnly:"true"`
+}
+
+func (s *Service) activeSilences() (list []Silence) {
+	now := time.Now()
+	for row := range silences.Ascend(s.records, "") {
+		if row.Value.Until.After(now) {
+			list = append(list, row.Value)
+		}
+	}
+	return list
+}
+
+// silencedUntil is zero for an alarm that no silence covers.
+func silencedUntil(list []Silence, a *Alarm) (until time.Time) {
+	for i := range list {
+		if q := &list[i]; (q.Kind == "" || q.Kind == a.Kind) && matches(q.Subject, a.Subject) && q.Until.After(until) {
+			until = q.Until
+		}
+	}
+	return until
+}
+
+// Silences lists those that have not ended, by ID.
+func (s *Service) Silences(c *broker.Caller) ([]Silence, error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return nil, err
+	}
+	return s.activeSilences(), nil
+}
+
+// Silence adds a silence, and returns it with ID and By.
+func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Silence, error) {
+	if err := cmp.Or(s.requireScope(c, q.Kind, q.Subject), checkPattern(q.Subject), checkText("reason", q.Reason)); err != nil {
+		return q, err
+	}
+	if err := q.Kind.check(); q.Kind != "" && err != nil {
+		return q, err
+	}
+	now := time.Now()
+	if !q.Until.After(now) || q.Until.Sub(now) > maxSilenceDays*24*time.Hour {
+		return q, refusal.New(refusal.InvalidParameter, "a silence must end within the next %d days; for longer, disable the rule", maxSilenceDays)
+	}
+	if len(s.activeSilences()) >= maxSilences {
+		return q, tooMany("silences", maxSilences)
+	}
+	q.ID, q.By, q.Until = strings.ToLower(rand.Text()[:12]), who(c), q.Until.UTC()
+	changes := []records.Change{silences.Put(q.ID, q)}
+	for row := range silences.Ascend(s.records, "") {
+		if !row.Value.Until.After(now) {
+			changes = append(changes, silences.Delete(row.Key))
+		}
+	}
+	return q, s.opts.Broker.Audit.Record(ctx, c, audit.Change{Action: "create", Kind: "silence", Name: q.ID, After: q}, changes...)
+}
+
+// Unsilence ends a silence early.
+func (s *Service) Unsilence(ctx context.Context, c *broker.Caller, id string) error {
+	row, ok := silences.Get(s.records, id)
+	if err := s.requireScope(c, row.Value.Kind, row.Value.Subject); err != nil {
+		return err
+	}
+	if !ok {
+		return refusal.New(refusal.NotFound, "there is no silence %.100q", id)
+	}
+	return s.opts.Broker.Audit.Record(ctx, c, audit.Change{Action: "delete", Kind: "silence", Name: id, Before: row.Value}, silences.Delete(id))
+}

@@ -1,0 +1,76 @@
+package daemon
+
+import (
+	"errors"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// Monitoring is the settings of alarms and metrics.
+type Monitoring struct {
+	SampleInterval        time.Duration
+	ExternalURL           string
+	AlarmAllow            []string
+	AlarmMailServer       string
+	AlarmMailFrom         string
+	AlarmMailPasswordFile string
+	MetricsTop            int
+	OTLPEndpoint          string
+	OTLPInterval          time.Duration
+}
+
+const monitoringGroup = "Alarms and metrics"
+
+// monitoring is their rows of Table. Those that say where the server connects are not reloadable, because clients can change what is.
+var monitoring = []Setting{
+	{
+		Name: "sample-interval", Group: monitoringGroup, Default: "10s",
+		Help:    "How often rates, lag and health are read for alarms and charts.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.SampleInterval }, 10*time.Millisecond, time.Minute),
+	}, {
+		Name: "external-url", Group: monitoringGroup,
+		Help:    "URL at which people reach the server, for the links in alarms. By default, the broker's address.",
+		binding: webURL(func(s *Settings) *string { return &s.ExternalURL }),
+	}, {
+		Name: "alarm-allow", Group: monitoringGroup,
+		Help: "Host names, `*.domain`, IP addresses and networks that receivers of alarms may have, each with an optional port. Names allow only public addresses.",
+		binding: bind("addresses", func(s *Settings) *[]string { return &s.AlarmAllow },
+			func(v string) ([]string, error) { return append([]string(nil), listItems(v)...), nil }, func(list []string) string { return strings.Join(list, ";") }),
+	}, {
+		Name: "alarm-mail-server", Group: monitoringGroup,
+		Help:    "Mail server for alarms: `smtp://USER@HOST:PORT`, with STARTTLS if it is offered, or `smtps://…`. User and port are optional.",
+		binding: optionalText(func(s *Settings) *string { return &s.AlarmMailServer }),
+	}, {
+		Name: "alarm-mail-from", Group: monitoringGroup, Default: "metaq@localhost",
+		Help:    "Sender of alarm mails.",
+		binding: text(func(s *Settings) *string { return &s.AlarmMailFrom }),
+	}, {
+		Name: "alarm-mail-password-file", Group: monitoringGroup,
+		Help:    "File with the password for `alarm-mail-server`.",
+		binding: optionalText(func(s *Settings) *string { return &s.AlarmMailPasswordFile }),
+	}, {
+		Name: "metrics-top", Group: monitoringGroup, Default: "50", Reloadable: true,
+		Help:    "Topics, groups or subscriptions of a shard that get their own series in the latency metrics and under RocketMQ's names. The rest are summed.",
+		binding: integer(func(s *Settings) *int { return &s.MetricsTop }, 0, 1_000_000),
+	}, {
+		Name: "otlp-endpoint", Group: monitoringGroup,
+		Help:    "URL to push metrics to by OTLP/HTTP, such as `http://collector:4318/v1/metrics`.",
+		binding: webURL(func(s *Settings) *string { return &s.OTLPEndpoint }),
+	}, {
+		Name: "otlp-interval", Group: monitoringGroup, Default: "1m",
+		Help:    "Time between two pushes to `otlp-endpoint`.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.OTLPInterval }, time.Second, time.Hour),
+	},
+}
+
+// webURL binds a URL that may be empty.
+func webURL(field func(*Settings) *string) binding {
+	return bind("text", field, func(v string) (string, error) {
+		u, err := url.Parse(v)
+		if v != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "") {
+			return "", errors.New("use http:// or https://, a host and an optional path, without password or query")
+		}
+		return v, nil
+	}, same)
+}

@@ -1,0 +1,102 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/alarm"
+	"github.com/metaqio/metaq/internal/alarm/notify"
+	"github.com/metaqio/metaq/internal/approval"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/sample"
+)
+
+// monitor is how a node watches itself and, while it leads, its cluster.
+type monitor struct {
+	samples sample.Feed
+	alarms  *alarm.Service
+	counts  chan chan<- map[string]*sample.Reading // requests for runCounts
+}
+
+// openAlarms makes the alarms, which runMonitor raises.
+func (n *Server) openAlarms() error {
+	s := n.opts.Settings
+	o := notify.Options{Allow: s.AlarmAllow, MailServer: s.AlarmMailServer, MailFrom: s.AlarmMailFrom, Dial: n.opts.Dial}
+	if s.AlarmMailPasswordFile != "" {
+		password, err := os.ReadFile(s.AlarmMailPasswordFile)
+		if err != nil {
+			return fmt.Errorf("alarm-mail-password-file: %w", err)
+		}
+		o.MailPassword = strings.TrimRight(string(password), "\r\n")
+	}
+	sender, err := notify.New(o)
+	if err != nil {
+		return err
+	}
+	n.counts = make(chan chan<- map[string]*sample.Reading)
+	n.alarms = alarm.New(alarm.Options{
+		Broker: n.broker, Sender: sender, Interval: s.SampleInterval, URL: n.externalURL, Log: n.log,
+		Owner: func(kind, name string) string { return n.approval.Owner(approval.Kind(kind), name) }, Email: n.emailOf, Expiring: n.expiring,
+	})
+	return nil
+}
+
+func (n *Server) emailOf(name string) string {
+	if user, ok := n.access.Lookup(name); ok && !user.Disabled {
+		return user.Email
+	}
+	return ""
+}
+
+func (n *Server) expiring() (list []alarm.Expiring) {
+	for _, r := range n.approval.Expiring() {
+		list = append(list, alarm.Expiring{Kind: string(r.Kind), Name: r.Name, Owner: r.Owner, Expires: r.Expires})
+	}
+	return list
+}
+
+func (n *Server) ownAddress() string { return n.addresses.route(n.addresses.storeHost().Addr()) }
+
+// externalURL is where people reach this node. Every port speaks HTTP.
+func (n *Server) externalURL() string {
+	return strings.TrimSuffix(cmp.Or(n.opts.Settings.ExternalURL, "http://"+n.ownAddress()), "/")
+}
+
+// runMonitor takes samples, raises alarms and pushes metrics until ctx ends.
+func (n *Server) runMonitor(ctx context.Context) error {
+	var g daemon.Group
+	g.Add("samples", n.runCounts)
+	g.Add("alarms", n.runAlarms)
+	if s := n.opts.Settings; s.OTLPEndpoint != "" {
+		g.Add("metrics", func(ctx context.Context) error {
+			return n.http.Push(ctx, s.OTLPEndpoint, n.ownAddress(), s.OTLPInterval)
+		})
+	}
+	return g.Run(ctx)
+}
+
+// runAlarms follows the lead of the control shard until ctx ends.
+func (n *Server) runAlarms(ctx context.Context) error {
+	for ctx.Err() == nil {
+		var watching sync.WaitGroup
+		term, end := context.WithCancel(ctx)
+		leader := n.broker.Leader()
+		switch {
+		case leader.Here:
+			watching.Go(func() { n.alarms.Lead(term, n.sampleCluster) })
+		case leader.ID == 0:
+			watching.Go(func() { n.alarms.Alone(term, n.sampleAlone) })
+		}
+		select {
+		case <-ctx.Done():
+		case <-leader.Changed:
+		}
+		end()
+		watching.Wait()
+	}
+	return nil
+}
