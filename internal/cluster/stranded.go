@@ -57,9 +57,12 @@ func (w *standstill) stranded(own replicaState, leader func() *state) bool {
 	return l.overtaken(own.LogEnd) || time.Since(w.suspect) >= stuckTime // its tail has diverged, or it is in doubt
 }
 
-// stateAt asks a node about its replica of the shard; zero if it does not tell.
+// stateAt asks another node about its replica of the shard; zero if it does not tell.
 func (r *Replica) stateAt(ctx context.Context, id uint64) *state {
-	m, _ := r.node.Member(id)
+	m, known := r.node.Member(id)
+	if !known || id == r.node.Self().ID {
+		return new(state)
+	}
 	if s := r.node.survey(ctx, m.Address)[0]; r.node.obstacle(&s) == nil && s.Self.ID == id {
 		return s.of(r.name)
 	}
