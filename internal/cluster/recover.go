@@ -5,163 +5,39 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io/fs"
-	"maps"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
-	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/shard"
 )
-
-// statementName is the file in the data folder that collects the statements of recoveries. It cannot be the name of a shard.
-const statementName = "node+recovered.txt"
 
 // ErrFenced says that the node's cluster has been given up.
 var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` on another node. Its data folder may have messages that the " +
 	"recovered cluster lacks, so keep it; to join again, start with an empty one")
 
-// Recovery makes the node of a data folder the only member of a new cluster, when the majority of its old one is gone for good.
-type Recovery struct {
-	Statement string // what is kept, and what may be missing
-	Path      string // where Apply writes that
-
-	data   *daemon.DataDir
-	record Record
-	held   map[string]bool // by shard
-}
-
-// PlanRecovery reads a data folder, and keeps servers out of it until Close. It changes nothing.
-func PlanRecovery(folder string) (_ *Recovery, err error) {
-	if _, err := daemon.ReadNode(folder); err != nil { // opening would make one
-		return nil, fmt.Errorf("%s is no data folder of this release: name the --data of a surviving node: %w", folder, err)
-	}
-	r := &Recovery{held: map[string]bool{}}
-	if r.data, err = daemon.OpenData(folder); err != nil {
-		return nil, err
-	}
-	if err := r.plan(); err != nil {
-		return nil, errors.Join(err, r.Close())
-	}
-	return r, nil
-}
-
-func (r *Recovery) plan() error {
-	folder := r.data.Path
-	if err := daemon.ReadCluster(vfs.Default, folder, &r.record); err != nil {
-		return err
-	}
-	if r.record.Cluster == "" {
-		return fmt.Errorf("%s belongs to no cluster, so there is nothing to recover: start the server as before", folder)
-	}
-	for name := range r.record.Shards {
-		r.held[name] = false
-	}
-	states, _ := fs.Glob(os.DirFS(folder), "*/raft") // the pattern is valid
-	for _, path := range states {
-		if name := filepath.Dir(path); !strings.Contains(name, "+") {
-			r.held[name] = true
-		}
-	}
-	if len(r.held) == len(r.record.Shards) {
-		return fmt.Errorf("%s has no whole copy of the first shard: recover from another node", folder)
-	}
-	r.Path = filepath.Join(folder, statementName)
-	r.Statement = fmt.Sprintf("Recovery from node %s, %s. It becomes the only member of a new cluster.\n", r.record.Self.Address, time.Now().UTC().Format(time.RFC3339))
-	for _, name := range slices.Sorted(maps.Keys(r.held)) {
-		text, err := r.describe(name)
-		if err != nil {
-			return err
-		}
-		r.Statement += fmt.Sprintf("Shard %s: %s\n", name, text)
-	}
-	r.Statement += "What is missing may be messages, offsets, decisions on transactions and administrative changes. Consumers may get messages again,\n" +
-		"new messages take the offsets of missing ones, and sends that were never acknowledged may appear.\n"
-	return nil
-}
-
-func (r *Recovery) options(name string) shard.Options {
-	return shard.Options{Dir: filepath.Join(r.data.Path, name), ID: r.record.Self.ID}
-}
-
-func (r *Recovery) describe(name string) (string, error) {
-	if !r.held[name] {
-		return "not in this folder, so ALL its messages are missing.\n  If another survivor has a folder of that name, copy it here first. " +
-			"Else `metaq cluster rebalance` begins it empty.", nil
-	}
-	last, status, err := shard.Inspect(r.options(name))
-	text := fmt.Sprintf("its log ends with entry %d of term %d, written %s.\n  Whatever was acknowledged after that is missing.",
-		last.Index, last.Term, time.UnixMilli(last.Time).UTC().Format("2006-01-02T15:04:05.000Z"))
-	if last.Index == 0 {
-		text = "its log is empty, so ALL its messages are missing."
-	}
-	var others []string
-	for _, id := range slices.Concat(status.Voters, status.Learners) {
-		if m, known := r.record.find(id); known && id != r.record.Self.ID {
-			others = append(others, m.Address)
-		}
-	}
-	if slices.Sort(others); len(others) > 0 {
-		text += " The disks of " + strings.Join(others, ", ") + " may have it."
-	}
-	if status.InDoubt {
-		text += "\n  This replica was catching up, or crashed with durability async: after a power cut, the sync-interval before may be missing too."
-	}
-	return text, err
-}
-
-// Check makes sure that no other node of the cluster answers.
-func (r *Recovery) Check(ctx context.Context, secret string) error {
-	n := New(Options{Record: r.record, Secret: secret})
+// CheckAlone makes sure that no other node of the cluster answers.
+func (r *Record) CheckAlone(ctx context.Context, secret string) error {
+	n := New(Options{Record: *r, Secret: secret})
 	defer n.end()
 	for _, s := range n.survey(ctx, n.everywhere()...) {
 		switch {
 		case errors.Is(s.err, errSecret), errors.Is(s.err, errNoSecret):
 			return fmt.Errorf("%s runs, and may be a node of this cluster: %w", s.address, s.err)
-		case s.Cluster == r.record.Cluster:
+		case s.Cluster == r.Cluster:
 			return fmt.Errorf("node %s still runs. A cluster with a majority needs no recovery: see `metaq cluster status`. Else stop all its nodes first", s.address)
-		case slices.Contains(s.Former, r.record.Cluster):
+		case slices.Contains(s.Former, r.Cluster):
 			return fmt.Errorf("the cluster was recovered already, and runs on %s: join it with an empty data folder", s.address)
 		}
 	}
 	return ctx.Err()
 }
 
-// Apply does it. The cluster's id changes before any shard does, so no old member ever hears the new leader. After an interruption it is done again.
-func (r *Recovery) Apply() error {
-	f, err := os.OpenFile(r.Path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
-	if err == nil {
-		_, err = f.WriteString(r.Statement + "\n")
-		err = errors.Join(err, f.Sync(), f.Close())
+// Secede makes the record that of the sole founder of a new cluster, which has some shards.
+func (r *Record) Secede(held map[string]bool) {
+	r.Former, r.Cluster, r.Founders, r.Known = append(r.Former, r.Cluster), rand.Text(), []uint64{r.Self.ID}, nil
+	r.Self.Learner, r.Promoted, r.Fenced = false, false, false
+	for name, h := range r.Shards {
+		h.Held = held[name]
+		r.Shards[name] = h
 	}
-	if err != nil {
-		return fmt.Errorf("write the statement; nothing was changed: %w", err)
-	}
-	c := &r.record
-	c.Former, c.Cluster, c.Founders, c.Known = append(c.Former, c.Cluster), rand.Text(), []uint64{c.Self.ID}, nil
-	c.Self.Learner, c.Promoted, c.Fenced = false, false, false
-	for name, h := range c.Shards {
-		h.Held = r.held[name]
-		c.Shards[name] = h
-	}
-	if err := daemon.WriteCluster(vfs.Default, r.data.Path, c); err != nil {
-		return err
-	}
-	for name := range r.held {
-		if err := shard.Secede(r.options(name)); err != nil {
-			return fmt.Errorf("shard %s is not recovered, so repeat the command: %w", name, err)
-		}
-	}
-	return nil
 }
-
-// Close releases the folder.
-func (r *Recovery) Close() error { return r.data.Close() }
 
 // fence returns [ErrFenced], now and at every start, if a node was seen whose cluster has taken the place of this one's.
 func (n *Node) fence(s *sighting) error {

@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 )
 
 func newRecover() *cobra.Command {
@@ -29,7 +29,7 @@ func newRecover() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		r, err := cluster.PlanRecovery(args[0])
+		r, err := server.PlanRecovery(args[0])
 		if err != nil {
 			return err
 		}
