@@ -102,7 +102,11 @@ var floors = []room{
 	{path: "internal/manage", floor: 6, step: 12},
 	{path: "internal/alarm/notify", floor: 6, step: 11},
 	{path: "internal/alarm", floor: 6, step: 14},
+	{path: "internal/history", floor: 6, step: 14},
+	{path: "internal/journey", floor: 6, step: 14},
 	{path: "internal/httpapi", floor: 6, step: 15},
+	{path: "internal/console/ui", floor: 6, step: 15, onlyBy: "internal/console"},
+	{path: "internal/console", floor: 6, step: 16},
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/server", floor: 7, step: 31},

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/alarm"
 	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/history"
 	"github.com/metaqio/metaq/internal/manage"
 	"github.com/metaqio/metaq/internal/problem"
 )
@@ -33,6 +34,7 @@ type Options struct {
 	Authenticate func(c *broker.Caller, secret string) error
 
 	Console http.Handler // may be nil
+	History *history.History
 
 	Config  Config
 	Version string       // of the program
@@ -58,6 +60,7 @@ type API struct {
 // New makes the API.
 func New(o Options) *API {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.History = cmp.Or(o.History, new(history.History))
 	a := &API{opts: o}
 	a.mux = sync.OnceValue(a.build)
 	a.Configure(o.Config)

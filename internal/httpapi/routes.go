@@ -9,6 +9,7 @@ func (a *API) register(r routes) {
 	a.offsetRoutes(r)
 	a.clientRoutes(r)
 	a.messageRoutes(r)
+	a.historyRoutes(r)
 	a.produceRoutes(r)
 	a.consumeRoutes(r)
 	a.deadLetterRoutes(r)

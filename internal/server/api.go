@@ -22,9 +22,11 @@ const httpStreams = "http"
 func (n *Server) openAPI() {
 	n.openManage()
 	n.openPeople()
+	pages, past := n.openConsole()
 	n.api = httpapi.New(httpapi.Options{
 		Manage: n.manage, Alarms: n.alarms,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
+		Console: pages, History: past,
 
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: daemon.Throttle(n.log, refusedEvery),
 	})

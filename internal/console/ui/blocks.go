@@ -1,0 +1,209 @@
+package ui
+
+import (
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// Block is a part of a page. A nil block shows nothing.
+type Block interface {
+	// Kind names the block's template.
+	Kind() string
+}
+
+// Card puts blocks under a heading.
+type Card struct {
+	Title   string
+	Actions []Link
+	Blocks  []Block
+}
+
+// With adds buttons beside the heading.
+func (c *Card) With(actions ...Link) *Card {
+	c.Actions = append(c.Actions, actions...)
+	return c
+}
+
+// Columns are blocks side by side, if there is room.
+type Columns []Block
+
+// Note is a remark in small print.
+type Note string
+
+// Notice stands out: a state, a consequence or an error.
+type Notice struct {
+	Tone        Tone
+	Title, Text string
+	Facts       Facts
+	Actions     []Link
+}
+
+// Empty stands in for a list without entries, and says what would fill it.
+type Empty struct{ Text, Command string }
+
+// Code is text whose layout matters. It can be copied.
+type Code string
+
+// Links are a row of tabs or page links.
+type Links []Link
+
+// Tiles are the main numbers of a page.
+type Tiles []Tile
+
+// Tile is a number with its recent past.
+type Tile struct {
+	Label, Value, URL string
+	Chart             *Chart
+	Span, Peak        string // captions of the chart
+}
+
+// Facts are named values.
+type Facts []Fact
+
+// Fact is one of them.
+type Fact struct {
+	Label string
+	Value Cell
+}
+
+// Steps are events in order.
+type Steps []Step
+
+// Step is one of them.
+type Step struct {
+	Tone                   Tone
+	Title, Text, Time, URL string
+}
+
+// Table has rows of cells. Without rows it shows Empty.
+type Table struct {
+	Columns []Column
+	Rows    [][]Cell
+	Empty   Empty
+	Summary string // which rows these are, and what is left out
+	Pages   []Link
+}
+
+// Add appends a row, which has a cell for each column.
+func (t *Table) Add(cells ...Cell) {
+	for i := range cells {
+		t.Columns[i].Right = t.Columns[i].Right || cells[i].Number || len(cells[i].Actions) > 0
+	}
+	t.Rows = append(t.Rows, cells)
+}
+
+// Column is the head of a column.
+type Column struct {
+	Title  string
+	Right  bool
+	URL    string // sorts by the column
+	Sorted string // "ascending" or "descending"
+}
+
+// Cell is a value. Long texts are clipped.
+type Cell struct {
+	Text, URL string
+	Note      string // a second line
+	Tone      Tone   // makes it a badge
+	Mono      bool
+	Prose     bool // what stands between backticks is code
+	Number    bool
+	Chart     *Chart
+	Share     *float64 // from 0 to 1, drawn as a bar
+	Actions   []Link
+}
+
+// Noting adds a second line.
+func (c Cell) Noting(note string) Cell {
+	c.Note = note
+	return c
+}
+
+// Runs are the parts of prose, each as text and the code that follows it.
+func (c Cell) Runs() [][]string {
+	parts := append(strings.Split(Clip(1000, c.Text), "`"), "")
+	return slices.Collect(slices.Chunk(parts[:len(parts)&^1], 2))
+}
+
+// To makes the cell a link.
+func (c Cell) To(url string) Cell {
+	c.URL = url
+	return c
+}
+
+// Form is a row of filters (GET) or a dialog (POST).
+type Form struct {
+	Post   bool
+	URL    string // empty: that of the page
+	Fields []Field
+	Submit Link
+	Cancel Link
+}
+
+// Field is an input of a form.
+type Field struct {
+	Label, Name, Value string
+	Type               string // of an HTML input, or "textarea"; ignored with Options
+	Hint               string
+	Autocomplete       string
+	Required           bool
+	Options            []Option
+}
+
+// Option is a choice of a field.
+type Option struct{ Value, Text string }
+
+// As sets the type.
+func (f Field) As(kind string) Field {
+	f.Type = kind
+	return f
+}
+
+// Needed makes the field required.
+func (f Field) Needed() Field {
+	f.Required = true
+	return f
+}
+
+// Hinting adds an explanation.
+func (f Field) Hinting(hint string) Field {
+	f.Hint = hint
+	return f
+}
+
+func (*Card) Kind() string   { return "card" }
+func (Columns) Kind() string { return "columns" }
+func (Note) Kind() string    { return "note" }
+func (Notice) Kind() string  { return "notice" }
+func (Empty) Kind() string   { return "empty" }
+func (Code) Kind() string    { return "code" }
+func (Links) Kind() string   { return "links" }
+func (Tiles) Kind() string   { return "tiles" }
+func (Facts) Kind() string   { return "facts" }
+func (Steps) Kind() string   { return "steps" }
+func (*Table) Kind() string  { return "table" }
+func (Form) Kind() string    { return "form" }
+
+// Clip shortens a text so that it takes about limit bytes of a page at most, escaped, and replaces what is not UTF-8.
+func Clip(limit int, text string) string {
+	text, _ = Cut(limit, text)
+	return text
+}
+
+// Cut is Clip, and reports whether it has left something out.
+func Cut(limit int, text string) (_ string, cut bool) {
+	for i, r := range text {
+		switch r {
+		case 0, '"', '\'', '&', '+', '<', '>':
+			limit -= len("&#34;")
+		default:
+			limit -= utf8.RuneLen(r)
+		}
+		if cut = limit < 0; cut {
+			text = text[:i] + "…"
+			break
+		}
+	}
+	return strings.ToValidUTF8(text, "\uFFFD"), cut
+}

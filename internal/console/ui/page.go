@@ -1,0 +1,62 @@
+package ui
+
+// Tone says how good a state is. It picks a colour, and never stands without words.
+type Tone string
+
+// The tones. The zero value has no colour.
+const (
+	Neutral Tone = "neutral"
+	Accent  Tone = "accent"
+	Good    Tone = "good"
+	Warn    Tone = "warn"
+	Bad     Tone = "bad"
+)
+
+// Link is a link, a tab or a button that leads somewhere.
+type Link struct {
+	Text, URL string
+	Tone      Tone
+	Current   bool   // it leads to the page that shows it
+	Icon      string // a symbol of assets/icons.svg
+}
+
+// Page is one view.
+type Page struct {
+	Title, Lead string
+	Parent      Link
+	Actions     []Link
+	Tabs        []Link
+	Blocks      []Block
+	Refresh     int  // seconds after which the script reloads the blocks; 0: never
+	Narrow      bool // for forms
+}
+
+// Add appends blocks and returns the page.
+func (p *Page) Add(blocks ...Block) *Page {
+	p.Blocks = append(p.Blocks, blocks...)
+	return p
+}
+
+// Frame is what surrounds every page.
+type Frame struct {
+	Root     string // path of the console, with a final slash
+	Language string // a BCP 47 tag
+	Theme    string // "light", "dark", or empty for that of the system
+	Cluster  string
+	Footer   string
+	Done     string // what the last action did
+	Menu     []Section
+	Tools    []Link
+	Words    Words
+}
+
+// Section is a part of the menu.
+type Section struct {
+	Title string
+	Links []Link
+}
+
+// Words are the texts of the frame and the script.
+type Words struct {
+	Skip, Menu, Search, Copy, Copied, Pause, Resume, Stale string
+}

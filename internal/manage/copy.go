@@ -1,0 +1,33 @@
+package manage
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/message"
+)
+
+// ofFirstSend are the properties, beside those of timers, that concern one send and not its content.
+var ofFirstSend = []string{
+	message.PropertyUniqueKey, message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf,
+	message.PropertyProducerGroup, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
+	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME",
+}
+
+// SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
+func (m *Service) SendCopy(ctx context.Context, c *broker.Caller, at Ref) (Sent, error) {
+	old, err := m.Message(ctx, c, at)
+	switch {
+	case err != nil:
+		return Sent{}, err
+	case m.systemTopics()(old.Topic):
+		return Sent{}, invalid("the message is in %s, which is the server's own topic: copy its original", old.Topic)
+	case old.Compression != "":
+		return Sent{}, invalid("the %s body of the message is damaged, or too large to be decompressed", old.Compression)
+	}
+	maps.DeleteFunc(old.Properties, func(name, _ string) bool { return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_") })
+	return m.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
+}

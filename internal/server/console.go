@@ -1,0 +1,26 @@
+package server
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/console"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/history"
+)
+
+// openConsole makes the console, and the history that its charts and the API show.
+func (n *Server) openConsole() (http.Handler, *history.History) {
+	past := new(history.History)
+	n.samples.OnSample(past.Add)
+	o := console.Options{
+		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
+		Manage:   n.manage, Access: n.access, Approval: n.approval, Alarms: n.alarms, Samples: &n.samples, History: past,
+		Cluster: n.broker.Config().Cluster, Version: n.opts.Version, Now: n.opts.Now, Log: daemon.Throttle(n.log, refusedEvery),
+	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	return console.New(o), past
+}
