@@ -1,0 +1,52 @@
+// Screenshots and accessibility checks.
+import { writeFileSync } from "node:fs";
+import axe from "axe-core";
+import type { Page } from "playwright-core";
+import { large, type World } from "./world.js";
+
+const folder = process.env.SCREENSHOTS ?? "out/screenshots";
+const locales = ["en", "zh"];
+const sizes = { large, small: { width: 390, height: 844 } };
+const themes = ["light", "dark"] as const;
+/** Between them, these have each language, size and theme. */
+const audited = ["en-large-light", "zh-small-dark"];
+
+async function violations(page: Page): Promise<string[]> {
+  await page.evaluate(axe.source);
+  const results = await page.evaluate<axe.AxeResults>("axe.run({ resultTypes: ['violations'], preload: false })");
+  return results.violations.map((v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`);
+}
+
+async function inLanguage(world: World, locale: string, pages: Record<string, string>): Promise<string[]> {
+  const page = await world.window({ locale });
+  await page.addInitScript("Object.defineProperty(document, 'hidden', { value: true })"); // pages do not reload themselves
+  const faults: string[] = [];
+  for (const [name, address] of Object.entries(pages)) {
+    if (name === "sign-in") await page.context().clearCookies();
+    if ((await page.goto(address))!.ok() === (name === "error")) faults.push(`${name}: wrong status`);
+    for (const [size, viewport] of Object.entries(sizes)) {
+      await page.setViewportSize(viewport);
+      const overflows = await page.locator("html, .card").evaluateAll((all) => all.some((e) => e.scrollWidth > e.clientWidth));
+      if (overflows) faults.push(`${name}-${locale}-${size}: scrolls sideways`);
+      for (const colorScheme of themes) {
+        const variant = `${locale}-${size}-${colorScheme}`;
+        await page.emulateMedia({ colorScheme });
+        const clip = { x: 0, y: 0, width: viewport.width, height: 1600 };
+        await page.screenshot({ path: `${folder}/${name}-${variant}.jpg`, fullPage: true, clip, caret: "initial" });
+        if (audited.includes(variant)) faults.push(...(await violations(page)).map((v) => `${name}-${variant}: ${v}`));
+      }
+    }
+  }
+  await page.context().close();
+  return faults;
+}
+
+/** Photographs pages, given by name and address, in all variants, writes an index, and returns their faults. The page sign-in comes last. */
+export async function gallery(world: World, pages: Record<string, string>): Promise<string[]> {
+  const faults = await Promise.all(locales.map((locale) => inLanguage(world, locale, pages)));
+  const variants = locales.flatMap((l) => Object.keys(sizes).flatMap((s) => themes.map((t) => `${l}-${s}-${t}`)));
+  const picture = (file: string): string => `<a href="${file}"><img src="${file}" alt="${file}" height="300"></a>`;
+  const sections = Object.keys(pages).map((name) => `<h2>${name}</h2>${variants.map((v) => picture(`${name}-${v}.jpg`)).join("\n")}`);
+  writeFileSync(`${folder}/index.html`, `<!doctype html><title>The console</title>\n${sections.join("\n")}`);
+  return faults.flat();
+}
