@@ -72,6 +72,9 @@ func (a *API) clusterRoutes(r routes) {
 	clusterRoute(r, "add", "Give a node that joins its share of the shards", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
 		return m.AddNode(ctx, c, in.Node, in.DryRun)
 	})
+	clusterRoute(r, "promote", "Make a learner a voter", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
+		return m.PromoteNode(ctx, c, in.Node, in.DryRun)
+	})
 	clusterRoute(r, "replace", "Replace a node", func(ctx context.Context, c *broker.Caller, in replacement) (string, error) {
 		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DryRun)
 	})

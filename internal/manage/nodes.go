@@ -108,3 +108,8 @@ func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by st
 func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, dryRun bool) (string, error) {
 	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) { return o.Rebalance(ctx, shards, dryRun) })
 }
+
+// PromoteNode makes a learner a voter.
+func (m *Service) PromoteNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "promote", node, dryRun, func(o cluster.Operator) (string, error) { return o.Promote(ctx, node, dryRun) })
+}
