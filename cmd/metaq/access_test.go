@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -61,7 +62,7 @@ func TestPeopleSignInAndApply(t *testing.T) {
 	l.says(exitFailed, "this server has users", "access user list")
 	password := l.ok("access user add ada --role developer" + admin)
 	ada := l.signIn("ada", password)
-	token := " --token-file " + l.saved(l.ok("access token create ci --scope developer"+ada))
+	token := " --timeout 1m --token-file " + l.saved(l.ok("access token create ci --scope developer"+ada))
 	l.typing(password+"a longer pass phrase\r\n", "access password"+ada)
 	l.says(exitFailed, "revoked or expired", "access whoami"+ada)
 	ada = l.signIn("ada", "a longer pass phrase")
@@ -78,6 +79,11 @@ func TestPeopleSignInAndApply(t *testing.T) {
 	l.says(exitFailed, "needs the role operator", "approve topic shop-old"+token)
 	require.Contains(t, l.ok("approve"+admin), "Legacy")
 	l.ok("approve topic shop-old" + admin)
+	l.ok("message send --topic shop-old --body x --property TIMER_DELAY_SEC=3600")
+	var timers []struct{ Position int64 }
+	l.json("timer list", &timers)
+	l.ok(fmt.Sprint("timer recall --yes ", timers[0].Position))
+	require.Contains(t, l.ok("audit timer"+token), "recall")
 	l.ok("application renew topic shop-old" + token)
 	l.ok("application end topic shop-old --yes" + token)
 	require.Regexp(t, `shop-old +ended +ada`, l.ok("application list"+token))

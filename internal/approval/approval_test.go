@@ -178,6 +178,11 @@ func TestOnlyOwnersAndOperatorsChangeAnApplication(t *testing.T) {
 	r.is(Ended)(r.End(ctx, root, Topic, "T"))
 	r.is(Pending)(r.Renew(ctx, bob, Topic, "T"))
 	r.is(Pending)(r.Adopt(ctx, bob, request(Topic, "T", 1)))
+	r.set(Environment{Mode: Open, Rules: []Rule{{Check: "adoption"}}})
+	require.NoError(t, r.send("P", "used"))
+	r.is(Pending)(r.Adopt(ctx, bob, request(Topic, "used", 1)))
+	r.is(Approved)(r.Apply(ctx, bob, request(Topic, "new", 1)))
+	r.is(Approved)(r.Apply(ctx, bob, request(Topic, "new", 2)))
 	r.refused("needs the role administrator")(r.SetEnvironment(ctx, bob, Environment{Mode: Open}))
 }
 

@@ -24,15 +24,16 @@ const (
 
 // The checks that are no measures.
 const (
-	checkName   = "name"
-	checkOwner  = "owner-exists"
-	checkManual = "manual"
+	checkName     = "name"
+	checkOwner    = "owner-exists"
+	checkManual   = "manual"
+	checkAdoption = "adoption"
 )
 
 // Rule is a condition for approval without a reviewer.
 type Rule struct {
 	Name      string `json:"name,omitempty" doc:"How refusals name it; default: the check."`
-	Check     string `json:"check" enum:"name,owner-exists,manual,quota,rate,message-bytes,members,queues,retention-hours,broadcast-cost"`
+	Check     string `json:"check" enum:"name,owner-exists,manual,adoption,quota,rate,message-bytes,members,queues,retention-hours,broadcast-cost"`
 	Kind      Kind   `json:"kind,omitempty" enum:"topic,group,producer" doc:"Default: all."`
 	Pattern   string `json:"pattern,omitempty" doc:"For the check name: a regular expression (RE2) for the whole name."`
 	Max       int64  `json:"max,omitempty" doc:"For checks of a number: the most that passes."`
@@ -60,6 +61,7 @@ func (f Finding) String() string {
 type facts struct {
 	Request
 	ownerExists bool
+	adopts      bool  // it takes what exists and has no owner
 	owned       int64 // of the same kind, with this one
 }
 
@@ -88,7 +90,7 @@ func (r *Rule) check() error {
 	r.Check, r.Kind = strings.ReplaceAll(strings.ToLower(r.Check), "_", "-"), Kind(strings.ToLower(string(r.Kind)))
 	r.Name, r.Otherwise = cmp.Or(r.Name, r.Check), cmp.Or(strings.ToLower(r.Otherwise), review)
 	m, measured := measures[r.Check]
-	known := append([]string{checkName, checkOwner, checkManual}, slices.Sorted(maps.Keys(measures))...)
+	known := append([]string{checkName, checkOwner, checkManual, checkAdoption}, slices.Sorted(maps.Keys(measures))...)
 	switch {
 	case !slices.Contains(known, r.Check):
 		return invalid("check is %.64q; possible are %s", r.Check, strings.Join(known, ", "))
@@ -128,6 +130,10 @@ func (r *Rule) judge(f *facts) (problem, passes string) {
 	case r.Check == checkOwner:
 		if !f.ownerExists {
 			return "the owner " + f.Owner + " is no active user", "a name from `metaq access user list`"
+		}
+	case r.Check == checkAdoption:
+		if f.adopts {
+			return "it exists already, and others may depend on it", "a new name"
 		}
 	default:
 		return "no " + string(f.Kind) + " is approved automatically", "only a person's decision"

@@ -23,6 +23,7 @@ type Options struct {
 	Producers func(context.Context) ([]string, error)
 	// Settle waits a moment for all shards to have what the control shard has.
 	Settle func(context.Context)
+	URL    string // for an environment that names none
 	Log    *slog.Logger
 }
 

@@ -24,7 +24,9 @@ func (n *Server) openPeople() {
 		o.Folder = n.data.Path
 	}
 	n.access = access.New(n.broker, o)
-	n.approval = approval.New(approval.Options{Broker: n.broker, Access: n.access, Producers: n.producerGroups, Settle: n.Settle, Log: n.log})
+	n.approval = approval.New(approval.Options{
+		Broker: n.broker, Access: n.access, Producers: n.producerGroups, Settle: n.Settle, URL: n.opts.Settings.ExternalURL, Log: n.log,
+	})
 }
 
 var producerGroupsOp = manage.Define("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) ([]string, error) {

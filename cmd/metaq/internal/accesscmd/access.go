@@ -25,7 +25,7 @@ func New() *cobra.Command {
 
 const afterInit = `From now on people sign in: export METAQ_TOKEN=$(metaq access login %s)
 The classic protocol has no login. It accepts administration only from loopback now; the setting classic-admin-from allows more.
-Sending and consuming stay open to everybody who can reach the server.`
+Sending and consuming stay open to every classic client that can reach the server; over HTTP they need a token.`
 
 func newInit() *cobra.Command {
 	return cli.Calling(&cobra.Command{
