@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +23,7 @@ func ReadDocument(path string, into any) error {
 		return err
 	}
 	var root *yaml.Node
-	for decoder := yaml.NewDecoder(strings.NewReader(oddSpaces.Replace(content))); ; {
+	for decoder := yaml.NewDecoder(strings.NewReader(jsonAsYAML(oddSpaces.Replace(content)))); ; {
 		var document yaml.Node
 		switch err := decoder.Decode(&document); {
 		case errors.Is(err, io.EOF) && root == nil:
@@ -38,6 +39,25 @@ func ReadDocument(path string, into any) error {
 			root = document.Content[0]
 		}
 	}
+}
+
+var (
+	slashComment = regexp.MustCompile(`(?m)^[ \t]*//.*$`)
+	jsonEscape   = regexp.MustCompile(`(?i)\\ud[89ab]..\\ud[c-f]..|\\.`)
+)
+
+// jsonAsYAML rewrites what YAML parsers refuse in JSON: lines of comments, escaped slashes and surrogate pairs. Other text stays as it is.
+func jsonAsYAML(content string) string {
+	bare := slashComment.ReplaceAllString(content, "")
+	if !json.Valid([]byte(bare)) {
+		return content
+	}
+	return jsonEscape.ReplaceAllStringFunc(bare, func(escape string) string {
+		if len(escape) > 2 || escape == `\/` {
+			_ = json.Unmarshal([]byte(`"`+escape+`"`), &escape) // it is valid
+		}
+		return escape
+	})
 }
 
 // wholeNumber leaves out what is ambiguous: 010, 1.000 and 1,000.

@@ -36,6 +36,9 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 		require.NoError(t, err, content)
 		require.Equal(t, sampleDocument{1000, []sampleRule{{"no"}}}, d, content)
 	}
+	d, err := readSample(t, "// rules\n"+`{"rules": [{"hint": "\ud83d\ude00 \u00e4\/\\/"}]}`)
+	require.NoError(t, err)
+	require.Equal(t, `😀 ä/\/`, d.Rules[0].Hint)
 	for content, want := range map[string]string{
 		"# nothing": "is empty", plain + "---\n" + plain: "line 4: a second document", plain + "term-days: 2": "line 4: term-days is set in line 1",
 		"term_days: 1.000": "whole number", "term_days: 010": "whole number", "term_days:": "has no value", "rules:": "[] for none",
