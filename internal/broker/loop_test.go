@@ -63,9 +63,12 @@ func TestALoopAnswersInTheSamePassAndAllocatesNothingForARequest(t *testing.T) {
 		func(l *Loop, to Reply) { own := send; l.Send(tester, &own, to) },
 		func(l *Loop, to Reply) { own := *pull; l.Pull(tester, &own, to) },
 	} {
-		s.answers = 0
-		perPass := testing.AllocsPerRun(runs, func() { s.pass(requests, serve) })
-		require.Equal(t, (runs+1)*requests, s.answers)
+		measure := func() float64 {
+			s.answers = 0
+			defer func() { require.Equal(t, (runs+1)*requests, s.answers) }()
+			return testing.AllocsPerRun(runs, func() { s.pass(requests, serve) })
+		}
+		perPass := min(measure(), measure(), measure()) // other goroutines count too
 		require.Less(t, perPass, requests/2.0, "only the entry and the index take some")
 	}
 }
