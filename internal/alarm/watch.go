@@ -26,6 +26,7 @@ type watch struct {
 	alone   bool // there is no leader: see Alone
 	workers sync.WaitGroup
 	wake    chan struct{} // the saver
+	found   int           // findings in the last sample
 
 	mu        sync.Mutex // guards the following, and what they hold
 	alarms    map[key]*tracked
@@ -80,7 +81,7 @@ func (w *watch) run(ctx context.Context, take func(context.Context) *sample.Samp
 }
 
 func (w *watch) find(s *sample.Sample) map[key]*finding {
-	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, found: map[key]*finding{}}
+	fs := findings{rules: w.ruleSet(), owner: w.opts.Owner, found: make(map[key]*finding, w.found)}
 	fs.examine(s)
 	for _, e := range w.opts.Expiring() {
 		fs.expiring(e)
@@ -91,6 +92,7 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	if w.alone {
 		maps.DeleteFunc(fs.found, func(k key, _ *finding) bool { return k.kind != NoLeader && k.kind != DiskFull })
 	}
+	w.found = len(fs.found)
 	return fs.found
 }
 

@@ -1,6 +1,7 @@
 package httpdoor
 
 import (
+	"compress/gzip"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -96,6 +97,21 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	require.Empty(t, problems)
 	_, err = prometheus.Gatherers{d.collector}.Gather()
 	require.NoError(t, err, "series are unique and well formed")
+}
+
+func TestMetricsAreCompressedOnce(t *testing.T) {
+	b := openBroker(t, vfs.NewMem())
+	defer b.Close()
+	d := newDoor(b, Config{})
+	for _, accepted := range []string{"gzip", "br, gzip", "gzip;q=1, identity;q=0"} {
+		w := ask(d, http.MethodGet, "/metrics", func(r *http.Request) { r.Header.Set("Accept-Encoding", accepted) })
+		require.Equal(t, "gzip", w.Header().Get("Content-Encoding"))
+		zip, err := gzip.NewReader(w.Body)
+		require.NoError(t, err)
+		text, err := io.ReadAll(zip)
+		require.NoError(t, err)
+		require.Contains(t, string(text), "\nmetaq_topics{")
+	}
 }
 
 func TestTheSumOfTheOthersNeverFalls(t *testing.T) {

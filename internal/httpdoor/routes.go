@@ -37,7 +37,7 @@ var pages = []struct{ Path, Help string }{
 func (d *Door) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", reading(d.index))
-	mux.Handle("/metrics", reading(d.metrics().ServeHTTP))
+	mux.Handle("/metrics", reading(zipQuickly(d.metrics()).ServeHTTP))
 	mux.Handle("/healthz", reading(d.health))
 	mux.Handle("/readyz", reading(d.ready))
 	mux.Handle(transactionsPath, reading(d.restricted(d.ofShard(d.transactions))))

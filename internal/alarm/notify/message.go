@@ -39,12 +39,16 @@ type Alarm struct {
 
 // Line makes anybody's text one line of printable UTF-8, cut after limit bytes.
 func Line(text string, limit int) string {
-	text = strings.Map(func(r rune) rune {
+	plain := 0
+	for plain < len(text) && ' ' <= text[plain] && text[plain] <= '~' {
+		plain++
+	}
+	text = text[:plain] + strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, text)
+	}, text[plain:])
 	if len(text) > limit {
 		return strings.ToValidUTF8(text[:limit], "") + "…"
 	}

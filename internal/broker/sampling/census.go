@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/sample"
 	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -21,21 +22,46 @@ type census struct {
 	Sources
 	base *counted // the last periodic reading
 
-	tables         [2]int64 // their changes, when the names were sorted
-	topics, groups []string
-	ages           ages
-	dead           map[string]dead // by topic
+	tables [2]int64 // their changes, when the names were sorted
+	topics []topic
+	groups []string
+	ages   ages
+	dead   map[string]dead // by topic
+}
+
+// topic is what stays the same while the table of topics does.
+type topic struct {
+	sample.Topic
+	queues *queue.Topic
+}
+
+// list looks topics and groups up, unless their tables are as they were.
+func (c *census) list() {
+	tables := [...]int64{c.Store.Topics.Changes(), c.Store.Groups.Changes()}
+	if c.topics != nil && tables == c.tables {
+		return
+	}
+	c.Store.Shard.RLock()
+	all, groups := slices.Collect(c.Store.Topics.Names()), slices.Collect(c.Store.Groups.Names())
+	c.Store.Shard.RUnlock()
+	slices.Sort(all)
+	slices.Sort(groups)
+	c.tables, c.topics, c.groups = tables, make([]topic, 0, len(all)), groups
+	for names := range slices.Chunk(all, perLock) {
+		c.Store.Shard.RLock()
+		for _, name := range names {
+			if config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name)); config != nil && queues != nil {
+				t := sample.Topic{Name: name, Type: config.Attributes[sending.AttributeMessageType], Queues: int(max(config.ReadQueues, config.WriteQueues))}
+				c.topics = append(c.topics, topic{t, queues})
+			}
+		}
+		c.Store.Shard.RUnlock()
+	}
 }
 
 // take fills in a reading, and says how many topics, groups and subscriptions it has.
 func (c *census) take(r *sample.Reading) int {
-	if tables := [...]int64{c.Store.Topics.Changes(), c.Store.Groups.Changes()}; c.topics == nil || tables != c.tables {
-		c.Store.Shard.RLock()
-		c.tables, c.topics, c.groups = tables, slices.Collect(c.Store.Topics.Names()), slices.Collect(c.Store.Groups.Names())
-		c.Store.Shard.RUnlock()
-		slices.Sort(c.topics)
-		slices.Sort(c.groups)
-	}
+	c.list()
 	c.ages.begin(c.Store)
 	c.readTopics(r)
 	subscriptions := c.listGroups(r)
@@ -55,20 +81,15 @@ func (c *census) take(r *sample.Reading) int {
 
 func (c *census) readTopics(r *sample.Reading) {
 	r.Topics = make([]sample.Topic, 0, len(c.topics))
-	for names := range slices.Chunk(c.topics, perLock) {
+	for some := range slices.Chunk(c.topics, perLock) {
 		c.Store.Shard.RLock()
-		for _, name := range names {
-			config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name))
-			if config == nil || queues == nil {
-				continue
-			}
-			t := sample.Topic{Name: name, Type: config.Attributes[sending.AttributeMessageType], Queues: int(max(config.ReadQueues, config.WriteQueues))}
-			for _, q := range queues.Queues {
+		for _, t := range some {
+			for _, q := range t.queues.Queues {
 				t.In += int64(q.End())
 				t.Stored += int64(q.End() - q.Min())
 				t.InBytes += q.Bytes()
 			}
-			r.Topics = append(r.Topics, t)
+			r.Topics = append(r.Topics, t.Topic)
 		}
 		c.Store.Shard.RUnlock()
 	}
@@ -88,7 +109,9 @@ func (c *census) listGroups(r *sample.Reading) int {
 			}
 		}
 	}
-	slices.SortFunc(pairs, order)
+	if len(pairs) > len(committed) {
+		slices.SortFunc(pairs, order)
+	}
 	all := make([]sample.Subscription, 0, len(pairs))
 	r.Groups = make([]sample.Group, 0, len(c.groups))
 	for names := c.groups; len(names) > 0 || len(pairs) > 0; {
@@ -150,7 +173,10 @@ func (c *census) readLag(group string, s *sample.Subscription, wanted bool) bool
 		if at = max(at, q.Min()); at >= q.End() {
 			continue
 		}
-		pulled := min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
+		pulled := at
+		if s.Out > 0 || wanted {
+			pulled = min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
+		}
 		s.Lag += int64(q.End() - at)
 		s.InFlight += int64(pulled - at)
 		if pulled > at {
