@@ -57,6 +57,9 @@ func (n *Server) storeHostOf(shard string) netip.AddrPort {
 func (n *Server) apiConfig(s daemon.Settings) httpapi.Config {
 	own, _ := os.Hostname() // without one, the others count
 	hosts := slices.Concat(strings.Split(s.HTTPHosts, ","), s.Join, slices.Collect(maps.Values(s.Advertise)), []string{own, s.Bind})
+	if u, err := url.Parse(s.ExternalURL); err == nil && u.Host != "" { // the links in alarms lead there
+		hosts = append(hosts, u.Host)
+	}
 	for i, address := range hosts {
 		hosts[i] = (&url.URL{Host: strings.TrimSpace(address)}).Hostname()
 	}
