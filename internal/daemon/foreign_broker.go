@@ -9,7 +9,7 @@ import (
 const (
 	becauseLoops    = "event loops serve all requests; there are no pools to size"
 	becauseOneLog   = "the log is written by plain writes of whole batches, and everything else is derived from it"
-	becauseMetrics  = "metrics are read from /metrics, on every port"
+	becauseMetrics  = "metrics are read from /metrics, on every port, or pushed to otlp-endpoint"
 	becauseReplicas = "replicas are set up with --join, not with slaves, controllers or DLedger"
 	becauseAccess   = "this version has no access control, so clients that should be refused would be let in"
 	becauseTimers   = "timers are a view of the log that is always on, and delivers when a message is due"
