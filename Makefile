@@ -31,7 +31,8 @@ run: build ## build, then start the server with its data in ./data, on the usual
 	$(BIN) server --data ./data
 
 test: format arch generated ## formatting, architecture rules, generated files, vet and all Go tests
-	@$(GO) test -vet=all $(TESTED)
+	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(GO) test -vet=all $(TESTED)
+	@test/sim/run
 
 check: test
 
