@@ -45,9 +45,9 @@ func TestEmbeddedBrokersFormACluster(t *testing.T) {
 	c, err := client.New(strings.Join(join, ";"))
 	require.NoError(t, err)
 	defer c.Close()
-	p, err := c.Producer(client.Retries(100), client.SendLimit(2*time.Minute))
+	p, err := c.Producer(client.Retries(100), client.SendLimit(2*time.Minute), client.Pick(func(*client.Message, []client.Queue) int { return 0 }))
 	require.NoError(t, err)
-	m := &client.Message{Topic: "T", OrderKey: "k", Body: []byte("x")}
+	m := &client.Message{Topic: "T", Body: []byte("x")}
 	first, err := p.Send(t.Context(), m)
 	require.NoError(t, err)
 	host, _, err := message.ParseOffsetID(first.OffsetID)

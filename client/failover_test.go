@@ -23,17 +23,26 @@ type midway struct {
 	nodes *metaqtest.Cluster
 }
 
-// client has the default timeouts, and connections of its own: no scenario finds the new leader for another one.
+// startMidway starts a cluster with small buffers: there are many at a time.
+func startMidway(t *testing.T, shards string) midway {
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	t.Cleanup(cancel)
+	return midway{t, ctx, metaqtest.StartCluster(t, metaqtest.Setting("shards", shards), metaqtest.Setting("ring-bytes", "4MiB"),
+		metaqtest.Setting("segment-bytes", "1MiB"), metaqtest.Setting("max-message-bytes", "64KiB"))}
+}
+
+// client has connections of its own: no scenario finds the new leader for another one.
 func (w midway) client() *client.Client {
-	c := must(client.New(w.nodes.Addr(), client.WithLogger(nil), client.WithIntervals(time.Hour, time.Hour)))
+	c := must(client.New(w.nodes.Addr(), client.WithLogger(nil), client.WithTimeout(5*time.Second), client.WithIntervals(time.Hour, time.Hour)))
 	w.t.Cleanup(func() { c.Close() })
+	require.Eventually(w.t, func() bool { return c.Ping(w.ctx) == nil }, time.Minute, time.Millisecond)
 	return c
 }
 
 // producer sends to a new topic.
 func (w midway) producer(topic string, opts ...client.ProducerOption) *client.Producer {
 	w.nodes.CreateTopic(topic, 1, "dedup=unique-key")
-	return must(w.client().Producer(append(opts, client.ProducerGroup(topic))...))
+	return must(w.client().Producer(append(opts, client.ProducerGroup(topic), client.Retries(100))...))
 }
 
 func (w midway) send(p *client.Producer, m client.Message) client.Sent {
@@ -160,20 +169,24 @@ func (w midway) topics() func() {
 }
 
 func TestWorkGoesOnThroughAChangeOfLeaders(t *testing.T) {
-	t.Parallel()
 	var all sync.WaitGroup // they mostly wait, so more of them run at once than there are processors
 	defer all.Wait()
-	for name, fail := range map[string]func(*metaqtest.Node){
-		"killed": (*metaqtest.Node).Kill, "vanished": (*metaqtest.Node).Vanish, "stopped": (*metaqtest.Node).Stop, "cut off": (*metaqtest.Node).Partition,
+	for _, c := range []struct {
+		name, shards string
+		fail         func(*metaqtest.Node)
+	}{
+		{"killed", "3", (*metaqtest.Node).Kill},
+		{"killed with one shard", "1", (*metaqtest.Node).Kill},
+		{"vanished", "3", (*metaqtest.Node).Vanish},
+		{"stopped", "1", (*metaqtest.Node).Stop},
+		{"cut off", "3", (*metaqtest.Node).Partition},
 	} {
-		all.Go(func() { t.Run(name, func(t *testing.T) { failMidway(t, fail) }) })
+		all.Go(func() { t.Run(c.name, func(t *testing.T) { startMidway(t, c.shards).play(c.fail) }) })
 	}
 }
 
-func failMidway(t *testing.T, fail func(*metaqtest.Node)) {
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
-	w := midway{t, ctx, metaqtest.StartCluster(t)}
+func (w midway) play(fail func(*metaqtest.Node)) {
+	t, ctx := w.t, w.ctx
 	rests := []func(){w.duplicates(), w.offsets(), w.timers(), w.transactions(), w.pops(), w.replies(), w.topics()}
 	fail(w.nodes.Leader("")) // topics with dedup are written to the first shard
 	var going sync.WaitGroup
@@ -189,8 +202,7 @@ func failMidway(t *testing.T, fail func(*metaqtest.Node)) {
 }
 
 func TestARecallWhoseAnswerIsLostSucceeds(t *testing.T) {
-	t.Parallel()
-	w := midway{t, t.Context(), metaqtest.StartCluster(t)}
+	w := startMidway(t, "1")
 	p := w.producer("T")
 	m := client.Message{Topic: "T", Body: []byte("x"), Delay: time.Hour}
 	lost := metaqtest.Fault{Request: protocol.ReqRecallMessage, Times: 1, Reset: true}
