@@ -66,7 +66,7 @@ func (v *view) applications() (*ui.Page, error) {
 		return nil, err
 	}
 	t := v.table("Name", "State", "Owner", "Purpose", "Ends")
-	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner ann --purpose 'Orders of the shop'", "kind", "state", "owner")
+	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner ann --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
 	for i := range list {
 		a := &list[i]
 		t.Add(text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.named(resourceKinds, string(a.Kind))), v.applicationState(a), text(a.Owner),
@@ -107,6 +107,8 @@ func (v *view) application() (*ui.Page, error) {
 		for _, f := range a.Findings {
 			p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("Rule %s asks for a review", f.Rule), Text: f.Problem, Facts: ui.Facts{v.fact("Would pass", text(f.Passes))}})
 		}
+	case approval.Ended:
+		p.Actions = append(p.Actions, v.button(broker.Developer, ui.Accent, "Renew", address+"/renew"))
 	case approval.Approved:
 		p.Actions = append(p.Actions, v.button(broker.Developer, "", "Renew", address+"/renew"), v.button(broker.Developer, "", "Transfer", address+"/transfer"),
 			v.button(broker.Developer, ui.Bad, "End application", address+"/end"))

@@ -80,9 +80,9 @@ func (b *browser) crawl(queue ...string) map[string]string {
 			continue
 		}
 		for _, bad := range []string{"<x-evil", "%!", "ZgotmplZ", " style="} {
-			require.NotContains(b, a.html, bad, u)
+			require.NotContains(b, a.html, bad, queue[0])
 		}
-		require.LessOrEqual(b, len(a.html), maxPage, u)
+		require.LessOrEqual(b, len(a.html), maxPage, queue[0])
 		queue = append(queue, a.links("")...)
 	}
 	return reached

@@ -46,7 +46,7 @@ func (v *view) tokens() ui.Block {
 		return v.trouble(err)
 	}
 	t := v.table("Name", "User", "Role", "Ends", "Actions")
-	t.Empty = v.empty("There are no tokens. With one, a program or the command line acts in your name.", "")
+	t.Empty = v.empty("There are no tokens. With one, a program or the command line acts in your name.", "metaq access token create deploy --scope developer --days 30")
 	for _, k := range paged(v, t, "tokens", pageRows, list) {
 		t.Add(text(k.Name).Noting(k.ID), text(k.User), text(v.named(roles, string(k.Scope))), v.when(k.Expires),
 			buttons(v.button(broker.Viewer, ui.Bad, "Revoke token", with(at("people", "tokens", "revoke"), "id", k.ID))))

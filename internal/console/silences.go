@@ -15,7 +15,7 @@ func (v *view) silences() (*ui.Page, error) {
 		return nil, err
 	}
 	t := v.table("Kind", "Subject", "Ends", "Reason", "Actions")
-	t.Empty = v.empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "")
+	t.Empty = v.empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "metaq alarm silence create --kind node-down --for 2h")
 	for _, s := range paged(v, t, "page", pageRows, list) {
 		t.Add(text(cmp.Or(v.named(alarmKinds, string(s.Kind)), v.T("All"))), text(cmp.Or(s.Subject, v.T("All"))), v.when(s.Until), text(s.Reason).Noting(s.By),
 			buttons(v.button(broker.Developer, "", "End silence", with(at("alarms", "silences", "end"), "id", s.ID))))

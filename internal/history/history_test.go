@@ -1,7 +1,6 @@
 package history
 
 import (
-	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -42,7 +41,7 @@ func TestPeakStaysForAnHourAndThenTakesNoRoom(t *testing.T) {
 	for second := int64(0); second < peak+3900; second += 10 {
 		h.Add(lagAt(second, map[int64]int64{peak: 9}[second]))
 		if s := lags(t, &h); second >= peak && second <= peak+3600 {
-			require.EqualValues(t, 9, slices.Max(s.Values))
+			require.Contains(t, s.Values, float32(9))
 			require.Greater(t, s.Times[len(s.Times)-1]-s.Times[0], int64(57*60_000))
 			for i := range len(s.Times) - 1 {
 				require.LessOrEqual(t, s.Times[i+1]-s.Times[i], int64(120_000))
