@@ -43,6 +43,7 @@ type Rule struct {
 
 var defaultRules = []Rule{
 	{Check: checkOwner, Otherwise: refuse}, {Check: "quota", Max: 100}, {Check: "rate", Max: 10_000}, {Check: "queues", Max: 64}, {Check: "broadcast-cost", Max: 10_000},
+	{Check: checkAdoption},
 }
 
 // Finding is a rule that an application does not pass.
@@ -61,7 +62,7 @@ func (f Finding) String() string {
 type facts struct {
 	Request
 	ownerExists bool
-	adopts      bool  // it takes what exists and has no owner
+	adopts      bool  // it takes what exists and has no owner, where an owner can stop it
 	owned       int64 // of the same kind, with this one
 }
 
