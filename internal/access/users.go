@@ -50,7 +50,7 @@ func (u *User) check() error {
 		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", u.Name, maxName, marks)
 	}
 	if a, err := mail.ParseAddress(u.Email); u.Email != "" && (err != nil || a.Address != u.Email || len(u.Email) > maxEmail) {
-		return invalid("%.100q is not an e-mail address like ada@example.com, of at most %d bytes", u.Email, maxEmail)
+		return invalid("%.100q is not an e-mail address like team-shop@example.com, of at most %d bytes", u.Email, maxEmail)
 	}
 	return checkRole(u.Role)
 }

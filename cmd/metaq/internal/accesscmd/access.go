@@ -17,7 +17,7 @@ import (
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "access", Short: "Manage users, sessions and API tokens", GroupID: cli.GroupAdmin,
-		Example: "  metaq access init\n  export METAQ_TOKEN=$(metaq access login admin)\n  metaq access user add ada --role developer",
+		Example: "  metaq access init\n  export METAQ_TOKEN=$(metaq access login admin)\n  metaq access user add team-shop --role developer",
 	})
 	cmd.AddCommand(newInit(), newLogin(), newLogout(), newPassword(), newRecover(), newToken(), newUser(), newWhoami())
 	return cmd
@@ -65,7 +65,7 @@ func makeAdministrator(ctx context.Context, c cli.Call, path string, in map[stri
 
 func newLogin() *cobra.Command {
 	return cli.Calling(&cobra.Command{
-		Use: "login NAME", Short: "Sign in for 12 hours, and print the secret for $METAQ_TOKEN", Example: "  export METAQ_TOKEN=$(metaq access login ada)",
+		Use: "login NAME", Short: "Sign in for 12 hours, and print the secret for $METAQ_TOKEN", Example: "  export METAQ_TOKEN=$(metaq access login team-shop)",
 		Long: "Signs in for 12 hours. It asks for the password on a terminal, and otherwise reads it from standard input.",
 	}, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		password, err := newPrompter(c.Cmd).ask(ctx, "password")
@@ -78,7 +78,7 @@ func newLogin() *cobra.Command {
 }
 
 func newLogout() *cobra.Command {
-	cmd := &cobra.Command{Use: "logout [NAME]", Short: "End this session or, with a name, all sessions of that user", Example: "  metaq access logout\n  metaq access logout ada"}
+	cmd := &cobra.Command{Use: "logout [NAME]", Short: "End this session or, with a name, all sessions of that user", Example: "  metaq access logout\n  metaq access logout team-shop"}
 	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		if len(c.Args) > 0 {
 			return c.Change(ctx, http.MethodDelete, userPath(c.Args[0])+"/sessions", nil, c.Args[0]+" is signed out everywhere; API tokens stay valid")

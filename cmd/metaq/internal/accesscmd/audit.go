@@ -22,7 +22,7 @@ func NewAudit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "audit [KIND [NAME]]", Short: "List who changed what, newest first", GroupID: cli.GroupCheck,
 		Long:    "Lists changes. KIND is topic, group, setting, user, token, application, environment and so on. --output json has before and after in full.",
-		Example: "  metaq audit topic orders\n  metaq audit --user ada --output json",
+		Example: "  metaq audit topic orders\n  metaq audit --user team-shop --output json",
 	}
 	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
 	return cli.Calling(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {

@@ -23,7 +23,7 @@ func newUser() *cobra.Command {
 }
 
 func newUserAdd() *cobra.Command {
-	cmd := &cobra.Command{Use: "add NAME", Short: "Add a user, and print the password once", Example: "  metaq access user add ada --role developer --email ada@example.com"}
+	cmd := &cobra.Command{Use: "add NAME", Short: "Add a user, and print the password once", Example: "  metaq access user add team-shop --role developer --email team-shop@example.com"}
 	role, email := cmd.Flags().String("role", "viewer", roleUsage), cmd.Flags().String("email", "", emailUsage)
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		return postForSecret(ctx, c, "/users", map[string]string{"name": c.Args[0], "role": *role, "email": *email}, "password", "user "+c.Args[0]+" added")
@@ -39,7 +39,7 @@ func newUserList() *cobra.Command {
 }
 
 func newUserUpdate() *cobra.Command {
-	cmd := &cobra.Command{Use: "update NAME", Short: "Change a user", Example: "  metaq access user update ada --role operator"}
+	cmd := &cobra.Command{Use: "update NAME", Short: "Change a user", Example: "  metaq access user update team-shop --role operator"}
 	f := cmd.Flags()
 	change := map[string]any{
 		"role": f.String("role", "", roleUsage), "email": f.String("email", "", emailUsage),
@@ -54,7 +54,7 @@ func newUserUpdate() *cobra.Command {
 }
 
 func newUserRemove() *cobra.Command {
-	cmd := &cobra.Command{Use: "remove NAME", Short: "Remove a user with all sessions and tokens", Example: "  metaq access user remove ada --yes"}
+	cmd := &cobra.Command{Use: "remove NAME", Short: "Remove a user with all sessions and tokens", Example: "  metaq access user remove team-shop --yes"}
 	yes := cli.YesFlag(cmd)
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error { return cli.Confirm(cmd, *yes, "remove user "+args[0]) }
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {

@@ -18,7 +18,7 @@ import (
 func NewApplication() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "application", Short: "List, renew, hand over and end applications", GroupID: cli.GroupAdmin,
-		Example: "  metaq application list --owner ada\n  metaq application transfer topic shop-orders bob",
+		Example: "  metaq application list --owner team-shop\n  metaq application transfer topic shop-orders team-pay",
 	})
 	end := newStep("end", "End or withdraw an application; nothing is deleted", http.MethodPost, "/end")
 	yes := cli.YesFlag(end)
@@ -36,14 +36,14 @@ func newStep(name, short, method, suffix string) *cobra.Command {
 }
 
 func newTransfer() *cobra.Command {
-	cmd := &cobra.Command{Use: "transfer KIND NAME OWNER", Short: "Hand an application over", Example: "  metaq application transfer topic shop-orders bob"}
+	cmd := &cobra.Command{Use: "transfer KIND NAME OWNER", Short: "Hand an application over", Example: "  metaq application transfer topic shop-orders team-pay"}
 	return cli.Calling(cmd, kindAnd(2), func(ctx context.Context, c cli.Call) error {
 		return show(ctx, c, http.MethodPost, pathOf(c.Args)+"/transfer", map[string]string{"owner": c.Args[2]})
 	})
 }
 
 func newList() *cobra.Command {
-	cmd := &cobra.Command{Use: "list", Short: "List applications", Example: "  metaq application list --state approved --owner ada"}
+	cmd := &cobra.Command{Use: "list", Short: "List applications", Example: "  metaq application list --state approved --owner team-shop"}
 	f := cmd.Flags()
 	kind, state := f.String("kind", "", "only topic, group or producer"), f.String("state", "", "only pending, approved, rejected or ended")
 	owner := f.String("owner", "", "only those of this `USER`")
