@@ -1,4 +1,4 @@
-package httpapi
+package httpapi_test
 
 import (
 	"flag"
@@ -18,9 +18,9 @@ import (
 var updateReference = flag.Bool("update-reference", false, "write the routes into docs/http.md")
 
 func TestReferenceIsCurrent(t *testing.T) {
-	description := ask[struct {
+	description := call[struct {
 		Paths map[string]map[string]struct{ Summary string }
-	}](start(t), "GET /openapi.json", "")
+	}](alone(t), "GET /openapi.json", nil)
 	rows := []string{"| Route | Purpose |\n| --- | --- |\n"}
 	for _, target := range slices.Sorted(maps.Keys(description.Paths)) {
 		for _, method := range []string{"get", "post", "put", "patch", "delete"} {
@@ -40,11 +40,11 @@ func TestTheDocumentedRequestsWork(t *testing.T) {
 			t.Skip(err)
 		}
 	}
-	r, pages := start(t), doctest.Pages(t)
+	n, pages := alone(t), doctest.Pages(t)
 	page := pages[slices.IndexFunc(pages, func(p doctest.Page) bool { return p.Path == "docs/http.md" })]
-	script := strings.ReplaceAll(strings.Join(page.Blocks("sh"), "\n"), "http://127.0.0.1:8080", r.server.URL)
+	script := strings.ReplaceAll(strings.Join(page.Blocks("sh"), "\n"), "127.0.0.1:8080", n.Address)
 	out, err := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", `curl() { command curl --noproxy '*' -fsS "$@"; };`+script).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Contains(t, string(out), "event: message")
-	require.Zero(t, ask[manage.Group](r, "GET /groups/billing", "").Lag)
+	require.Zero(t, call[manage.Group](n, "GET /groups/billing", nil).Lag)
 }

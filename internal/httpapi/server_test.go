@@ -14,8 +14,11 @@ import (
 	"github.com/metaqio/metaq/metaqtest"
 )
 
+// alone starts a single server.
+func alone(t *testing.T) node { return node{t, apiclient.Client{Address: metaqtest.Start(t).Addr()}} }
+
 func TestAControlledEnvironmentCreatesNothingByUse(t *testing.T) {
-	n := node{t, apiclient.Client{Address: metaqtest.Start(t).Addr()}}
+	n := alone(t)
 	call[any](n, "POST /topics/old/messages", nil)
 	call[any](n, "PUT /environment", object{"mode": "controlled"})
 	for target, body := range map[string]object{
@@ -29,7 +32,7 @@ func TestAControlledEnvironmentCreatesNothingByUse(t *testing.T) {
 }
 
 func TestWithUsersOnlyTheWayInIsOpen(t *testing.T) {
-	n := node{t, apiclient.Client{Address: metaqtest.Start(t).Addr()}}
+	n := alone(t)
 	call[any](n, "POST /access/init", object{"name": "root"})
 	open := []string{"get /version", "get /access", "delete /access/session"}
 	parameter := regexp.MustCompile(`\{\w+\}`)
