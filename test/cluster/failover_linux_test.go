@@ -40,7 +40,7 @@ func killLeaders(t *testing.T, kills, shards int, durability string) {
 	sends := map[string][]time.Duration{} // from a kill until all senders go on
 	for i := range kills {
 		if long { // else failures come before the leads have gone back
-			g.awaitBalance()
+			l.settle(g)
 		}
 		leader := g.at(g[0].awaitLeaders()[i%shards].Leader)
 		before, killed := l.acks(), time.Now()
@@ -125,11 +125,11 @@ func TestARollingRestartShowsNoError(t *testing.T) {
 		l := startLoad(g)
 		l.addJava(g, shards > 1)
 		for _, n := range g {
+			l.settle(g)
 			n.stop()
 			l.awaitProgress()
 			n.program = []string{next}
 			n.start(g.join())
-			g.awaitBalance()
 		}
 		for _, n := range g.awaitBalance()[0].Nodes {
 			require.Equal(t, "next", n.Version)

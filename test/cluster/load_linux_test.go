@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
@@ -49,6 +50,8 @@ type load struct {
 	sending context.Context
 	end     context.CancelFunc
 	running sync.WaitGroup
+	java    io.Writer // its input, if it polls routes as by default
+	polled  chan bool // it answers each byte: whether it got a route
 
 	mu       sync.Mutex // guards the following
 	promised map[place]string
@@ -159,6 +162,9 @@ func (l *load) addJava(g group, stock bool) {
 	in, inErr := cmd.StdinPipe()
 	out, err := cmd.StdoutPipe()
 	require.NoError(l.t, errors.Join(inErr, err, cmd.Start()))
+	if stock {
+		l.java, l.polled = in, make(chan bool, 1)
+	}
 	context.AfterFunc(l.sending, func() { in.Close() })
 	l.mu.Lock()
 	l.acked["java-once"], l.acked[javaPlain], l.consumed["java"] = nil, nil, map[string]bool{}
@@ -176,6 +182,8 @@ func (l *load) addJava(g group, stock bool) {
 				l.ack(a, body)
 			case "consumed":
 				l.consume("java", a.place, body)
+			case "polled", "unanswered":
+				l.polled <- event == "polled"
 			case "failed":
 				l.fail(body, lines.Text())
 			}
@@ -186,6 +194,21 @@ func (l *load) addJava(g group, stock bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.failed, javaPlain) // while it started
+}
+
+// settle waits until the leads are spread, and stands in for the 30 s until the Java client knows that. With an older route, in which one node has two
+// shards, all its retries may go to that node.
+func (l *load) settle(g group) {
+	g.awaitBalance()
+	for polled := l.java == nil; !polled; {
+		_, err := l.java.Write([]byte{0})
+		require.NoError(l.t, err)
+		select {
+		case polled = <-l.polled:
+		case <-time.After(3 * limit):
+			l.t.Fatal("the Java client does not poll its route")
+		}
+	}
 }
 
 func senderOf(body string) string {

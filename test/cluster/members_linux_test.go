@@ -42,16 +42,17 @@ func changeMembers(t *testing.T, shards int) {
 		l.addJava(g, shards > 1)
 	}
 
+	l.settle(g)
 	emptied := g.awaitWhole()
 	emptied.kill()
 	require.NoError(t, os.RemoveAll(emptied.path("data")))
 	emptied.start(g.join())
-	g.awaitWhole()
+	l.settle(g)
 
 	added, old := newNode(t), g.without(emptied)[0]
 	g = append(g, added)
 	added.start(g.join())
-	g.awaitBalance()
+	l.settle(g)
 	added.awaitAnswer("is no member", "cluster", "remove", "nobody:1", "--yes")
 	added.awaitAnswer("would be removed. Then 3 of 3", "cluster", "remove", old.address, "--dry-run")
 	if shards == 1 { // of several it leads one

@@ -5,6 +5,7 @@ import java.util.concurrent.locks.LockSupport;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
+import org.apache.rocketmq.client.impl.MQClientManager;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.client.producer.SendStatus;
@@ -14,7 +15,8 @@ import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.common.message.MessageQueue;
 
 /**
- * The official clients of test/cluster: two senders and a consumer, which print what becomes of each message. They stop sending when their input ends.
+ * The official clients of test/cluster: two senders and a consumer, which print what becomes of each message.
+ * Each byte of input has the plain sender poll its route; its end stops the senders.
  * Arguments: name servers, topic, and whether the plain sender polls routes as rarely as by default.
  */
 public final class Load {
@@ -39,7 +41,14 @@ public final class Load {
         new Thread(() -> send("java-once", topic, message -> once.send(message, (queues, m, key) -> queues.get(0), null))).start();
         new Thread(() -> send("java-plain", topic, plain::send)).start();
         consume(servers, topic);
-        System.in.readAllBytes();
+        while (System.in.read() >= 0) {
+            try {
+                MQClientManager.getInstance().getOrCreateMQClientInstance(plain).updateTopicRouteInfoFromNameServer(topic);
+                System.out.println("polled");
+            } catch (IllegalStateException slow) {
+                System.out.println("unanswered");
+            }
+        }
         ended = true;
     }
 
