@@ -25,7 +25,7 @@ const resignTime = 3 * time.Second
 // acceptPause follows a connection that could not be accepted.
 const acceptPause = 50 * time.Millisecond
 
-var errEmbedded = errors.New("join: an embedded server cannot be a node of a cluster; run `metaq server --join`")
+var errEmbedded = errors.New("join: this server cannot be a node of a cluster; in a test, use metaqtest.StartCluster")
 
 // openAll opens the parts, in a cluster once that has formed.
 func (n *Server) openAll(ctx context.Context, folder string) (err error) {
