@@ -66,7 +66,7 @@ func (v *view) applications() (*ui.Page, error) {
 		return nil, err
 	}
 	t := v.table("Name", "State", "Owner", "Purpose", "Ends")
-	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner ann --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
+	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
 	for i := range list {
 		a := &list[i]
 		t.Add(text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.named(resourceKinds, string(a.Kind))), v.applicationState(a), text(a.Owner),

@@ -92,7 +92,7 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	root := start(t)
 	root.becomeAdministrator()
 	viewer, stranger := root.another(), root.another()
-	viewer.act("sign-in", "name", "vera", "password", root.act("people/new", "name", "vera", "role", "viewer").code())
+	viewer.act("sign-in", "name", "support", "password", root.act("people/new", "name", "support", "role", "viewer").code())
 	root.furnish()
 	reached := root.crawl("", "search?q="+url.QueryEscape(markup), "dead-letters/failing/stop", "messages?topic="+url.QueryEscape(oddTopic))
 	require.ElementsMatch(t, slices.Concat(console.Pages, console.Actions), slices.Collect(maps.Keys(reached)))

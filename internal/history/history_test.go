@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/sample"
 )
 
-var viewer = &broker.Caller{User: "ann", Role: broker.Viewer}
+var viewer = &broker.Caller{User: "support", Role: broker.Viewer}
 
 func lagAt(second, lag int64) *sample.Sample {
 	return &sample.Sample{At: time.Unix(1e9+second, 0), Groups: []sample.Group{{Name: "billing", Lag: lag}}}

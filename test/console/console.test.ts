@@ -8,7 +8,7 @@ import { Visitor } from "./visitor.js";
 import { eventually, listen, World } from "./world.js";
 
 const world = new World();
-let mei: Visitor;
+let admin: Visitor;
 let notifications = "";
 const pager = createServer(async (request, response) => {
   const body = await text(request);
@@ -21,8 +21,8 @@ const alarmLink = (): Promise<string> => eventually(async () => /http:[^"\s]+\/a
 
 async function linkOn(address: string, part: string): Promise<string> {
   return eventually(async () => {
-    await mei.open(address);
-    return (await mei.page.locator(`main a[href*="${part}"]`).first().getAttribute("href", { timeout: 1000 }))!;
+    await admin.open(address);
+    return (await admin.page.locator(`main a[href*="${part}"]`).first().getAttribute("href", { timeout: 1000 }))!;
   });
 }
 
@@ -31,7 +31,7 @@ describe("the console", () => {
     await world.start();
     await world.api("POST", "/receivers", { name: "pager", channel: "webhook", address: `http://127.0.0.1:${await listen(pager)}/` });
     await world.poison();
-    mei = new Visitor(await world.window({ javaScriptEnabled: false }));
+    admin = new Visitor(await world.window({ javaScriptEnabled: false }));
   });
 
   after(async () => {
@@ -40,128 +40,128 @@ describe("the console", () => {
   });
 
   test("topics: create, change, search, sort, delete", async () => {
-    await mei.open("topics");
-    await mei.act("Create topic", { Name: "returns", Queues: "2" });
-    await mei.follow("Edit");
-    await mei.submit("Change topic", { "Write queues": "3", "Read queues": "3" });
-    await mei.sees(/Write queues 3 .*History.* mei .*2 → 3/);
-    await mei.follow("Delete");
-    await mei.submit("Delete topic", { "Type the name to confirm": "returns" });
-    await mei.misses(/returns/);
-    await mei.submit("Search", { Name: "MENTS" });
-    await mei.follow("Topic");
-    await mei.sees(/Owner shipments .* payments/);
+    await admin.open("topics");
+    await admin.act("Create topic", { Name: "returns", Queues: "2" });
+    await admin.follow("Edit");
+    await admin.submit("Change topic", { "Write queues": "3", "Read queues": "3" });
+    await admin.sees(/Write queues 3 .*History.* admin .*2 → 3/);
+    await admin.follow("Delete");
+    await admin.submit("Delete topic", { "Type the name to confirm": "returns" });
+    await admin.misses(/returns/);
+    await admin.submit("Search", { Name: "MENTS" });
+    await admin.follow("Topic");
+    await admin.sees(/Owner shipments .* payments/);
   });
 
   test("messages: find, view, consume directly, send", async () => {
-    await mei.open("messages");
-    await mei.submit("Search", { Topic: "orders", Key: "order-4711" });
-    await mei.follow(/./, "order-4711");
-    await mei.awaits(/"city": "杭州".*Stored in its queue.*warehouse.*Acknowledged/);
-    await mei.follow("Hex");
-    await mei.sees(/7b 22 6f 72/);
-    await mei.act("Consume directly", { Group: "warehouse" });
-    await mei.sees(/CR_SUCCESS/);
-    await mei.open("topics/shipments");
-    await mei.act("Send a message", { Body: "<b>as typed</b>" });
-    await mei.sees(/<b>as typed<\/b>/);
+    await admin.open("messages");
+    await admin.submit("Search", { Topic: "orders", Key: "order-4711" });
+    await admin.follow(/./, "order-4711");
+    await admin.awaits(/"city": "杭州".*Stored in its queue.*warehouse.*Acknowledged/);
+    await admin.follow("Hex");
+    await admin.sees(/7b 22 6f 72/);
+    await admin.act("Consume directly", { Group: "warehouse" });
+    await admin.sees(/CR_SUCCESS/);
+    await admin.open("topics/shipments");
+    await admin.act("Send a message", { Body: "<b>as typed</b>" });
+    await admin.sees(/<b>as typed<\/b>/);
   });
 
   test("groups: reset after a dry run", async () => {
-    await mei.open("groups");
-    await mei.follow("tracking");
-    await mei.sees(/Members.*tracking-1.*127\.0\.0\.1/);
-    await mei.follow("Reset offsets");
-    await mei.submit("Dry run", { "New position": "earliest" });
-    await mei.awaits(/Delivered again [1-9]/);
-    await mei.submit("Reset offsets");
-    await mei.sees(/History All changes Reset offsets/);
+    await admin.open("groups");
+    await admin.follow("tracking");
+    await admin.sees(/Members.*tracking-1.*127\.0\.0\.1/);
+    await admin.follow("Reset offsets");
+    await admin.submit("Dry run", { "New position": "earliest" });
+    await admin.awaits(/Delivered again [1-9]/);
+    await admin.submit("Reset offsets");
+    await admin.sees(/History All changes Reset offsets/);
   });
 
   test("delayed messages: recall", async () => {
-    await mei.open("delayed");
-    await mei.act("Recall", {}, "order-200");
-    await mei.sees(/order-201/);
-    await mei.misses(/order-200/);
+    await admin.open("delayed");
+    await admin.act("Recall", {}, "order-200");
+    await admin.sees(/order-201/);
+    await admin.misses(/order-200/);
   });
 
   test("transactions: commit and roll back", async () => {
-    await mei.open("transactions");
-    await mei.awaits(/order-30[01].*order-30[01]/);
-    await mei.act("Commit", {}, "order-300");
-    await mei.act("Roll back", {}, "order-301");
-    await mei.misses(/order-30[01]/);
-    await mei.open("messages?topic=refunds");
-    await mei.misses(/order-301/);
-    await mei.follow(/./, "order-300");
-    await mei.sees(/until its transaction commits.*Stored in its queue/);
+    await admin.open("transactions");
+    await admin.awaits(/order-30[01].*order-30[01]/);
+    await admin.act("Commit", {}, "order-300");
+    await admin.act("Roll back", {}, "order-301");
+    await admin.misses(/order-30[01]/);
+    await admin.open("messages?topic=refunds");
+    await admin.misses(/order-301/);
+    await admin.follow(/./, "order-300");
+    await admin.sees(/until its transaction commits.*Stored in its queue/);
   });
 
   test("clients: a consumer describes itself", async () => {
-    await mei.open("clients?q=ledger");
-    await mei.follow(/ledger-1/, "Consumer");
-    await mei.sees(/Buffered.*payments/);
+    await admin.open("clients?q=ledger");
+    await admin.follow(/ledger-1/, "Consumer");
+    await admin.sees(/Buffered.*payments/);
   });
 
   test("nodes: log, disk and settings", async () => {
-    await mei.open("nodes");
-    await mei.submit("Search", { Name: "sample" });
-    await mei.awaits(/Leader Healthy [\d.,]+ .iB.*sample-interval 1s/);
+    await admin.open("nodes");
+    await admin.submit("Search", { Name: "sample" });
+    await admin.awaits(/Leader Healthy [\d.,]+ .iB.*sample-interval 1s/);
   });
 
   test("applications: apply, review, adopt", async () => {
-    await mei.open("applications");
-    await mei.act("Apply", { Name: "prices", Purpose: "Price changes", "Messages per second": "5000" });
-    await mei.sees(/asks for a review.*at most 1000/);
-    await mei.act("Approve", { Comment: "There is room" });
-    await mei.sees(/Approved.*There is room/);
-    await mei.open("applications/unowned");
-    await mei.act("Adopt", { Purpose: "Card payments" }, "payments");
-    await mei.open("topics?show=mine");
-    await mei.sees(/payments.*prices/);
+    await admin.open("applications");
+    await admin.act("Apply", { Name: "prices", Purpose: "Price changes", "Messages per second": "5000" });
+    await admin.sees(/asks for a review.*at most 1000/);
+    await admin.act("Approve", { Comment: "There is room" });
+    await admin.sees(/Approved.*There is room/);
+    await admin.open("applications/unowned");
+    await admin.act("Adopt", { Purpose: "Card payments" }, "payments");
+    await admin.open("topics?show=mine");
+    await admin.sees(/payments.*prices/);
   });
 
   test("people: add a user, who signs in, makes a token and signs out", async () => {
-    await mei.open("people");
-    await mei.act("Add user", { Name: "jonas", Role: "Viewer" });
-    const jonas = new Visitor(await world.window({ javaScriptEnabled: false }));
-    await jonas.page.context().clearCookies();
-    await jonas.open("people");
-    await jonas.submit("Sign in", { User: "jonas", Password: await mei.page.locator("pre").innerText() });
-    await jonas.misses(/Add user/);
-    await jonas.act("Create token", { Name: "dashboard" });
-    const headers = { authorization: `Bearer ${await jonas.page.locator("pre").innerText()}` };
+    await admin.open("people");
+    await admin.act("Add user", { Name: "oncall", Role: "Viewer" });
+    const oncall = new Visitor(await world.window({ javaScriptEnabled: false }));
+    await oncall.page.context().clearCookies();
+    await oncall.open("people");
+    await oncall.submit("Sign in", { User: "oncall", Password: await admin.page.locator("pre").innerText() });
+    await oncall.misses(/Add user/);
+    await oncall.act("Create token", { Name: "dashboard" });
+    const headers = { authorization: `Bearer ${await oncall.page.locator("pre").innerText()}` };
     assert.ok((await fetch(`${world.origin}/api/v1/topics`, { headers })).ok);
-    await jonas.open("account");
-    await jonas.submit("Sign out");
-    await jonas.sees(/^Sign in/);
-    await jonas.page.context().close();
+    await oncall.open("account");
+    await oncall.submit("Sign out");
+    await oncall.sees(/^Sign in/);
+    await oncall.page.context().close();
   });
 
   test("alarms: take, silence, change the rule", async () => {
-    await mei.open("alarms");
-    await mei.awaits(/New dead letters · mailer/);
-    await mei.follow("New dead letters · mailer");
-    await mei.act("Take alarm");
-    await mei.sees(/Taken by mei/);
-    await mei.act("Silence", { Reason: "The mail server is being moved" });
-    await mei.sees(/New dead letters mailer in /);
-    await mei.follow("Rules");
-    await mei.follow("Edit", "High lag");
-    await mei.submit("Change rule", { Threshold: "50000" });
-    await mei.sees(/High lag All Warning 50,000/);
+    await admin.open("alarms");
+    await admin.awaits(/New dead letters · mailer/);
+    await admin.follow("New dead letters · mailer");
+    await admin.act("Take alarm");
+    await admin.sees(/Taken by admin/);
+    await admin.act("Silence", { Reason: "The mail server is being moved" });
+    await admin.sees(/New dead letters mailer in /);
+    await admin.follow("Rules");
+    await admin.follow("Edit", "High lag");
+    await admin.submit("Change rule", { Threshold: "50000" });
+    await admin.sees(/High lag All Warning 50,000/);
   });
 
   test("changes: who did what", async () => {
-    await mei.open("changes");
-    await mei.submit("Search", { Kind: "Topic", Name: "returns" });
-    await mei.sees(/mei 127\.0\.0\.1\S* Delete returns.*2 → 3.*Create returns/);
+    await admin.open("changes");
+    await admin.submit("Search", { Kind: "Topic", Name: "returns" });
+    await admin.sees(/admin 127\.0\.0\.1\S* Delete returns.*2 → 3.*Create returns/);
   });
 
   test("overview: says what is wrong", async () => {
-    await mei.open("/");
-    await mei.awaits(/alarms need attention\. Messages wait too long · billing/);
-    assert.equal(await mei.page.locator(".tile .chart").count(), 6);
+    await admin.open("/");
+    await admin.awaits(/alarms need attention\. Messages wait too long · billing/);
+    assert.equal(await admin.page.locator(".tile .chart").count(), 6);
   });
 
   test("on a phone: menu, language and theme", async () => {
@@ -208,17 +208,17 @@ describe("the console", () => {
   });
 
   test("dead letters: look, export, send some again", async () => {
-    await mei.open("dead-letters");
-    await mei.follow("mailer");
-    await mei.awaits(/All retries failed notifications 2/);
-    await mei.follow("All retries failed");
-    assert.deepEqual((await mei.download("Export CSV")).match(/order-\d+/g)!.sort(), ["order-101", "order-104"]);
-    await mei.follow("Send again");
-    await mei.sees(/To be sent 2/);
-    await mei.submit("Send again", { "Messages per second": "10" });
-    await mei.awaits(/Done 100% 2 0/);
-    await mei.follow(/./, "order-101");
-    await mei.awaits(/Attempt 1 failed.*Became a dead letter.*Sent again.*Acknowledged/);
+    await admin.open("dead-letters");
+    await admin.follow("mailer");
+    await admin.awaits(/All retries failed notifications 2/);
+    await admin.follow("All retries failed");
+    assert.deepEqual((await admin.download("Export CSV")).match(/order-\d+/g)!.sort(), ["order-101", "order-104"]);
+    await admin.follow("Send again");
+    await admin.sees(/To be sent 2/);
+    await admin.submit("Send again", { "Messages per second": "10" });
+    await admin.awaits(/Done 100% 2 0/);
+    await admin.follow(/./, "order-101");
+    await admin.awaits(/Attempt 1 failed.*Became a dead letter.*Sent again.*Acknowledged/);
   });
 
   test("a consumer hangs at night: from the alarm's link to cause and remedy in four clicks, with signing in", async () => {
@@ -226,7 +226,7 @@ describe("the console", () => {
     const woken = new Visitor(await world.window({ javaScriptEnabled: false, viewport: { width: 390, height: 844 }, colorScheme: "dark" }));
     await woken.page.context().clearCookies();
     await woken.open(link);
-    await woken.submit("Sign in", { User: "mei", Password: world.password });
+    await woken.submit("Sign in", { User: "admin", Password: world.password });
     await woken.sees(/Messages that hang.*orders, offset \d+.*billing-1/);
     await woken.follow("Show threads");
     assert.match((await woken.page.locator("pre").innerText()).slice(0, 2000), /waitForPaymentGateway/);

@@ -50,13 +50,13 @@ export class World {
     this.run("metaq", "server", ...settings.map((setting) => `--set=${setting}`));
     await eventually(async () => assert.ok((await fetch(`${this.origin}/readyz`)).ok));
 
-    this.password = (await this.api<{ password: string }>("POST", "/access/init", { name: "mei" })).password;
-    const signedIn = await this.post("sign-in", { name: "mei", password: this.password });
+    this.password = (await this.api<{ password: string }>("POST", "/access/init", { name: "admin" })).password;
+    const signedIn = await this.post("sign-in", { name: "admin", password: this.password });
     this.session = /metaq_session=([^;]+)/.exec(signedIn.headers.get("set-cookie")!)![1];
     await this.post("alarms/rules/edit", { kind: "disk", threshold: "99", for: "60" }); // how full this machine is should not show
     await this.api("PUT", "/environment", { name: "staging", mode: "trial", rules: [{ check: "rate", max: 1000 }] });
     for (const [kind, name, rate] of [["topic", "orders", "50"], ["topic", "refunds", "5"], ["group", "billing", "50"], ["topic", "clicks", "20000"]]) {
-      await this.post("applications/new", { kind, name, rate, owner: "mei", purpose: `The web shop's ${name}`, bytes: "512", members: "2" });
+      await this.post("applications/new", { kind, name, rate, owner: "admin", purpose: `The web shop's ${name}`, bytes: "512", members: "2" });
     }
     await once(this.run("shop", `127.0.0.1:${port}`).stdout!, "data", { signal: AbortSignal.timeout(patience) });
     this.browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ["--disable-gpu", "--disable-quic"] });
