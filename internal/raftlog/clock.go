@@ -68,6 +68,18 @@ func (n *Node) tickElection() {
 	}
 }
 
+// firstTimeout is when the node campaigns first if a leader falls silent. The other voters take turns, two ticks apart, since a split vote would double the
+// pause. Later attempts are at random.
+func (n *Node) firstTimeout(leader uint64) int {
+	turn := 0
+	for _, id := range n.replica.members.Voters {
+		if id < n.opts.ID && id != leader {
+			turn++
+		}
+	}
+	return n.opts.ElectionTicks + 1 + 2*turn // the one: the others' clocks may be a tick behind, and they would refuse
+}
+
 // Campaign asks for votes now, if the node is a voter.
 func (n *Node) Campaign() error {
 	n.mu.Lock()
@@ -111,7 +123,7 @@ func (n *Node) Hear(m Message) (taken bool) {
 }
 
 func (n *Node) answerHeartbeat(m Message) error {
-	n.clock.silent = 0
+	n.clock.silent, n.clock.timeout = 0, n.firstTimeout(m.From())
 	beat := m.raft
 	if beat.GetIndex() > n.st.last() && n.doubt.id == 0 {
 		n.beginDoubt("its log is shorter than what it has confirmed to the leader")
