@@ -31,7 +31,7 @@ func newDoctor() *cobra.Command {
 		}
 		for _, f := range list {
 			if f.State == doctor.Fail {
-				return &cli.ReportedError{"a check failed"}
+				return &cli.ReportedError{What: "a check failed"}
 			}
 		}
 		return nil

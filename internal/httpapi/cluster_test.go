@@ -78,7 +78,7 @@ func TestAFollowerAnswersForAllShards(t *testing.T) {
 	call[any](n, "POST /topics", object{"name": "T", "queues": 2})
 	call[any](n, "POST /groups", object{"name": "G", "retry_max": 0})
 	until(t, "all shards have the topic", func() bool { return len(call[manage.Topic](n, "GET /topics/T", nil).Queues) == 6 })
-	for _, key := range strings.Fields("a b c d e f") { // one for each queue
+	for key := range strings.FieldsSeq("a b c d e f") { // one for each queue
 		call[any](n, "POST /topics/T/messages?key=k&order_key="+key, key)
 		call[any](n, "POST /topics/T/messages?delay=99h&order_key="+key, key)
 	}

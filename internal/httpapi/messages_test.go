@@ -90,7 +90,7 @@ func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
 		m := ask[manage.Message](r, "GET /messages/"+at(o.Sent.Ref), "")
 		require.Equal(t, []any{fmt.Sprint(i), o.Sent.ID, o.Sent.Offset}, []any{m.Body, m.ID, m.Offset})
 	}
-	require.EqualValues(t, 'a'%8, ask[manage.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
+	require.Equal(t, 'a'%8, ask[manage.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
 	require.Equal(t, []string{"0", "2", "4"}, bodies(r.receive("queue=1&max=9")))
 	require.Equal(t, []string{"1"}, bodies(r.receive("max=9")))
 

@@ -60,9 +60,9 @@ func set[T any](value, to *T) {
 func signed(old, changes map[string]string) map[string]string {
 	out := map[string]string{}
 	for name, value := range changes {
-		switch {
-		case value == old[name]:
-		case value == "":
+		switch value {
+		case old[name]:
+		case "":
 			out["-"+name] = ""
 		default:
 			out["+"+name] = value

@@ -28,6 +28,8 @@ func (m *Service) SendCopy(ctx context.Context, c *broker.Caller, at Ref) (Sent,
 	case old.Compression != "":
 		return Sent{}, invalid("the %s body of the message is damaged, or too large to be decompressed", old.Compression)
 	}
-	maps.DeleteFunc(old.Properties, func(name, _ string) bool { return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_") })
+	maps.DeleteFunc(old.Properties, func(name, _ string) bool {
+		return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_")
+	})
 	return m.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
 }
