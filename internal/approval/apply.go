@@ -156,7 +156,9 @@ func (s *Service) count(matches func(Application) bool) (n int64) {
 func (s *Service) factsOf(r Request) *facts {
 	u, known := s.opts.Access.Lookup(r.Owner)
 	f := &facts{Request: r, ownerExists: known && !u.Disabled || !s.opts.Access.Enabled()}
-	f.adopts = s.Environment().Mode == Controlled && s.exists(r.Kind, r.Name) && s.Owner(r.Kind, r.Name) == ""
+	old, _ := applications.Get(s.records, r.Kind.key(r.Name))
+	resumes := old.Value.Lapsed && old.Value.State == Ended && old.Value.Owner == r.Owner
+	f.adopts = !resumes && s.Environment().Mode == Controlled && s.exists(r.Kind, r.Name) && s.Owner(r.Kind, r.Name) == ""
 	f.owned = 1 + s.count(func(a Application) bool {
 		return a.live() && a.Kind == r.Kind && a.Owner == r.Owner && a.Name != r.Name
 	})

@@ -182,6 +182,8 @@ func TestOnlyOwnersAndOperatorsChangeAnApplication(t *testing.T) {
 	require.NoError(t, r.send("P", "used"))
 	r.set(Environment{Mode: Controlled})
 	r.is(Pending)(r.Adopt(ctx, bob, request(Topic, "used", 1)))
+	r.is(Ended)(r.End(ctx, bob, Topic, "used"))
+	r.is(Pending)(r.Renew(ctx, bob, Topic, "used"))
 	r.is(Approved)(r.Apply(ctx, bob, request(Topic, "new", 1)))
 	r.is(Approved)(r.Apply(ctx, bob, request(Topic, "new", 2)))
 	r.refused("needs the role administrator")(r.SetEnvironment(ctx, bob, Environment{Mode: Open}))

@@ -127,6 +127,7 @@ func (s *Service) End(ctx context.Context, c *broker.Caller, kind Kind, name str
 }
 
 func (a *Application) end() {
+	a.Lapsed = a.granted() != nil
 	a.Request = *cmp.Or(a.Previous, &a.Request)
 	a.State, a.Previous, a.Expires, a.Warned = Ended, nil, time.Time{}, false
 }
