@@ -16,7 +16,7 @@ var (
 	changeActions = map[string]phrase{
 		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Apply", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
 		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
-		"commit": "Commit", "rollback": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke token",
+		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke token",
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
 	}
 	changeKinds = map[string]phrase{
