@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -12,6 +15,7 @@ type flight struct {
 	loop  *Loop
 	batch shard.Batch
 
+	began         time.Time // when the first of the sends came
 	sends         []pendingSend
 	keys          []byte // unique keys of requests with several messages
 	copies, bytes int    // what transactions have committed: it was counted when it was sent
@@ -67,6 +71,9 @@ func (f *flight) done(batch *shard.Batch) {
 // answer answers everybody who waits for the batch, which is done.
 func (f *flight) answer() {
 	l, failed := f.loop, f.batch.Err
+	if len(f.sends) > 0 && failed == nil {
+		l.b.Stats.Timings.Observe(metrics.SendRequest, time.Since(f.began), int64(len(f.sends)))
+	}
 	for i := range f.sends {
 		s := &f.sends[i]
 		err := l.b.sending.Result(&l.sent, &f.batch, &s.ticket)

@@ -55,7 +55,7 @@ func (l *Loop) pullFromDisk(r *pulling.Request, to Reply) {
 		if err != nil {
 			return err
 		}
-		l.b.Stats.PullTime.Observe(time.Since(began))
+		l.b.Stats.TimePulls(time.Since(began), 1)
 		return to.Conn.Pulled(to, got)
 	})
 }
@@ -63,7 +63,7 @@ func (l *Loop) pullFromDisk(r *pulling.Request, to Reply) {
 // timePulls notes how long the pulls of this pass took that were answered at once: all of them the same, since it is the pass that takes the time.
 func (l *Loop) timePulls() {
 	if l.pulled > 0 {
-		l.b.Stats.PullTime.ObserveN(time.Since(l.pulling), l.pulled)
+		l.b.Stats.TimePulls(time.Since(l.pulling), l.pulled)
 	}
 	l.pulled, l.pulling = 0, time.Time{}
 }

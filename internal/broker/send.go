@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/replies"
@@ -31,6 +32,9 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 		return
 	}
 	f := l.cur
+	if len(f.sends) == 0 {
+		f.began = time.Now()
+	}
 	at := len(f.keys)
 	if r.Batch {
 		unique, _ := message.Property(r.Properties, message.PropertyUniqueKey)

@@ -149,7 +149,7 @@ func TestMetrics(t *testing.T) {
 	}
 	differ(t, b, "Split")
 	b.Stats.RefusedFor[refusal.Busy].Add(2)
-	b.Stats.PullTime.ObserveN(3*time.Microsecond, 4)
+	b.Stats.TimePulls(3*time.Microsecond, 4)
 	d := newDoor(b, Config{MaxLags: 1})
 	w := ask(d, http.MethodGet, "/metrics")
 	require.Equal(t, http.StatusOK, w.Code)
@@ -176,6 +176,7 @@ func TestMetrics(t *testing.T) {
 	} {
 		require.Contains(t, text, line+"\n")
 	}
+	require.Regexp(t, `rocketmq_rpc_latency_bucket\{.*"pull_message".*le="1"} 4\n`, text)
 	require.Contains(t, text, "\ngo_goroutines ")
 	require.Contains(t, text, "\nprocess_")
 	problems, err := promlint.New(strings.NewReader(text)).Lint()

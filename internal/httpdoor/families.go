@@ -61,7 +61,7 @@ const (
 
 // families are all metrics, in the order of the documentation.
 var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), latencyFamilies(),
-	connectionFamilies(), processFamilies(), rocketTrafficFamilies(), rocketShardFamilies())
+	connectionFamilies(), processFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.
 func count(heading, name, help string, of func(*metrics.Stats) *stats.Counter) family {

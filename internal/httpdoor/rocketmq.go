@@ -9,6 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -130,6 +131,30 @@ func rocketShardFamilies() []family {
 			}
 			return time.Now().UnixMilli() - s.segments[0].FirstTime
 		}),
+	}
+}
+
+func rocketTimingFamilies() []family {
+	read := func(s *scrape, what metrics.Timed) *dto.Histogram {
+		counts, bounds, sum := s.broker.Stats.Timings.Read(what)
+		return cumulative(counts, sum, func(i int) float64 { return float64(bounds[i]) })
+	}
+	timing := func(name, help string, what metrics.Timed) family {
+		f := rocket(name, help, nil, nil)
+		f.kind, f.spread = histogram, func(s *scrape, emit func(*dto.Histogram, ...string)) { emit(read(s, what)) }
+		return f
+	}
+	rpc := rocket("rpc_latency", "Milliseconds to the answer of sends, and of pulls that do not wait, by any protocol.", []string{"request_code", "is_long_polling"}, nil)
+	rpc.kind, rpc.spread = histogram, func(s *scrape, emit func(*dto.Histogram, ...string)) {
+		emit(read(s, metrics.PullRequest), "pull_message", "false")
+		emit(read(s, metrics.SendRequest), "send_message_v2", "false")
+	}
+	return []family{
+		rpc,
+		timing("topic_create_execution_time", "Milliseconds that an administrator's creating or changing a topic takes.", metrics.TopicChange),
+		timing("consumer_group_create_execution_time", "Milliseconds that an administrator's creating or changing a group takes.", metrics.GroupChange),
+		timing("finish_message_latency", "Seconds from a half message to the end of its transaction.", metrics.Transaction),
+		timing("delay_message_latency", "Seconds of delay that producers ask for.", metrics.Delay),
 	}
 }
 

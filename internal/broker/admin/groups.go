@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/entry"
@@ -44,6 +46,7 @@ func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden 
 
 // PutGroup creates or changes a group.
 func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
+	defer a.f.Meters.Stats.Timings.Since(metrics.GroupChange, time.Now())
 	if err := message.ValidGroup(g.Name); err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
@@ -17,6 +19,7 @@ const maxQueues = 1 << 16
 
 // PutTopic creates or changes a topic.
 func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
+	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
 	if err := message.ValidTopic(t.Name); err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}

@@ -2,6 +2,7 @@ package metrics
 
 import (
 	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
@@ -34,4 +35,11 @@ type Stats struct {
 	Popped, PopAcks        stats.Counter                   // messages given for a while, and acknowledged
 	PoppedBytes            stats.Counter                   // of those given
 	PopRetries, PopDead    stats.Counter                   // messages whose time was over: to be tried again, dead letters
+	Timings                Timings
+}
+
+// TimePulls counts n pulls that took the same time.
+func (s *Stats) TimePulls(d time.Duration, n int64) {
+	s.PullTime.ObserveN(d, n)
+	s.Timings.Observe(PullRequest, d, n)
 }

@@ -3,7 +3,9 @@ package sending
 import (
 	"bytes"
 	"strconv"
+	"time"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/view/txn"
 	"github.com/metaqio/metaq/message"
@@ -46,7 +48,11 @@ func (p *Pass) sendTimed(r *Request, d *destination, queueID int32, info *scanne
 	if n := p.timers.Len(); park.on() && n >= p.tx.Config.MaxTimers && !r.internal && r.Reconsumed == 0 { // retries are no new messages
 		return Ticket{}, refusal.New(refusal.Busy, "[OVERLOAD]system busy: %d messages wait for their time, the limit is %d (max-timers)", n, p.tx.Config.MaxTimers)
 	}
-	return p.add(r, d, queueID, info, &park)
+	ticket, err := p.add(r, d, queueID, info, &park)
+	if err == nil && park.on() && !r.internal {
+		p.meters.Stats.Timings.Observe(metrics.Delay, time.Duration(park.due-p.store.Now())*time.Millisecond, 1)
+	}
+	return ticket, err
 }
 
 // parkingOf decides when and where: a delay level beats the timer properties, and

@@ -3,7 +3,9 @@ package transactions
 import (
 	"context"
 	"sync"
+	"time"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/entry"
@@ -72,6 +74,7 @@ func (d *deciding) free(half message.Position) {
 type ending struct {
 	command entry.EndTransaction
 	message *sending.Request // nil: nothing
+	since   int64            // ms, when its half message was stored; 0: it was not open
 }
 
 // put puts an ending into the pass's batch. The half message is free when the batch is done. REQUIRES: it is taken.
@@ -81,7 +84,8 @@ func (p *Pass) put(e ending) error {
 			return err
 		}
 	}
-	p.endings = append(p.endings, ending{command: e.command})
+	open, _ := p.txns.Get(e.command.Half)
+	p.endings = append(p.endings, ending{command: e.command, since: open.Stored})
 	p.tx.Batch.Command(&p.endings[len(p.endings)-1].command)
 	p.tx.Batch.Term, p.tx.Durable = p.tx.Term, true
 	return nil
@@ -99,6 +103,9 @@ func (p *Pass) Flush() {
 		for i := range endings {
 			if done.Err == nil {
 				s.meters.Stats.Ended[endings[i].command.Decision].Add(1)
+			}
+			if since := endings[i].since; done.Err == nil && since != 0 {
+				s.meters.Stats.Timings.Observe(metrics.Transaction, time.Duration(done.Time-since)*time.Millisecond, 1)
 			}
 			s.deciding.free(endings[i].command.Half)
 		}
