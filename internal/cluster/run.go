@@ -84,7 +84,10 @@ func (n *Node) tend(ctx context.Context) error {
 			continue
 		}
 		switch n.learn(s.Self, s.Known); {
-		case !s.Leading || s.Term < own.Term || own.placed(s.replicaState):
+		case !s.Leading || s.Term < own.Term:
+		case s.cannotReach(own.Self.ID):
+			n.introduce(ctx, &s)
+		case own.placed(s.replicaState):
 		case !own.Admitted:
 			n.apply(ctx, &s)
 		case !slices.Contains(s.members(), own.Self.ID):
@@ -101,9 +104,20 @@ func (n *Node) apply(ctx context.Context, leader *sighting) {
 		n.opts.Throttled.Info("catching up", "position", own.Applied, "of", leader.Applied)
 		return
 	}
+	n.introduce(ctx, leader)
+}
+
+// cannotReach says that a node lacks the address of a member. The log has only ids, and a crash may take an address that was just learnt.
+func (s *state) cannotReach(id uint64) bool {
+	_, known := s.find(id)
+	return !known && slices.Contains(s.members(), id)
+}
+
+// introduce tells the leader this node's address, and has it admitted as far as it can be.
+func (n *Node) introduce(ctx context.Context, leader *sighting) {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
-	if err := n.at(leader.address).call(ctx, request{Op: opAdmit, Node: own.Self.Address}, new(string)); err != nil {
+	if err := n.at(leader.address).call(ctx, request{Op: opAdmit, Node: n.Self().Address}, new(string)); err != nil {
 		n.opts.Throttled.Info("waiting to be admitted", "reason", err)
 	}
 }
