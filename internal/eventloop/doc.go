@@ -20,5 +20,6 @@
 // # Files
 //
 //   - poll_linux.go: the epoll set.
+//   - spin_linux.go: [Poll.Wait], which polls for a moment before it blocks.
 //   - socket_linux.go: reading, writing, closing, and the way out of and back into package net.
 package eventloop

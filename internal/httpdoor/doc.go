@@ -19,7 +19,7 @@
 // name, help, unit and how to read each; the collector reads all at once for a scrape, and docs/metrics.md is generated
 // from the same table.
 //
-// Goroutines: those of http.Server, one a connection, none when nobody asks.
+// Goroutines: those of http.Server, one a connection, and those that rank series and push metrics.
 //
 // Files: door.go (life), listener.go (connections from elsewhere), http2.go, routes.go, transactions.go and answer.go (what is served),
 // collector.go, families.go, rocketmq.go, ranking.go, push.go and reference.go (metrics).

@@ -5,5 +5,7 @@
 //	leader:   seal frames → Propose → Pump: send, sync → Apply
 //	follower: Step        → Pump: append, sync, answer → Apply
 //
+// A node without a network uses raft only to be elected; then it commits whatever it has stored.
+//
 // A [Node] has no goroutine: whoever holds the shard's tail drives it. Only the clock and the heartbeats run beside that ([Node.Tick], [Node.Hear]).
 package raftlog
