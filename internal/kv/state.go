@@ -38,6 +38,7 @@ type state struct {
 	ending  atomic.Bool   // failed is being closed
 	stuck   chan struct{} // closed when the engine can't be stopped any more
 	leaving atomic.Bool   // stuck is being closed
+	left    atomic.Bool   // the store was closed without its engine
 	broken  atomic.Pointer[error]
 	unread  atomic.Int64 // reads that failed in the background
 	waiting atomic.Int64 // writes that wait for room
@@ -188,10 +189,14 @@ func damage(err error) error {
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
 }
 
-// background is called when the engine failed at something that it will try again: reads may succeed then; a failed write is the end.
+// background is called when the engine failed at something that it will try again at once: reads may succeed then; a failed write is the end.
 func (s *state) background(err error) {
-	switch {
-	case s.broken.Load() != nil:
+	switch broken := s.broken.Load(); {
+	case s.left.Load():
+		select {} // it would take a processor for as long as the process lives
+	case broken != nil && errors.Is(*broken, ErrDamaged): // the disk works, so the engine can still be closed
+		s.damaged(*broken)
+	case broken != nil:
 		s.abandon(err)
 	case pebble.IsCorruptionError(err), s.unread.Add(1) > maxUnread:
 		s.damaged(err)

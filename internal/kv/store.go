@@ -196,6 +196,7 @@ func (s *Store) Close() error {
 			return fmt.Errorf("close view store: %w", err)
 		}
 	case <-s.state.stuck: // before, or by what it is still doing in the background
+		s.state.left.Store(true)
 		return s.state.unlock() // it writes nothing more, and the store may be opened again
 	}
 	return nil
