@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,8 +60,13 @@ func anyPull() *pulling.Request {
 func TestALoopAnswersInTheSamePassAndAllocatesNothingForARequest(t *testing.T) {
 	s, send, pull := newSink(t, benchBroker(t)), benchSend(), anyPull()
 	const requests, runs = 256, 4
+	sends := func(l *Loop, to Reply) { own := send; l.Send(tester, &own, to) }
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for s.pass(1, sends); s.loop.flying > 0; s.pass(1, sends) { // the goroutine that has stored the group may still hold the tail
+		runtime.Gosched()
+	}
 	for _, serve := range []func(*Loop, Reply){
-		func(l *Loop, to Reply) { own := send; l.Send(tester, &own, to) },
+		sends,
 		func(l *Loop, to Reply) { own := *pull; l.Pull(tester, &own, to) },
 	} {
 		measure := func() float64 {
