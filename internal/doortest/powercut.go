@@ -109,6 +109,27 @@ func (s suite) TestMembersThatStayedUpMissNothing(t *testing.T) {
 	}
 }
 
+// A member that is sent back drops what it has fetched and not consumed yet, and commits where it was sent.
+func (s suite) TestAMemberIsSentBackToWhatItHasNotConsumed(t *testing.T) {
+	r := s.cut(t, 15, nil)
+	one, two := r.client(), r.client()
+	one.join("c1", "G", "T")
+	require.Equal(t, int64(2), one.pull("G", "T", 0, 10, asMember(1), committing(2)).next())
+	two.join("c2", "H", "T")
+	two.commit("H", "T", 0, 1)
+	require.Equal(t, int64(1), two.pull("H", "T", 0, 10, asMember(1)).next())
+}
+
+// Official clients pull over a new connection before they send a heartbeat there, as after each change of leaders.
+func (s suite) TestAHeartbeatBetweenTwoPullsSendsNobodyBack(t *testing.T) {
+	r := s.cut(t, 15, nil)
+	r.client().join("c1", "G", "T")
+	c := r.client()
+	require.Equal(t, int64(7), c.pull("G", "T", 0, 2, asMember(1), atMost(5)).next())
+	c.join("c1", "G", "T")
+	require.Len(t, c.pull("G", "T", 0, 7, asMember(1)).records, 12)
+}
+
 // An answer that sends a consumer back may be lost with the connection.
 func (s suite) TestWhoHasNotHeardIsSentBackAgain(t *testing.T) {
 	r := s.cut(t, 15, nil)

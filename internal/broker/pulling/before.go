@@ -17,8 +17,8 @@ import (
 // offsets are given to new messages, and a consumer that stayed up goes on behind those it had.
 //
 // An offset behind the end that a queue had at the start is credible if an answer since then has led the consumer there, or if it has been led anywhere
-// in the queue and now seeks. Else the consumer knows it from before: it is sent back to that end, once, and what it commits counts up to there. It
-// is nil when nothing can have been lost.
+// in the queue and now seeks. Else the consumer knows it from before: it is sent back once, to that end or to what it has committed before
+// that, and what it commits counts up to the end. It is nil when nothing can have been lost.
 //
 // The broker may start again before a consumer is back. So the ends are kept on the disk for a while, and count after the next start too, as far as
 // the consumer's group has not committed more.
@@ -42,6 +42,8 @@ type reader struct {
 	to    atomic.Int64
 	group *reader                  // nil: it is the group's own
 	back  atomic.Pointer[sentBack] // nil: it was not sent back, or has gone on since
+
+	unnamed atomic.Int64 // of the group's own: where a client was led last that had not said who it is
 }
 
 // sentBack is that a consumer was sent back: from where, and over which connection.
@@ -210,10 +212,18 @@ func (k *before) meet(q *pull, client *clients.Client) *reader {
 
 // lead notes that an answer says where to go on.
 func (r *reader) lead(to message.QueueOffset) {
+	if r != nil && r.group == nil {
+		r.unnamed.Store(int64(to))
+	}
 	for ; r != nil; r = r.group {
 		for at := r.to.Load(); at < int64(to) && !r.to.CompareAndSwap(at, int64(to)); at = r.to.Load() {
 		}
 	}
+}
+
+// continues says whether a consumer asks for the offset to which it was led before its first heartbeat.
+func (r *reader) continues(off message.QueueOffset) bool {
+	return r.group != nil && r.group.unnamed.Load() == int64(off)
 }
 
 // sendBack says whether a pull is for an offset that its consumer knows from before, and where it has to go on.
@@ -224,15 +234,19 @@ func (k *before) sendBack(r *Request, q *pull, at message.QueueOffset) (to messa
 	to = k.end(q.Queue, at)
 	if q.reader == nil {
 		q.reader = k.meet(q, r.Client)
-		back = q.reader != nil && r.Offset > to && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
+		back = q.reader != nil && r.Offset > to && !q.reader.continues(r.Offset) && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
 	} else if last := q.reader.back.Load(); last != nil { // asked over a new connection, the answer was lost with the old one
 		back = r.Offset == last.from && r.Client != last.over
 		q.reader.back.Store(nil)
 	}
-	if back {
-		q.reader.back.Store(&sentBack{r.Offset, r.Client})
+	if !back {
+		return 0, false
 	}
-	return to, back
+	q.reader.back.Store(&sentBack{r.Offset, r.Client})
+	if consumed := max(r.Commit, at); consumed >= 0 && q.role.Divides() { // it will drop what it has fetched and not consumed
+		to = max(min(to, consumed), q.Queue.Min())
+	}
+	return to, true
 }
 
 // credible is how far a client can have consumed a queue that says to have consumed it up to off, in a group that has committed at.
