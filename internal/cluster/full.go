@@ -18,5 +18,8 @@ func (r *Replica) leaveFullDisk(ctx context.Context, own replicaState) {
 
 // fitToLead says that a replica has applied the log up to a position, and would take sends.
 func (s *state) fitToLead(applied int64) bool {
-	return s.serves() && !s.Stopping && !s.Full && !s.Refusing && s.Applied >= applied
+	return s.serves() && !s.Stopping && s.hasRoom() && s.Applied >= applied
 }
+
+// hasRoom says that a replica's disk takes sends.
+func (s replicaState) hasRoom() bool { return !s.Full && !s.Refusing }

@@ -130,10 +130,17 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 	if len(leader.Outgoing) > 0 || s.Name != n.control.name && len(leader.Voters) > len(s.Nodes) {
 		return "changes its members"
 	}
-	if p, up := v.peers[n.voterAt(s.Preferred)]; up && p.Self.ID != id {
+	if v.awaitsLead(n.voterAt(s.Preferred), s.Name) {
 		return "moves its lead to " + s.Preferred
 	}
 	return ""
+}
+
+// awaitsLead says that a shard's preferred node does not lead it, and is going to. One that is down or full is not waited for.
+func (v *view) awaitsLead(preferred uint64, shard string) bool {
+	p, up := v.peers[preferred]
+	leader, _ := v.leader(shard)
+	return up && preferred != leader && p.replica(shard).hasRoom()
 }
 
 // percentOf is how much of a leader's log a node has.

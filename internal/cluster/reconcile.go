@@ -23,7 +23,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	var still standstill
 	for n := r.node; pause(ctx, retryPause); {
 		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
-		if own.Leading && (own.Full || own.Refusing) {
+		if own.Leading && !own.hasRoom() {
 			r.leaveFullDisk(ctx, own)
 			own = r.state()
 		}

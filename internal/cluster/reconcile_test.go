@@ -32,3 +32,17 @@ func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
 	fit.Process = "restarted"
 	require.Equal(t, minReturnPause, waited(fit))
 }
+
+// Else `cluster remove` and `replace` would wait for as long as that disk is full.
+func TestNobodyWaitsForALeadToReturnToAFullDisk(t *testing.T) {
+	node := func(id uint64, r replicaState) peer {
+		r.Term, r.Leader, r.Leading = 1, 1, id == 1
+		return peer{state: &state{Record: Record{Self: Member{ID: id}}, replicaState: r}}
+	}
+	v := view{peers: map[uint64]peer{
+		1: node(1, replicaState{}), 2: node(2, replicaState{}), 3: node(3, replicaState{Full: true}), 4: node(4, replicaState{Refusing: true}),
+	}}
+	for preferred, awaits := range map[uint64]bool{1: false, 2: true, 3: false, 4: false, 5: false} {
+		require.Equal(t, awaits, v.awaitsLead(preferred, "broker-a"), "node %d", preferred)
+	}
+}
