@@ -153,6 +153,7 @@ func (l *load) startSender(c *client.Client, name string, opts ...client.Produce
 func (l *load) addJava(g group, stock bool) {
 	classes := os.Getenv("METAQ_JAVA_CLASSPATH")
 	if classes == "" {
+		require.False(l.t, long && os.Getenv("METAQ_TEST_SKIP") == "no", "METAQ_JAVA_CLASSPATH is not set")
 		l.t.Log("the official Java client is left out: METAQ_JAVA_CLASSPATH is not set")
 		return
 	}

@@ -28,6 +28,9 @@ import (
 // limit is how long anything may take on a slow machine; nothing waits for it to pass.
 const limit = 2 * time.Minute
 
+// lastLines is how much of a node's log a failed test shows; more would bury the failure.
+const lastLines = 30
+
 var (
 	binary = os.Getenv("METAQ_BIN")
 	secret = cluster.NewSecret()
@@ -123,7 +126,8 @@ func newNode(t *testing.T) *node {
 		}
 		n.logFrom = 0
 		if t.Failed() {
-			t.Logf("%s said:\n%s", n.address, n.said())
+			lines := strings.SplitAfter(n.said(), "\n")
+			t.Logf("%s said last:\n%s", n.address, strings.Join(lines[max(len(lines)-lastLines, 0):], ""))
 		}
 		require.NotContains(t, n.said(), secret)
 	})

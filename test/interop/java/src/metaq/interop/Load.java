@@ -90,6 +90,7 @@ public final class Load {
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
+            LockSupport.parkNanos(10_000_000); // so that failures find messages that are fetched and not consumed
             for (MessageExt m : messages) {
                 print("consumed", new String(m.getBody(), StandardCharsets.UTF_8), context.getMessageQueue(), m.getQueueOffset(), 0);
             }
