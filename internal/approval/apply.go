@@ -64,7 +64,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) 
 	if a.Adopted {
 		a.Queues, a.RetentionHours = 0, 0 // what it has counts
 	}
-	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(a.Request)); err != nil {
+	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(c, a.Request)); err != nil {
 		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": err.Error()}})
 		return err
 	}
@@ -153,11 +153,11 @@ func (s *Service) count(matches func(Application) bool) (n int64) {
 	return n
 }
 
-func (s *Service) factsOf(r Request) *facts {
+func (s *Service) factsOf(c *broker.Caller, r Request) *facts {
 	u, known := s.opts.Access.Lookup(r.Owner)
 	f := &facts{Request: r, ownerExists: known && !u.Disabled || !s.opts.Access.Enabled()}
 	old, _ := applications.Get(s.records, r.Kind.key(r.Name))
-	resumes := old.Value.Lapsed && old.Value.State == Ended && old.Value.Owner == r.Owner
+	resumes := old.Value.Lapsed && old.Value.State == Ended && old.Value.Owner == r.Owner && old.Value.requireOwner(c) == nil
 	f.adopts = !resumes && s.Environment().Mode == Controlled && s.exists(r.Kind, r.Name) && s.Owner(r.Kind, r.Name) == ""
 	f.owned = 1 + s.count(func(a Application) bool {
 		return a.live() && a.Kind == r.Kind && a.Owner == r.Owner && a.Name != r.Name

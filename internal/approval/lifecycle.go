@@ -140,7 +140,7 @@ func (s *Service) Transfer(ctx context.Context, c *broker.Caller, kind Kind, nam
 		}
 		a.Owner, a.Applicant = owner, ""
 		rules := slices.DeleteFunc(slices.Clone(s.Environment().Rules), func(r Rule) bool { return r.Check != checkOwner && r.Check != "quota" })
-		findings, err := judge(rules, s.factsOf(a.Request))
+		findings, err := judge(rules, s.factsOf(c, a.Request))
 		if len(findings) > 0 && !c.Role.Includes(broker.Operator) {
 			return refusal.New(refusal.NoPermission, "only an operator can hand this over, because of %v", findings[0])
 		}
