@@ -44,6 +44,7 @@ type Application struct {
 	Findings  []Finding `json:"findings,omitempty" doc:"Why it needs, or needed, a reviewer."`
 	Previous  *Request  `json:"previous,omitempty" doc:"What stays approved while a change is pending."`
 	Adopted   bool      `json:"adopted,omitempty" doc:"It was there before, and keeps its configuration."`
+	Inherited bool      `json:"inherited,omitempty" doc:"An earlier application adopted it, so a change of its configuration needs an operator."`
 	Lapsed    bool      `json:"lapsed,omitempty" doc:"It was in force when it last ended, so renewing it is no adoption."`
 	Revoked   bool      `json:"revoked,omitempty" doc:"An operator has ended it, so only a reviewer can approve it again."`
 	Applicant string    `json:"applicant,omitempty"`

@@ -52,6 +52,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		}
 		old := *a
 		*a = Application{Request: r, Adopted: adopt, Applicant: c.User, Revoked: old.Revoked}
+		a.Inherited = exists && (old.Adopted || old.Inherited)
 		if a.Previous = old.granted(); a.Previous != nil {
 			a.Expires, a.Warned = old.Expires, old.Warned
 		}
@@ -70,6 +71,9 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) 
 	}
 	if a.Revoked {
 		a.Findings = append(a.Findings, Finding{"revoked", "an operator has ended the last application", "only a person's decision"})
+	}
+	if a.Inherited && !a.Adopted && !c.Role.Includes(broker.Operator) && s.reconfigures(&a.Request) {
+		a.Findings = append(a.Findings, Finding{"adopted", "it changes the configuration of what was adopted, and others may depend on it", "its present queues, retention and broadcast"})
 	}
 	if a.State, a.Reviewer, a.Comment = Pending, "", ""; len(a.Findings) > 0 {
 		return nil

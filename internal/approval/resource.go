@@ -166,6 +166,21 @@ func (s *Service) provide(ctx context.Context, c *broker.Caller, r *Request) err
 	return nil
 }
 
+// reconfigures says whether provide would change something that exists.
+func (s *Service) reconfigures(r *Request) bool {
+	switch r.Kind {
+	case Topic:
+		t, ok := s.b.Topic(r.Name)
+		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
+		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
+		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own)
+	case Group:
+		g, ok := s.b.Group(r.Name)
+		return ok && g.BroadcastEnable != r.Broadcast
+	}
+	return false
+}
+
 // remove deletes a topic, or a consumer group with its offsets, retries and dead letters.
 func (s *Service) remove(ctx context.Context, kind Kind, name string) error {
 	admin := s.b.Admin(onBehalfOf(""))
