@@ -17,6 +17,7 @@ import (
 const (
 	maxApplications = 200_000
 	maxUnapproved   = 1000 // of one applicant, so that nobody fills the table alone
+	maxNoted        = 10   // refusals of one user in an hour
 )
 
 // Apply applies for something new, or changes one's application. If the rules approve it, the topic or consumer group is there when it returns; else it is
@@ -66,7 +67,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) 
 		a.Queues, a.RetentionHours = 0, 0 // what it has counts
 	}
 	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(c, a.Request)); err != nil {
-		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": err.Error()}})
+		s.noteRefusal(ctx, c, a, err)
 		return err
 	}
 	if a.Revoked {
@@ -79,6 +80,16 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) 
 		return nil
 	}
 	return s.grant(ctx, c, a)
+}
+
+// noteRefusal audits a user's first refusals in an hour: more could push real changes out of the trail. REQUIRES: changing.
+func (s *Service) noteRefusal(ctx context.Context, c *broker.Caller, a *Application, why error) {
+	if now := s.records.Now(); now.Sub(s.refusalsSince).Abs() >= time.Hour {
+		s.refusals, s.refusalsSince = map[string]int{}, now
+	}
+	if s.refusals[c.User]++; s.refusals[c.User] <= maxNoted {
+		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": why.Error()}})
+	}
 }
 
 // check fills in the defaults of a request, and refuses what no reviewer could grant.

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker/audit"
 )
 
 func TestOnlyItsOwnerOrAnOperatorResumesALapsedApplication(t *testing.T) {
@@ -51,4 +53,21 @@ func TestAReviewerDecidesOnTheConfigurationOfWhatWasAdopted(t *testing.T) {
 	r.is(Approved)(r.Apply(ctx, bob, q))
 	q.Queues = 2
 	r.is(Approved)(r.Apply(ctx, bob, q))
+}
+
+func TestRefusalsDoNotFlushTheAuditTrail(t *testing.T) {
+	r, ctx := newRig(t)
+	r.set(Environment{Mode: Open, Rules: []Rule{{Check: checkManual, Otherwise: refuse}}})
+	noted := func() int {
+		events, _ := r.b.Audit.List(audit.Query{Kind: "application"})
+		return len(events)
+	}
+	for range 30 {
+		r.refused("rule manual")(r.Apply(ctx, bob, request(Topic, "T", 1)))
+	}
+	require.Equal(t, 10, noted())
+	r.refused("rule manual")(r.Apply(ctx, ada, request(Topic, "T", 1)))
+	r.pass(1)
+	r.refused("rule manual")(r.Apply(ctx, bob, request(Topic, "T", 1)))
+	require.Equal(t, 12, noted())
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -34,6 +35,9 @@ type Service struct {
 	records *records.Store
 
 	changing sync.Mutex // held from a look at the records until what follows from it is stored
+
+	refusals      map[string]int // by user; guarded by changing
+	refusalsSince time.Time
 }
 
 // New makes a service.
