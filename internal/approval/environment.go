@@ -33,7 +33,7 @@ const (
 type Environment struct {
 	Name      string `json:"name,omitempty" doc:"Like production; default: the mode."`
 	Mode      string `json:"mode" enum:"open,trial,controlled"`
-	URL       string `json:"url,omitempty" doc:"At which people reach this server, for the link in a refusal; default: the setting external-url."`
+	URL       string `json:"url,omitempty" doc:"At which people reach this server, for the link in a refusal; default: the setting external-url, or the broker's address."`
 	TrialDays int    `json:"trial_days,omitempty" doc:"How long a trial keeps what nobody adopts; default 30."`
 	WarnDays  int    `json:"warn_days,omitempty" doc:"How long before an expiry the alarm fires; default 7, or half of a shorter time."`
 	TermDays  int    `json:"term_days,omitempty" doc:"How long an approval lasts unless it is renewed; default: for ever."`
@@ -95,7 +95,7 @@ func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Enviro
 			return err
 		}
 		return s.b.Audit.Record(ctx, c, audit.Change{Action: "update", Kind: "environment", Name: e.Name, Before: old, After: e}, environments.Put(environmentKey, e),
-			policies.Put(environmentKey, store.Policy{Environment: e.Name, Controlled: e.Mode == Controlled, URL: cmp.Or(e.URL, strings.TrimRight(s.opts.URL, "/"))}))
+			policies.Put(environmentKey, store.Policy{Environment: e.Name, Controlled: e.Mode == Controlled, URL: cmp.Or(e.URL, s.opts.URL())}))
 	})
 	if err != nil {
 		return e, err

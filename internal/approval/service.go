@@ -24,7 +24,7 @@ type Options struct {
 	Producers func(context.Context) ([]string, error)
 	// Settle waits a moment for all shards to have what the control shard has.
 	Settle func(context.Context)
-	URL    string // for an environment that names none
+	URL    func() string // for an environment that names none, without a slash at the end
 	Log    *slog.Logger
 }
 
@@ -45,6 +45,9 @@ func New(o Options) *Service {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Settle == nil {
 		o.Settle = func(context.Context) {}
+	}
+	if o.URL == nil {
+		o.URL = func() string { return "" }
 	}
 	return &Service{opts: o, b: o.Broker, records: o.Broker.Records}
 }

@@ -27,6 +27,7 @@ func TestAControlledEnvironmentCreatesNothingByUse(t *testing.T) {
 	} {
 		require.ErrorContains(t, n.Do(t.Context(), "POST", target, body, nil), "metaq apply", target)
 	}
+	require.ErrorContains(t, n.Do(t.Context(), "POST", "/topics/new/messages", nil, nil), " at http://"+n.Address+"/console/applications/new?")
 	require.Len(t, list[any](n, "/topics"), 1)
 	require.Empty(t, list[any](n, "/groups"))
 }

@@ -63,7 +63,7 @@ func (n *Server) ownAddress() string { return n.addresses.route(n.addresses.stor
 
 // externalURL is where people reach this node. Every port speaks HTTP.
 func (n *Server) externalURL() string {
-	return strings.TrimSuffix(cmp.Or(n.opts.Settings.ExternalURL, "http://"+n.ownAddress()), "/")
+	return strings.TrimRight(cmp.Or(n.opts.Settings.ExternalURL, "http://"+n.ownAddress()), "/")
 }
 
 // runMonitor takes samples, raises alarms and pushes metrics until ctx ends.
