@@ -40,6 +40,26 @@ func TestAProxyOnThisMachineIsNotLoopback(t *testing.T) {
 	}
 }
 
+func TestAProxyOnThisMachineNamesItsClient(t *testing.T) {
+	a := New(Options{})
+	from := func(peer string, forwarded ...string) string {
+		r := httptest.NewRequest("GET", "http://localhost/", nil)
+		r.RemoteAddr, r.Header["X-Forwarded-For"] = peer, forwarded
+		a.inspect(r)
+		c, err := a.Caller(r)
+		require.NoError(t, err)
+		require.Equal(t, broker.Viewer, c.Role)
+		return c.Addr.String()
+	}
+	for hops, want := range map[string]string{
+		"192.0.2.7": "192.0.2.7:0", "127.0.0.1, 192.0.2.9, 192.0.2.7": "192.0.2.7:0", "192.0.2.7:4711": "192.0.2.7:4711", "2001:db8::1%<b>": "[2001:db8::1]:0",
+		"192.0.2.7, 127.0.0.1": "0.0.0.0:0", "::ffff:127.0.0.1": "0.0.0.0:0", "[::1]:1": "0.0.0.0:0", "192.0.2.7,": "0.0.0.0:0", "unknown": "0.0.0.0:0",
+	} {
+		require.Equal(t, want, from("127.0.0.1:1", "192.0.2.1", hops), hops)
+	}
+	require.Equal(t, "192.0.2.2:1", from("192.0.2.2:1", "192.0.2.7"), "others are not believed")
+}
+
 // byRole takes the name of a role for a token.
 func byRole(o *Options) {
 	o.Authenticate = func(c *broker.Caller, secret string) error {
