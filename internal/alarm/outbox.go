@@ -3,6 +3,7 @@ package alarm
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -18,7 +19,7 @@ const (
 	lastPause  = time.Minute
 )
 
-// notice says that a receiver is to be told of an alarm. Immutable.
+// notice says that a receiver is to be told of an alarm. Only turn and most change, under watch.mu.
 type notice struct {
 	Revision uint64       `json:"revision"` // gives the order
 	Receiver string       `json:"receiver"`
@@ -27,6 +28,8 @@ type notice struct {
 	Alarm    notify.Alarm `json:"alarm"`
 
 	refresh bool // it is no news, and is not stored
+	turn    int  // the queue's rejections when it was last in a rejected message; a lower one goes first
+	most    int  // notices in its next message, after a rejection
 }
 
 func (n *notice) key(state State) string { return n.Receiver + "/" + n.Alarm.ID + "/" + string(state) }
@@ -37,7 +40,12 @@ type queue struct {
 	running  bool // its goroutine
 	failures int  // in a row
 	err      string
+
+	rejections int // messages, ever
 }
+
+// due says whether a notice may be sent: a resolution waits for its firing.
+func (q *queue) due(n *notice) bool { return n.State == Firing || q.notices[n.key(Firing)] == nil }
 
 // queue finds that of a receiver, or makes it. REQUIRES: w.mu.
 func (w *watch) queue(receiver string) *queue {
@@ -100,7 +108,7 @@ func (w *watch) deliver(ctx context.Context, name string, q *queue) {
 	}
 }
 
-// next is the oldest notice of a queue with others of its kind and state. It removes a queue that is empty, and gives nil.
+// next is the oldest notice of a queue, rejected ones last, with others of its kind, state and turn. It removes a queue that is empty, and gives nil.
 func (w *watch) next(name string, q *queue) (group []*notice) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,13 +116,16 @@ func (w *watch) next(name string, q *queue) (group []*notice) {
 		delete(w.queues, name)
 		return nil
 	}
-	first := slices.MinFunc(slices.Collect(maps.Values(q.notices)), func(a, b *notice) int { return cmp.Compare(a.Revision, b.Revision) })
+	due := slices.DeleteFunc(slices.Collect(maps.Values(q.notices)), func(n *notice) bool { return !q.due(n) })
+	first := slices.MinFunc(due, func(a, b *notice) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.Revision, b.Revision))
+	})
 	group = append(group, first)
-	for _, n := range q.notices {
-		if len(group) == maxGrouped {
+	for _, n := range due {
+		if len(group) == cmp.Or(first.most, maxGrouped) {
 			break
 		}
-		if n != first && n.Kind == first.Kind && n.State == first.State && (n.State == Firing || q.notices[n.key(Firing)] == nil) {
+		if n != first && n.Kind == first.Kind && n.State == first.State && n.turn == first.turn {
 			group = append(group, n)
 		}
 	}
@@ -138,21 +149,38 @@ func (w *watch) send(ctx context.Context, name string, group []*notice) error {
 func (w *watch) settle(name string, q *queue, group []*notice, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if errors.Is(err, notify.ErrRejected) { // halving finds the notice that is to blame, or a size that fits
+		q.rejections++
+		for _, n := range group {
+			n.turn, n.most = q.rejections, (len(group)+1)/2
+		}
+	}
 	if err != nil {
 		if q.failures, q.err = q.failures+1, notify.Line(err.Error(), maxSummary); q.failures == 1 {
 			w.opts.Log.Warn("a receiver did not accept an alarm: it is tried until it does", "receiver", name, "error", q.err)
 		}
 		return
 	}
-	q.failures, q.err = 0, ""
 	for _, n := range group {
 		if k := n.key(n.State); q.notices[k] == n { // else there is news meanwhile
 			delete(q.notices, k)
 		}
 	}
+	if q.failures = 0; !q.holdsRejected() { // else receiver-failing has to tell of it
+		q.err = ""
+	}
 	if slices.ContainsFunc(group, func(n *notice) bool { return !n.refresh }) {
 		w.change()
 	}
+}
+
+func (q *queue) holdsRejected() bool {
+	for _, n := range q.notices {
+		if n.turn > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Backlog is what waits for a receiver.
@@ -160,7 +188,7 @@ type Backlog struct {
 	Receiver string `json:"receiver"`
 	Waiting  int    `json:"waiting"`
 	Failures int    `json:"failures" doc:"Failed attempts in a row"`
-	Error    string `json:"error,omitempty" doc:"Of the last attempt"`
+	Error    string `json:"error,omitempty" doc:"Of the last failed attempt, while what it carried waits"`
 }
 
 // Outbox lists the receivers for which notifications wait, by name.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -23,7 +24,7 @@ import (
 	"github.com/metaqio/metaq/internal/sample"
 )
 
-// hook is a receiver that refuses while it is down.
+// hook is a receiver that refuses while it is down, and rejects a message that says of the group "poison" that it fires.
 type hook struct {
 	got  chan string
 	down atomic.Bool
@@ -35,6 +36,10 @@ func newHook(t *testing.T, s *Service, name string) *hook {
 		var m notify.Message
 		if json.NewDecoder(r.Body).Decode(&m) != nil || h.down.Load() {
 			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		if m.State == string(Firing) && slices.ContainsFunc(m.Alarms, func(a notify.Alarm) bool { return a.Subject == "poison" }) {
+			w.WriteHeader(http.StatusBadRequest)
 			return
 		}
 		h.got <- fmt.Sprint(m.State, " ", m.Kind, " ", len(m.Alarms))
@@ -82,6 +87,30 @@ func TestADeadReceiverBlocksAndLosesNothing(t *testing.T) {
 	require.Equal(t, want, []string{<-repaired.got, <-repaired.got}, "from the next leader")
 	require.Eventually(t, func() bool { return outbox.Len(s.records) == 0 }, time.Minute, time.Millisecond)
 	require.Empty(t, live.got)
+}
+
+func TestARejectedNoticeStaysAndHoldsUpNoOther(t *testing.T) {
+	w := newService(t, vfs.NewMem()).load()
+	h := newHook(t, w.Service, "ops")
+	require.NoError(t, w.SetRule(t.Context(), operator, Rule{Kind: Lag}))
+	attempts := func() (got []string) { // as deliver makes them, without its pauses
+		for q := w.queue("ops"); len(got) < 4; {
+			group := w.next("ops", q)
+			w.settle("ops", q, group, w.send(t.Context(), "ops", group))
+			require.Contains(t, w.backlogs()[0].Error, "400", "receiver-failing goes by this")
+			if got = append(got, "rejected"); len(h.got) > 0 {
+				got[len(got)-1] = <-h.got
+			}
+		}
+		return got
+	}
+	w.judge(lagging("poison", "G"))
+	require.ElementsMatch(t, []string{"rejected", "firing lag 1", "rejected", "rejected"}, attempts())
+	for range calmSamples {
+		w.judge(lagging("H"))
+	}
+	require.Equal(t, []string{"firing lag 1", "resolved lag 1", "rejected", "rejected"}, attempts(), "no resolution overtakes its firing")
+	require.Equal(t, 2, w.backlogs()[0].Waiting)
 }
 
 func TestADiskThatTakesNothingIsAnnounced(t *testing.T) {

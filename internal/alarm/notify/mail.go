@@ -13,6 +13,7 @@ import (
 	"net"
 	"net/mail"
 	"net/smtp"
+	"net/textproto"
 	"net/url"
 	"strings"
 	"time"
@@ -129,6 +130,9 @@ func (m *mailer) submit(conn net.Conn, to string, letter []byte) error {
 		return err
 	}
 	if err := w.Close(); err != nil {
+		if answer, ok := errors.AsType[*textproto.Error](err); ok && answer.Code/100 == 5 {
+			return fmt.Errorf("%w: %w", ErrRejected, err)
+		}
 		return err
 	}
 	_ = c.Quit() // the mail is accepted, and must not be sent again

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"mime/quotedprintable"
@@ -132,6 +133,7 @@ func TestRefusalsAreErrorsWithoutSecrets(t *testing.T) {
 		err := sender(t, h.address()).Send(t.Context(), Target{DingTalk, h.URL + "/hush?token=hush", "hush"}, example())
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "hush")
+		require.Equal(t, strings.HasPrefix(want, "error"), errors.Is(err, ErrRejected), want)
 	}
 }
 
@@ -196,7 +198,10 @@ func serveMail(conn net.Conn, config *tls.Config) (commands []string, letter str
 		case "DATA":
 			c.PrintfLine("354 go on")
 			data, _ := c.ReadDotBytes()
-			letter = string(data)
+			if letter = string(data); strings.Contains(letter, "spam") {
+				c.PrintfLine("554 no")
+				continue
+			}
 			fallthrough
 		default:
 			c.PrintfLine("250 ok")
@@ -232,6 +237,10 @@ func TestMail(t *testing.T) {
 	body, err := io.ReadAll(quotedprintable.NewReader(letter.Body))
 	require.NoError(t, err)
 	require.Contains(t, string(body), "滞后 "+markup)
+
+	m.Meaning = "spam"
+	serveMail(begin(), certified.TLS)
+	require.ErrorIs(t, <-sent, ErrRejected)
 
 	defer begin().Close()
 	cancel()

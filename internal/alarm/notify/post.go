@@ -127,7 +127,13 @@ func (s *Sender) post(ctx context.Context, t Target, m *Message) error {
 	}
 	defer response.Body.Close()
 	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("%s answered %d %s", r.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
+		err := fmt.Errorf("%s answered %d %s", r.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
+		switch response.StatusCode {
+		case http.StatusBadRequest, http.StatusForbidden, http.StatusNotAcceptable, http.StatusConflict, // 403 is what a content filter says
+			http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+			return fmt.Errorf("%w: %w", ErrRejected, err)
+		}
+		return err
 	}
 	if t.Channel != DingTalk && t.Channel != Feishu && t.Channel != WeCom {
 		return nil
@@ -140,7 +146,7 @@ func (s *Sender) post(ctx context.Context, t Target, m *Message) error {
 		return fmt.Errorf("%s did not answer as %s does", r.URL.Host, t.Channel)
 	}
 	if code := cmp.Or(verdict.ErrCode, verdict.Code); code != 0 {
-		return fmt.Errorf("%s answered error %d: %s", r.URL.Host, code, Line(cmp.Or(verdict.ErrMsg, verdict.Msg), 200))
+		return fmt.Errorf("%w: %s answered error %d: %s", ErrRejected, r.URL.Host, code, Line(cmp.Or(verdict.ErrMsg, verdict.Msg), 200))
 	}
 	return nil
 }

@@ -35,6 +35,9 @@ const (
 	maxSecret  = 1024
 )
 
+// ErrRejected is in the error of a receiver that works, and may take other messages than this one.
+var ErrRejected = errors.New("message rejected")
+
 // Options are the operator's settings.
 type Options struct {
 	Allow        []string // hosts and networks that HTTP may reach
