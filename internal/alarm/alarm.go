@@ -69,7 +69,8 @@ type tracked struct {
 	Told     []string  `json:"told,omitempty"`  // receivers that know that it fires; never changed in place
 	ToldAt   time.Time `json:"told_at,omitzero"`
 
-	misses int // samples since the condition last held
+	misses int       // samples since the condition last held
+	held   time.Time // when that was
 }
 
 func (a *Alarm) notice(link string) notify.Alarm {

@@ -143,7 +143,9 @@ func TestLifeOfAnAlarm(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
 		bad, good, id, fires := lagging("G"), lagging(), key{Lag, "G"}.id(), []string{"all firing G"}
 		require.Empty(t, w.after(0, bad))
-		require.Empty(t, w.after(4*time.Minute, good))
+		for range calmSamples {
+			require.Empty(t, w.after(time.Minute, good))
+		}
 		require.Empty(t, w.after(4*time.Minute, bad), "the wait begins anew")
 		a, err := w.Get(operator, id)
 		require.NoError(t, err)
@@ -171,6 +173,36 @@ func TestLifeOfAnAlarm(t *testing.T) {
 		w.after(keepResolved+1, good)
 		require.Empty(t, w.alarms)
 	})
+}
+
+func TestIntermittentTroubleFires(t *testing.T) {
+	of := func(r sample.Replica) *sample.Sample {
+		r.Node, r.Shard, r.Leads = "n", "a", true
+		return &sample.Sample{Replicas: []sample.Replica{r}}
+	}
+	idle, fast, slow := of(sample.Replica{}), of(sample.Replica{Sync: time.Millisecond}), of(sample.Replica{Sync: time.Second})
+	for name, c := range map[string]struct {
+		round []*sample.Sample
+		want  []string
+	}{
+		"a refusal in 20 s":            {[]*sample.Sample{of(sample.Replica{RefusedRate: 0.1}), idle}, []string{"all firing a"}},
+		"a sync a minute, always slow": {[]*sample.Sample{slow, idle, idle, idle, idle, idle}, []string{"all firing n"}},
+		"mostly fast syncs":            {[]*sample.Sample{slow, fast, fast, fast}, nil},
+	} {
+		judging(t, func(t *testing.T, w *watch) {
+			var told []string
+			for _, s := range slices.Repeat(c.round, 10) {
+				told = append(told, w.after(10*time.Second, s)...)
+			}
+			require.Equal(t, c.want, told, name)
+			for range calmSamples {
+				w.after(sample.Recent, idle)
+			}
+			for _, a := range w.alarms {
+				require.Equal(t, Resolved, a.State, name)
+			}
+		})
+	}
 }
 
 func TestDeadLettersFromBeforeAnOutageFireOnce(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	calmSamples  = 3 // without its condition resolve an alarm, so that one near its threshold does not flap
+	calmSamples  = 3 // without its condition end an alarm, pending or firing, so that intermittent trouble fires and does not flap
 	remindAfter  = 4 * time.Hour
 	keepResolved = 24 * time.Hour
 	crowded      = 20_000 // alarms, above which resolved ones are forgotten at once
@@ -103,7 +103,7 @@ func (w *watch) judge(s *sample.Sample) {
 	defer w.mu.Unlock()
 	w.logged = 0
 	for _, a := range w.alarms {
-		if !hidden(s, &a.Alarm) {
+		if !hidden(s, &a.Alarm) && !awaitsSync(s, a, now) {
 			a.misses++
 		}
 	}
@@ -116,7 +116,7 @@ func (w *watch) judge(s *sample.Sample) {
 	}
 	for k, a := range w.alarms {
 		switch {
-		case a.State == Pending && a.misses > 0, a.State == Resolved && (now.Sub(a.ResolvedAt) > keepResolved || len(w.alarms) > crowded && a.Event == 0):
+		case a.State == Pending && a.misses >= calmSamples, a.State == Resolved && (now.Sub(a.ResolvedAt) > keepResolved || len(w.alarms) > crowded && a.Event == 0):
 			if delete(w.alarms, k); a.Revision != 0 {
 				w.change()
 			}
@@ -144,6 +144,12 @@ func hidden(s *sample.Sample, a *Alarm) bool {
 	return false
 }
 
+// awaitsSync says that a node whose syncs were slow a short while ago has made none, which says nothing about its disk.
+func awaitsSync(s *sample.Sample, a *tracked, now time.Time) bool {
+	return a.Kind == SlowSync && now.Sub(a.held) < sample.Recent &&
+		!slices.ContainsFunc(s.Replicas, func(r sample.Replica) bool { return r.Node == a.Subject && r.Sync > 0 })
+}
+
 // The following methods require w.mu.
 
 func (w *watch) raise(k key, f *finding, now time.Time) {
@@ -159,7 +165,7 @@ func (w *watch) raise(k key, f *finding, now time.Time) {
 		a.Alarm = Alarm{ID: k.id(), Kind: k.kind, SubjectKind: k.kind.info().SubjectKind, Subject: k.subject, State: Pending, Since: now}
 	}
 	a.Value, a.Summary, a.Topic, a.Owner, a.misses = f.value, f.summary, f.topic, f.owner, 0
-	a.Threshold, a.Severity = f.rule.Threshold, f.rule.Severity
+	a.Threshold, a.Severity, a.held = f.rule.Threshold, f.rule.Severity, now
 	if a.State == Pending && now.Sub(a.Since) >= time.Duration(f.rule.ForSeconds)*time.Second {
 		a.State, a.FiredAt, a.ToldAt, a.Revision = Firing, now, now, w.change()
 		w.log().Warn("an alarm fires", "event", "alarm-firing", "alarm", a.ID, "summary", a.Summary, "do", k.kind.info().Next)
