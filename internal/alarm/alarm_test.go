@@ -205,6 +205,19 @@ func TestIntermittentTroubleFires(t *testing.T) {
 	}
 }
 
+func TestAnAlarmWithoutATopicGoesToTheOnlyOwnerOfTheGroupsTopics(t *testing.T) {
+	w := newService(t, vfs.NewMem()).newWatch()
+	w.opts.Owner = func(kind, name string) string {
+		return map[string]string{"topic a": "ann", "topic b": "bob"}[kind+" "+name]
+	}
+	for want, topics := range map[string][]sample.Subscription{
+		"bob": {{Topic: "%RETRY%G"}, {Topic: "a", Dropped: true}, {Topic: "b"}, {Topic: "c"}}, "": {{Topic: "a"}, {Topic: "b"}},
+	} {
+		found := w.find(&sample.Sample{Groups: []sample.Group{{Name: "G", RetryRate: 2, Conflicts: []string{"members differ"}, Topics: topics}}})
+		require.Equal(t, []string{want, want}, []string{found[key{RetryRate, "G"}].owner, found[key{UnequalSubscriptions, "G"}].owner})
+	}
+}
+
 func TestDeadLettersFromBeforeAnOutageFireOnce(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
 		s := &sample.Sample{Groups: []sample.Group{{Name: "G", LastDead: &sample.DeadLetter{Stored: 1, Burst: 1, Age: time.Hour}}}}

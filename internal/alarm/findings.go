@@ -89,12 +89,29 @@ func worst(g *sample.Group, of func(*sample.Subscription) int64) (topic string) 
 	return topic
 }
 
+// topicOwner is the owner of a topic or, without a name, of the group's topics if they have only one.
+func (fs *findings) topicOwner(g *sample.Group, topic string) (owner string) {
+	if topic != "" {
+		return fs.owner("topic", topic)
+	}
+	for i := range g.Topics {
+		switch o := fs.owner("topic", g.Topics[i].Topic); {
+		case o == "" || g.Topics[i].Dropped:
+		case owner != "" && o != owner:
+			return ""
+		default:
+			owner = o
+		}
+	}
+	return owner
+}
+
 func (fs *findings) group(g *sample.Group) {
 	check := func(kind Kind, topic string, value float64) *finding {
 		f := fs.check(kind, g.Name, value)
 		if f != nil {
 			if f.topic, f.owner = notify.Line(topic, message.MaxLongTopic), fs.owner("group", g.Name); f.owner == "" {
-				f.owner = fs.owner("topic", topic)
+				f.owner = fs.topicOwner(g, topic)
 			}
 		}
 		return f
