@@ -16,7 +16,8 @@ type receiverName struct {
 	Name string `path:"name"`
 }
 
-type alarmQuery struct {
+// AlarmQuery chooses alarms.
+type AlarmQuery struct {
 	manage.Paging
 	State   string `query:"state" enum:"pending,firing,resolved"`
 	Kind    string `query:"kind"`
@@ -37,10 +38,19 @@ func (a *API) alarmRoutes(r routes) {
 	if s == nil {
 		return
 	}
-	route(r, "GET /alarms", "list-alarms", "List alarms, firing ones first", func(_ context.Context, c *broker.Caller, q *alarmQuery) (p manage.Page[alarm.Alarm], err error) {
+	list := func(_ context.Context, c *broker.Caller, q *AlarmQuery) (p manage.Page[alarm.Alarm], err error) {
 		p.Items, p.Next, p.Total, err = s.List(c, alarm.Filter{State: q.State, Kind: q.Kind, Subject: q.Subject, Owner: q.Owner, After: q.Cursor, Limit: q.Limit})
 		return p, err
-	})
+	}
+	route(r, "GET /alarms", "list-alarms", "List alarms, firing ones first", list)
+	streamRoute(r, "GET /alarms/events", "watch-alarms", "Watch a page of the list of alarms", func(ctx context.Context, to *stream, in *struct {
+		AlarmQuery
+		Lasting
+	}) error {
+		return watch(ctx, to, in.Lasting, "alarms", func(ctx context.Context) (manage.Page[alarm.Alarm], error) {
+			return list(ctx, to.caller, &in.AlarmQuery)
+		})
+	}, eventsType)
 	route(r, "GET /alarms/{id}", "get-alarm", "Show an alarm", func(_ context.Context, c *broker.Caller, in *alarmID) (alarm.Alarm, error) {
 		return s.Get(c, in.ID)
 	})
