@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -24,15 +26,16 @@ import (
 type sampled struct {
 	*Broker
 	t   *testing.T
+	fs  vfs.FS
 	now atomic.Int64
 }
 
 func newSampled(t *testing.T) *sampled {
-	s := &sampled{t: t}
+	s := &sampled{t: t, fs: vfs.NewMem()}
 	s.now.Store(time.Now().UnixMilli())
 	var err error
 	s.Broker, _, err = Open(Options{
-		Shard: shard.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1 << 20, RingBytes: 1 << 20, Now: s.now.Load}, Config: Defaults(),
+		Shard: shard.Options{FS: s.fs, Dir: "a", SegmentBytes: 1 << 20, RingBytes: 1 << 20, Now: s.now.Load}, Config: Defaults(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
@@ -154,6 +157,35 @@ func TestSampleTellsOfJumps(t *testing.T) {
 	require.Equal(t, &sample.Jump{Topic: "T", Messages: 2054, Cause: metrics.JumpBack}, s.group().Jump)
 	s.pull(c, 9100)
 	require.Equal(t, &sample.Jump{Topic: "T", Messages: 7000, Cause: metrics.JumpBeyond}, s.group().Jump)
+}
+
+func TestSampleTellsOfLateTimers(t *testing.T) {
+	s := newSampled(t)
+	s.mustSend(t, &sending.Request{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1, Properties: message.AppendProperty(nil, "TIMER_DELAY_SEC", "60")})
+	require.NoError(t, s.delays.Tend(t.Context()))
+	require.Zero(t, s.Sampler.Health().TimerOverdue)
+	s.wait(90 * time.Second)
+	r := s.Sampler.Health()
+	require.Equal(t, []any{int64(1), 30 * time.Second}, []any{r.Timers, r.TimerOverdue})
+	require.NoError(t, s.delays.Tend(t.Context()))
+	require.Zero(t, s.Sampler.Health().TimerOverdue)
+}
+
+func TestSampleTellsOfDamage(t *testing.T) {
+	s := newSampled(t)
+	s.send("T", 3)
+	first := s.pull(s.join("T"), 0)[0].Position
+	for range 32 { // until memory has no copy from which the damage could be put back
+		s.mustSend(t, &sending.Request{Topic: []byte("T"), Body: make([]byte, 64<<10), MaxReconsume: -1})
+	}
+	require.Zero(t, s.Sampler.Health().DamagedBytes)
+	f, err := s.fs.OpenReadWrite(slices.Min(files(t, s.fs, "a/log")), vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	_, err = f.WriteAt([]byte("more than can be put back"), int64(first)+20)
+	require.NoError(t, errors.Join(err, f.Close()))
+	_, err = s.Shard().CheckNow(t.Context())
+	require.NoError(t, err)
+	require.Positive(t, s.Sampler.Health().DamagedBytes)
 }
 
 func TestSampleTellsOfTheReplica(t *testing.T) {
