@@ -77,19 +77,13 @@ func (s *Service) exists(kind Kind, name string) (ok bool) {
 	return ok
 }
 
-// names lists what exists of a kind, in order.
+// names lists what exists of a kind, in no order.
 func (s *Service) names(kind Kind) (names []string) {
 	switch kind {
 	case Topic:
-		topics, _, _ := s.b.Registry.Topics()
-		for i := range topics {
-			names = append(names, topics[i].Name)
-		}
+		names = s.b.Admin(onBehalfOf("")).TopicNames()
 	case Group:
-		groups, _, _ := s.b.Registry.Groups()
-		for i := range groups {
-			names = append(names, groups[i].Name)
-		}
+		names = s.b.Admin(onBehalfOf("")).GroupNames()
 	case Producer:
 		for permit := range kind.permits().Ascend(s.records, "") {
 			if permit.Value {
@@ -100,14 +94,14 @@ func (s *Service) names(kind Kind) (names []string) {
 	return names
 }
 
-// unowned yields the names of a kind that no application claims, behind a key.
+// unowned yields the names of a kind that no application claims, in order, behind a key.
 func (s *Service) unowned(kind Kind, after string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for _, name := range s.names(kind) {
-			if key := kind.key(name); key > after && !s.reserved(kind, name) {
-				if a, _ := applications.Get(s.records, key); !a.Value.live() && !yield(name) {
-					return
-				}
+		names := slices.DeleteFunc(s.names(kind), func(name string) bool { return kind.key(name) <= after || s.reserved(kind, name) })
+		slices.Sort(names)
+		for _, name := range names {
+			if a, _ := applications.Get(s.records, kind.key(name)); !a.Value.live() && !yield(name) {
+				return
 			}
 		}
 	}
