@@ -146,7 +146,7 @@ func TestAlarmsThatNobodyGetsAreNotStored(t *testing.T) {
 	require.Empty(t, changes)
 }
 
-// BenchmarkAlarms samples and judges 10,000 topics and 5,000 groups that lag in each of four queues, with 10,000 alarms firing.
+// BenchmarkAlarms samples and judges 10,000 topics and 5,000 groups that lag in each of four queues, with 10,000 alarms firing and in the outbox.
 func BenchmarkAlarms(b *testing.B) {
 	w := newService(b, vfs.NewMem()).load()
 	br, ctx := w.opts.Broker, b.Context()
@@ -162,6 +162,7 @@ func BenchmarkAlarms(b *testing.B) {
 	}
 	require.NoError(b, w.SetRule(ctx, operator, Rule{Kind: NoConsumer}))
 	require.NoError(b, w.SetRule(ctx, operator, Rule{Kind: Lag}))
+	require.NoError(b, w.SetReceiver(ctx, operator, Receiver{Name: "all", Channel: notify.Webhook, Address: "http://hook.test"})) // nothing delivers
 	b.ReportAllocs()
 	for b.Loop() {
 		r := *br.Sampler.Count(ctx)
@@ -169,5 +170,6 @@ func BenchmarkAlarms(b *testing.B) {
 		w.judge(sample.Merge(r.At, []string{r.Shard}, []sample.Node{{Readings: []*sample.Reading{&r}}}, &sample.Sample{}))
 	}
 	require.GreaterOrEqual(b, len(w.alarms), 10_000)
+	require.GreaterOrEqual(b, w.backlogs()[0].Waiting, 10_000)
 	b.ReportMetric(100*b.Elapsed().Seconds()/float64(b.N)/10, "%core") // a sample every ten seconds
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/apiclient"
 	"github.com/metaqio/metaq/internal/server"
 )
 
@@ -47,7 +48,23 @@ func request(method, target, body string) error {
 	return err
 }
 
-// BenchmarkAnswers has 10,000 topics, and 5,000 groups that lag in each of their eight queues.
+// govern has 5,000 topics and all groups adopted, and waits for an alarm about each group.
+func govern(b *testing.B, api string) {
+	require.NoError(b, request("PUT", api+"/environment", `{"mode":"open","rules":[]}`))
+	require.NoError(b, request("POST", api+"/alarm-rules", `{"kind":"lag","threshold":0,"for_seconds":0}`))
+	for i := range 5000 {
+		for _, kind := range []string{"topic", "group"} {
+			require.NoError(b, request("POST", api+"/applications/adopt", fmt.Sprintf(`{"kind":%q,"name":"%[1]s-%d","owner":"ann","purpose":"p","rate":1}`, kind, i)))
+		}
+	}
+	client := apiclient.Client{Address: strings.TrimSuffix(api, "/api/v1")}
+	require.Eventually(b, func() bool {
+		var page struct{ Total int }
+		return client.Do(b.Context(), "GET", "/alarms?kind=lag", nil, &page) == nil && page.Total == 5000
+	}, time.Minute, 100*time.Millisecond)
+}
+
+// BenchmarkAnswers has 10,000 topics, 5,000 groups that lag in each of their eight queues, 10,000 applications and 5,000 alarms.
 func BenchmarkAnswers(b *testing.B) {
 	api := serve(b, "async")
 	messages := `{"messages":[{"queue":0},{"queue":1},{"queue":2},{"queue":3},{"queue":4},{"queue":5},{"queue":6},{"queue":7}]}`
@@ -58,9 +75,11 @@ func BenchmarkAnswers(b *testing.B) {
 			require.NoError(b, request("POST", fmt.Sprintf("%s/topics/topic-%d/receive?group=group-%[2]d&invisible=9h", api, i), ""))
 		}
 	}
+	govern(b, api)
 	for _, target := range []string{
 		"/topics", "/topics?search=77", "/topics?system=true&cursor=topic-5", "/topics/topic-77", "/topics/topic-77/messages", "/topics/topic-77/messages?key=k",
 		"/groups", "/groups/group-77", "/dead-letters", "/clients", "/timers", "/shards", "/settings",
+		"/alarms", "/applications", "/applications?state=pending", "/applications/unowned", "/audit", "/audit?kind=user",
 	} {
 		b.Run(target[1:], func(b *testing.B) {
 			var times []time.Duration
