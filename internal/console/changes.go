@@ -38,7 +38,7 @@ func (v *view) changes() (*ui.Page, error) {
 			text(e.Name).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)))
 	}
 	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
-	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing), panel(form, v.continued(t, list.Next, 0))), nil
+	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil
 }
 
 // recentChanges are the newest changes of one thing, or of everything.
@@ -47,7 +47,7 @@ func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
 	if err != nil {
 		return v.card(title, v.trouble(err))
 	}
-	if len(list.Items) == 0 {
+	if len(list.Items)+len(list.Missing) == 0 {
 		return v.card(title, v.empty("No change is on record.", ""))
 	}
 	var steps ui.Steps
@@ -60,7 +60,7 @@ func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
 		}
 		steps = append(steps, step)
 	}
-	return v.card(title, steps).With(v.link("All changes", with(at("changes"), "kind", kind, "name", name)))
+	return v.card(title, v.missing(list.Missing), steps).With(v.link("All changes", with(at("changes"), "kind", kind, "name", name)))
 }
 
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.

@@ -21,7 +21,7 @@ func (v *view) clients() (*ui.Page, error) {
 	t.Empty = v.empty("No client is connected. Producers and consumers appear with their first heartbeat.", "go run ./examples/hello", "q", "kind", "group")
 	v.addClients(t, list.Items)
 	form := v.filters(v.field("Client ID or address", "q", ""), v.field("Group", "group", ""), v.anyOf("Kind", "kind", clientKinds, "producer", "consumer"))
-	return v.livePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing), panel(form, v.continued(t, list.Next, list.Total))), nil
+	return v.livePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, list.Total))), nil
 }
 
 func (v *view) clientTable() *ui.Table {
@@ -55,7 +55,7 @@ func (v *view) consumer() (*ui.Page, error) {
 		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: g.Name, URL: at("groups", g.Name)},
 		Tabs: []ui.Link{v.variant("State", "threads", ""), v.variant("Threads", "threads", "true")},
 	}
-	p.Add(v.hanging(&g, id))
+	p.Add(v.missing(g.Missing), v.hanging(&g, id))
 	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
 	switch {
 	case err != nil:

@@ -31,7 +31,7 @@ func (v *view) deadLetterGroups() (*ui.Page, error) {
 			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), amount))
 	}
 	return v.livePage("Dead letters", "Messages that a group could not consume.").
-		Add(v.missing(list.Missing), panel(v.filters(v.field("Group", "q", "")), v.continued(t, list.Next, list.Total))), nil
+		Add(v.missing(list.Missing, t), panel(v.filters(v.field("Group", "q", "")), v.continued(t, list.Next, list.Total))), nil
 }
 
 func (v *view) deadLetterFilter() manage.DeadLetterFilter {
@@ -55,25 +55,26 @@ func (v *view) deadLetters() (*ui.Page, error) {
 		return with(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "format", format)
 	}
 	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.link("Dead letters", at("dead-letters")), Actions: []ui.Link{v.link("Open group", at("groups", group))}}
-	if counts.Total == 0 {
-		return p.Add(panel(v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", ""))), nil
+	t := v.table("Reason", "Topic", "Dead letters")
+	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "")
+	if p.Add(v.missing(counts.Missing, t)); counts.Total == 0 {
+		return p.Add(panel(t)), nil
 	}
 	p.Actions = append(p.Actions, v.link("Export CSV", filtered("export", "csv")),
 		v.link("Export JSON", filtered("export", "jsonl")), v.button(broker.Operator, ui.Accent, "Send again", filtered("resend", "")))
-	t := v.table("Reason", "Topic", "Dead letters")
 	for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
 		t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), topicLink(r.Topic), number(r.Count))
 	}
 	if counts.Examined < counts.Total {
 		t.Summary += " " + v.T("Counted in %s of %s dead letters.", count(counts.Examined), count(counts.Total))
 	}
-	return p.Add(v.resends(p, group), v.card("By reason", t), v.card("Messages", v.deadLetterForm(), v.deadLetterList(group))), nil
+	return p.Add(v.resends(p, group), v.card("By reason", t), v.deadLetterList(group)), nil
 }
 
 func (v *view) deadLetterList(group string) ui.Block {
 	list, err := v.Manage.DeadLetters(v.ctx, v.caller, group, manage.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
 	if err != nil {
-		return v.trouble(err)
+		return v.card("Messages", v.deadLetterForm(), v.trouble(err))
 	}
 	t := v.table("Stored at", "Topic", "Reason", "Keys", "Body")
 	t.Empty = v.empty("Nothing matches. Try a wider filter.", "")
@@ -81,7 +82,7 @@ func (v *view) deadLetterList(group string) ui.Block {
 		d := &list.Items[i]
 		t.Add(v.messageLink(&d.Message), text(d.OriginTopic), text(v.named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)), keysOf(&d.Message), preview(&d.Message))
 	}
-	return v.continued(t, list.Next, 0)
+	return v.card("Messages", v.deadLetterForm(), v.missing(list.Missing, t), v.continued(t, list.Next, 0))
 }
 
 // resends shows the progress of a group's latest resends, and has the page follow those that run.
@@ -119,13 +120,13 @@ func (v *view) resendDeadLetters() (*action, error) {
 			scope = append(scope, ui.Fact{Label: v.T("Only with: %s", f.Label), Value: mono(f.Value)})
 		}
 	}
-	if err == nil && counts.Examined == counts.Total { // else counting could take longer than a page may
+	if err == nil && len(counts.Missing) == 0 && counts.Examined == counts.Total { // else counting fails, or could take longer than a page may
 		var dry manage.Resend
 		dry, err = v.Manage.StartResend(v.ctx, v.caller, group, manage.ResendRequest{DeadLetterFilter: request.DeadLetterFilter, DryRun: true})
 		scope = append(scope, v.fact("To be sent", number(dry.Sent)))
 	}
 	return &action{
-		title: v.T("Send again"), subject: group, back: at("dead-letters", group), preview: []ui.Block{panel(scope)},
+		title: v.T("Send again"), subject: group, back: at("dead-letters", group), preview: []ui.Block{v.missing(counts.Missing), panel(scope)},
 		effect: v.T("Gives these dead letters to the group again, with all their retries. No other group gets them. They stay in the list, so a second run sends them twice."),
 		undo:   v.T("You can stop while it runs. What is sent cannot be taken back."),
 		fields: []ui.Field{v.numberField("Messages per second", "rate", 100)},

@@ -20,7 +20,7 @@ func (v *view) delayed() (*ui.Page, error) {
 		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.when(m.Due), v.when(m.Stored),
 			buttons(v.button(broker.Operator, ui.Bad, "Recall", at("delayed", m.Shard, digits(m.Position), "recall"))))
 	}
-	return v.livePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing),
+	return v.livePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing, t),
 		ui.Tiles{v.tile("Delayed messages", history.Timers, "", float64(v.sample.Totals.Timers), amount)},
 		panel(v.filters(v.field("Topic", "topic", "")), v.continued(t, list.Next, 0))), nil
 }

@@ -159,7 +159,7 @@ func (v *view) editGroup() (*action, error) {
 func (v *view) deleteGroup() (*action, error) {
 	g, err := v.Manage.Group(v.ctx, v.caller, v.name())
 	return v.confirmByName(&action{
-		title: v.T("Delete group"), subject: g.Name, back: at("groups", g.Name), then: at("groups"),
+		title: v.T("Delete group"), subject: g.Name, back: at("groups", g.Name), then: at("groups"), preview: []ui.Block{v.missing(g.Missing)},
 		effect: v.T("Deletes the group and its offsets. Messages and dead letters stay. Connected members: %s.", count(g.Members)),
 		undo:   v.T("Create the group again, and reset its offsets to the time at which it had stopped."),
 		do:     func() error { return v.Manage.DeleteGroup(v.ctx, v.caller, g.Name, manage.GroupDeletion{}) },

@@ -88,7 +88,7 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 	} else if q.Tag+q.SQL != "" && q.ID+q.Key == "" {
 		t.Summary = v.T("Without a starting position, only recent messages are searched.")
 	}
-	return []ui.Block{v.missing(found.Missing), panel(t)}
+	return []ui.Block{v.missing(found.Missing, t), panel(t)}
 }
 
 func (v *view) messageLink(m *manage.Message) ui.Cell { return v.when(m.Stored).To(messageAt(m.Ref)) }

@@ -26,7 +26,7 @@ func (v *view) resetOffsets() (*action, error) {
 		title: v.T("Reset offsets"), subject: g.Name, back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
-		preview: []ui.Block{panel(choose, ui.Note(v.placeHint()))},
+		preview: []ui.Block{v.missing(g.Missing), panel(choose, ui.Note(v.placeHint()))},
 	}
 	if reset := v.chosenReset(v.place("to")); reset.To != "" && v.badInput == nil {
 		_, v.badInput = v.tryReset(a, reset)

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/console/ui"
 )
 
@@ -16,8 +17,12 @@ func (v *view) search() (*ui.Page, error) {
 	if len(topics)+len(groups) > 0 {
 		return p.Add(ui.Columns{v.card("Topics", v.matches("topics", topics)), v.card("Groups", v.matches("groups", groups))}), nil
 	}
-	if m, err := v.Manage.FindMessage(v.ctx, v.caller, q, ""); err == nil {
+	m, err := v.Manage.FindMessage(v.ctx, v.caller, q, "")
+	if err == nil {
 		return v.redirect(messageAt(m.Ref))
+	}
+	if refusal.Of(err).Reason != refusal.NoMessage { // a shard that did not answer may have it
+		return p.Add(v.fail(err)), nil
 	}
 	byID := v.filters(v.field("Topic", "topic", "").Needed(), v.field("Message ID", "id", q))
 	byID.URL = at("messages")

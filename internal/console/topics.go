@@ -193,7 +193,7 @@ func (v *view) editTopic() (*action, error) {
 func (v *view) deleteTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	return v.confirmByName(&action{
-		title: v.T("Delete topic"), subject: t.Name, back: at("topics", t.Name), then: at("topics"),
+		title: v.T("Delete topic"), subject: t.Name, back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
 		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", count(t.Messages), count(len(t.Groups))),
 		undo:   v.T("This cannot be undone. To only stop producers, edit the topic and make it not writable."),
 		do:     func() error { return v.Manage.DeleteTopic(v.ctx, v.caller, t.Name) },

@@ -19,7 +19,7 @@ func (v *view) transactions() (*ui.Page, error) {
 		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), text(m.Group).Noting(v.T("%s connected", count(m.Online))), v.when(m.Stored), number(m.Checks),
 			buttons(v.button(broker.Operator, "", "Commit", address+"/commit"), v.button(broker.Operator, ui.Bad, "Roll back", address+"/rollback")))
 	}
-	return v.livePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing),
+	return v.livePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),
 		ui.Tiles{v.tile("Open transactions", history.Transactions, "", float64(v.sample.Totals.Transactions), amount)},
 		panel(v.filters(v.field("Producer group", "group", "")), v.continued(t, list.Next, 0))), nil
 }

@@ -57,10 +57,13 @@ func (v *view) advice(status int) (title, next string) {
 	return v.T("Refused"), v.T("Correct the input and try again.")
 }
 
-// missing warns of shards that did not answer, if there are any.
-func (v *view) missing(shards []string) ui.Block {
+// missing warns of shards that did not answer, if there are any. Their tables then no longer claim that there is nothing.
+func (v *view) missing(shards []string, tables ...*ui.Table) ui.Block {
 	if len(shards) == 0 {
 		return nil
+	}
+	for _, t := range tables {
+		t.Empty = v.empty("The shards that answered have nothing to show.", "metaq cluster status")
 	}
 	return ui.Notice{
 		Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("These shards did not answer: %s", strings.Join(shards, ", ")),
