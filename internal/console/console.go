@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -44,18 +45,44 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// New returns the handler for /console/. It has to be mounted behind a check for cross-origin requests.
-func New(o Options) http.Handler {
-	mux := sync.OnceValue(o.routes) // not at the server's start
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("Content-Security-Policy", ui.Policy)
-		h.Set("X-Content-Type-Options", "nosniff")
-		h.Set("Referrer-Policy", "same-origin")
-		h.Set("Cross-Origin-Resource-Policy", "same-origin")
-		h.Set("Cache-Control", "no-store")
-		mux().ServeHTTP(w, r)
-	})
+// Console is the handler for /console/. It has to be mounted behind a check for cross-origin requests.
+type Console struct {
+	opts Options
+	mux  func() *http.ServeMux
+}
+
+// New makes a console.
+func New(o Options) *Console {
+	c := &Console{opts: o}
+	c.mux = sync.OnceValue(c.opts.routes) // not at the server's start
+	return c
+}
+
+func protect(h http.Header) {
+	h.Set("Content-Security-Policy", ui.Policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+// ServeHTTP serves a request at the leader of the first shard.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	protect(w.Header())
+	c.mux().ServeHTTP(w, r)
+}
+
+// ServeError answers a request that could not be passed on to that leader. It identifies nobody, and shows nothing but the error.
+func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) {
+	if strings.HasPrefix(r.URL.Path, root+"assets/") || r.URL.Path == at("preferences") { // the page needs them, and they need no leader
+		c.ServeHTTP(w, r)
+		return
+	}
+	protect(w.Header())
+	v := &view{Options: &c.opts, language: languageOf(r), w: w, r: r, caller: &broker.Caller{}}
+	p := v.page("The console cannot reach the leader")
+	p.Lead = v.T("The leader of the first shard serves all pages. A shard has a leader while most of its nodes run and reach each other.")
+	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status"), ui.Links{v.link("Try again", v.here())}))
 }
 
 // view is one request for a page.

@@ -14,6 +14,11 @@ import (
 // clientHeader has the address of the client for which a node asks.
 const clientHeader = "Metaq-Client"
 
+// errorPages is a console that can tell a reader why the leader does not answer.
+type errorPages interface {
+	ServeError(http.ResponseWriter, *http.Request, error)
+}
+
 // answeredByAnyNode says whether a path has to work while there is no leader, or the lead moves.
 func answeredByAnyNode(path string) bool {
 	return strings.HasPrefix(path, Prefix+"/cluster") || path == Prefix+descriptionPath
@@ -39,10 +44,15 @@ func (a *API) forward(w http.ResponseWriter, r *http.Request) bool {
 		proxy.ServeHTTP(longAnswer{w}, attempt)
 		return failed
 	})
-	if err != nil {
+	if err == nil {
+		return !here
+	}
+	if console, ok := a.opts.Console.(errorPages); ok && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
+		console.ServeError(w, r, err)
+	} else {
 		problem.Write(w, err)
 	}
-	return !here
+	return true
 }
 
 // ServeNode serves another node of the cluster, which has proved that it is one.
