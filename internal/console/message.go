@@ -49,7 +49,9 @@ func (v *view) message() (*ui.Page, error) {
 	viewers := ui.Links{v.variant("Automatic", "as", ""), v.variant("Text", "as", "text"), v.variant("JSON", "as", "json"), v.variant("Hex", "as", "hex")}
 	body, remark := v.body(m.Bytes(), v.param("as"))
 	p.Add(v.card("Body", viewers, body, remark).With(v.link("Download", address+"/body")))
-	return p.Add(v.journey(m.Ref), ui.Columns{v.card("Details", details), v.card("Properties", v.properties(m.Properties))}), nil
+	properties := v.card("Properties", v.properties(m.Properties), v.note("Long values are cut. The download has the whole message.")).
+		With(v.link("Download JSON", address+"/json"))
+	return p.Add(v.journey(m.Ref), ui.Columns{v.card("Details", details), properties}), nil
 }
 
 // body shows the start of a body in a viewer, or in the one that suits it. The remark may be nil.
@@ -87,6 +89,18 @@ func (v *view) downloadBody() (*ui.Page, error) {
 	m, err := v.chosenMessage()
 	if err == nil {
 		_, _ = v.download("message-" + digits(m.Position) + ".bin").Write(m.Bytes()) // the browser notices
+	}
+	return nil, err
+}
+
+// downloadMessage gives the whole message, as the HTTP API describes it.
+func (v *view) downloadMessage() (*ui.Page, error) {
+	m, err := v.chosenMessage()
+	if err == nil {
+		file := json.NewEncoder(v.download("message-" + digits(m.Position) + ".json"))
+		file.SetIndent("", "  ")
+		file.SetEscapeHTML(false) // stack traces have <init>, and the file is an attachment
+		_ = file.Encode(m)        // the browser notices
 	}
 	return nil, err
 }

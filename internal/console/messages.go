@@ -31,10 +31,12 @@ func (v *view) messagesPage() *ui.Page {
 
 func (v *view) messages() (*ui.Page, error) {
 	form := v.filters(v.field("Topic", "topic", ""), v.field("Message ID", "id", ""), v.field("Key", "key", ""), v.field("Tag", "tag", ""),
-		v.field("From position", "from", ""), v.field("Until position", "until", ""), v.field("Shard", "shard", ""), v.field("Queue", "queue", "").As("number"))
+		v.field("SQL92 filter", "sql", ""), v.field("From position", "from", ""), v.field("Until position", "until", ""),
+		v.field("Shard", "shard", ""), v.field("Queue", "queue", "").As("number"))
 	p := v.messagesPage().Add(panel(form, ui.Note(v.placeHint())))
 	q := manage.MessageQuery{
-		Paging: v.paging(), ID: v.param("id"), Key: v.param("key"), Tag: v.param("tag"), From: v.place("from"), Until: v.place("until"), Shard: v.param("shard"),
+		Paging: v.paging(), ID: v.param("id"), Key: v.param("key"), Tag: v.param("tag"), SQL: v.param("sql"),
+		From: v.place("from"), Until: v.place("until"), Shard: v.param("shard"),
 	}
 	if queue := v.optional("queue"); queue != nil {
 		q.Queue = []int32{*queue}
@@ -70,7 +72,7 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 		return []ui.Block{panel(v.empty("Name a topic to see its newest messages.", "metaq message tail --topic orders"))}
 	}
 	q.BodyLimit = previewBytes
-	found, err := v.Manage.Messages(v.ctx, v.caller, topic, q)
+	found, err := v.Manage.Search(v.ctx, v.caller, topic, q)
 	if err != nil {
 		return []ui.Block{v.fail(err)}
 	}
@@ -83,10 +85,12 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 	}
 	if q.From+q.Until+q.Cursor != "" && q.ID+q.Key == "" {
 		v.continued(t, found.Next, 0)
-	} else if slices.Reverse(t.Rows); len(t.Rows) == pageRows {
+	} else if slices.Reverse(t.Rows); found.GaveUp {
+		t.Empty = v.empty("None of the newest messages matches.", "")
+		t.Summary = v.T("Only the newest %s messages were searched. Older ones are left out, even if they match.", count(found.Examined))
+		t.Pages = []ui.Link{v.link("Search from the start", with(at("messages")+"?"+v.r.URL.RawQuery, "from", "earliest"))}
+	} else if len(t.Rows) == pageRows {
 		t.Summary = v.T("Only the newest %s are shown.", count(pageRows))
-	} else if q.Tag+q.SQL != "" && q.ID+q.Key == "" {
-		t.Summary = v.T("Without a starting position, only recent messages are searched.")
 	}
 	return []ui.Block{v.missing(found.Missing, t), panel(t)}
 }

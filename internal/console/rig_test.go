@@ -130,6 +130,26 @@ func (b *browser) consume(c *client.Client, group, topic, tag string, handle fun
 	require.NoError(b, k.Ready(b.Context()))
 }
 
+func (b *browser) producer() *client.Producer {
+	p, err := b.client().Producer()
+	require.NoError(b, err)
+	return p
+}
+
+// flood sends n small messages as fast as they are stored.
+func (b *browser) flood(p *client.Producer, topic string, n int) {
+	const window = 256
+	results := make(chan error, window)
+	for i := range n + window {
+		if i >= window {
+			require.NoError(b, <-results)
+		}
+		if i < n {
+			p.SendAsync(b.Context(), &client.Message{Topic: topic, Body: []byte("hay")}, func(_ client.Sent, err error) { results <- err })
+		}
+	}
+}
+
 // hang is a handler that returns when the test ends.
 func (b *browser) hang(*client.Delivery) error {
 	<-b.Context().Done()

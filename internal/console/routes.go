@@ -19,6 +19,7 @@ var pages = map[string]page{
 	"messages/tail":              (*view).tail,
 	messagePath:                  (*view).message,
 	messagePath + "/body":        (*view).downloadBody,
+	messagePath + "/json":        (*view).downloadMessage,
 	"dead-letters":               (*view).deadLetterGroups,
 	"dead-letters/{name}":        (*view).deadLetters,
 	"dead-letters/{name}/export": (*view).exportDeadLetters,

@@ -160,23 +160,39 @@ var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p 
 
 // Messages lists messages, the oldest first. Those with an id or key, and those without a place to begin at, are the newest ones, in a single page.
 func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Page[Message], error) {
+	found, err := m.Search(ctx, c, topic, q)
+	return found.Page, err
+}
+
+// Found is a page of messages, and how far back a search for the newest ones has come.
+type Found struct {
+	Page[Message]
+	Examined int  // messages, in all shards
+	GaveUp   bool // a shard stopped before it had a full page, and has older messages
+}
+
+// Search is [Service.Messages] for those who tell their readers what was left out.
+func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (found Found, _ error) {
 	s, err := m.newScan(c, topic, q)
 	op := scanOp
 	switch {
 	case err != nil:
-		return Page[Message]{}, err
+		return found, err
 	case q.ID+q.Key != "":
 		op = lookUpOp
 	case s.Begin.Kind != "":
-		return m.nextPage(ctx, c, s)
+		found.Page, err = m.nextPage(ctx, c, s)
+		return found, err
 	}
 	parts, missing, err := op.some(ctx, m, c, q.Shard, s)
 	all := []Message{}
 	for _, p := range parts {
 		all = append(all, p.Items...)
+		found.Examined, found.GaveUp = found.Examined+p.Total, found.GaveUp || p.More && len(p.Items) < q.limit()
 	}
 	slices.SortFunc(all, func(a, b Message) int { return cmp.Or(a.Stored.Compare(b.Stored), cmp.Compare(a.Position, b.Position)) })
-	return Page[Message]{Items: all[max(len(all)-q.limit(), 0):], Missing: missing}, err
+	found.Items, found.Missing = all[max(len(all)-q.limit(), 0):], missing
+	return found, err
 }
 
 // nextPage reads on in all shards, and moves the cursor of the scan.
