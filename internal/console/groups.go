@@ -82,15 +82,23 @@ func (v *view) group() (*ui.Page, error) {
 	p := &ui.Page{Title: g.Name, Parent: v.link("Groups", at("groups")), Refresh: refresh, Actions: []ui.Link{
 		v.button(broker.Operator, "", "Reset offsets", at("groups", g.Name, "reset")),
 	}}
-	members := v.clientTable()
-	members.Empty = v.empty("No consumer of this group is connected.", "")
-	v.addClients(members, paged(v, members, "members", cardRows, g.Clients))
 	config := append(ui.Facts{
 		v.fact("Owner", v.owner(approval.Group, g.Name)), v.fact("May consume", v.yesNo(g.Config.Consume)),
 		v.fact("May broadcast", v.yesNo(g.Config.Broadcast)), v.fact("Ordered", v.yesNo(g.Config.Orderly)), v.fact("Retry limit", number(g.Config.RetryMax)),
 	}, v.properties(g.Config.Attributes)...)
 	return p.Add(v.missing(g.Missing), v.obstacle(&g), v.groupTiles(&g), v.hanging(&g, ""),
-		v.card("Queues", v.groupQueues(&g)), v.card("Members", members), v.configuration("group", g.Name, config)), nil
+		v.card("Queues", v.groupQueues(&g)), v.card("Members", v.members(&g)), v.configuration("group", g.Name, config)), nil
+}
+
+func (v *view) members(g *manage.Group) *ui.Table {
+	t := v.clientTable()
+	t.Empty = v.empty("No consumer of this group is connected.", "")
+	v.addClients(t, paged(v, t, "members", cardRows, g.Clients))
+	if len(g.Clients) == manage.MaxLimit && g.Members > len(g.Clients) {
+		t.Summary += " " + v.leftOut(g.Members-len(g.Clients))
+		t.Pages = append(t.Pages, v.link("All members", with(at("clients"), "kind", "consumer", "group", g.Name)))
+	}
+	return t
 }
 
 func (v *view) groupTiles(g *manage.Group) ui.Tiles {

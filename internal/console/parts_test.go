@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/console/ui"
+	"github.com/metaqio/metaq/internal/manage"
 	"github.com/metaqio/metaq/internal/sample"
 )
 
@@ -86,4 +87,11 @@ func TestHealthIsNotGoodWithoutEvidence(t *testing.T) {
 		require.Contains(t, n.Title, want)
 		require.NotEqual(t, ui.Good, n.Tone)
 	}
+}
+
+func TestMembersThatAreLeftOutAreCounted(t *testing.T) {
+	g := &manage.Group{GroupSummary: manage.GroupSummary{Name: "billing", Members: 1200}, Clients: make([]manage.Client, manage.MaxLimit)}
+	table := viewOf(nil).members(g)
+	require.Equal(t, "1–16 of 1,000. 200 more not shown.", table.Summary)
+	require.Contains(t, table.Pages, ui.Link{Text: "All members", URL: "/console/clients?group=billing&kind=consumer"})
 }

@@ -141,7 +141,7 @@ type Group struct {
 	Config        GroupConfig `json:"config"`
 	Rate          float64     `json:"rate" doc:"Messages a second that it got in the last minute."`
 	Topics        []string    `json:"topics"`
-	Queues        []Progress  `json:"queues" doc:"Of more than 1,000, those with the most lag."`
+	Queues        []Progress  `json:"queues" doc:"Of more than 1,000, the 500 with the most lag, and 500 with the oldest messages, those in flight first."`
 	QueuesOmitted int         `json:"queues_omitted,omitempty"`
 	Clients       []Client    `json:"clients" doc:"The first 1,000 members."`
 	Broadcasters  []string    `json:"broadcasters,omitempty" doc:"The members whose progress the server keeps."`
@@ -152,6 +152,10 @@ type Group struct {
 func (g *Group) shorten() {
 	if len(g.Queues) > maxQueues {
 		slices.SortStableFunc(g.Queues, func(a, b Progress) int { return cmp.Compare(b.Lag, a.Lag) })
+		// A message that hangs in a quiet queue makes little lag.
+		slices.SortStableFunc(g.Queues[maxQueues/2:], func(a, b Progress) int {
+			return cmp.Or(cmp.Compare(min(b.InFlight, 1), min(a.InFlight, 1)), cmp.Compare(b.LagMillis, a.LagMillis))
+		})
 	}
 	g.Queues, g.Clients = cut(g.Queues, &g.QueuesOmitted), pageOfClients(g.Clients, Paging{Limit: MaxLimit}).Items
 }
