@@ -175,12 +175,21 @@ describe("the console", () => {
     await page.context().close();
   });
 
-  test("with scripts: live tail, a lost connection, the keyboard, copying", async () => {
+  test("with scripts: a deleted topic, live tail, a lost connection, the keyboard, copying", async () => {
     const page = await world.window({ permissions: ["clipboard-read", "clipboard-write"] });
+    await page.addInitScript("{ const wait = setTimeout; window.setTimeout = (f, ms) => wait(f, ms / 10); }"); // reloads come sooner
+    await world.post("topics-new", { name: "brief" });
+    await page.goto("topics/brief");
+    await world.post("topics/brief/delete", { confirm: "brief" });
+    await page.getByText("It may have been deleted").waitFor();
+
     await page.goto("messages/tail?topic=reminders&tag=urgent");
+    await page.getByLabel("SQL92 filter").fill("half typed");
+    await page.getByLabel("SQL92 filter").blur();
     for (const tag of ["ordinary", "urgent"]) await world.post("messages/send", { topic: "reminders", tag, body: `an ${tag} one` });
     await page.getByText("an urgent one").waitFor();
     await new Visitor(page).misses(/ordinary/);
+    assert.equal(await page.getByLabel("SQL92 filter").inputValue(), "half typed");
     await page.context().setOffline(true);
     await page.getByText("The server does not answer").waitFor();
     await page.context().setOffline(false);

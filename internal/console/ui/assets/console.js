@@ -6,7 +6,6 @@ const stale = document.getElementById("stale");
 const words = document.body.dataset;
 const focusable = "a, button, input, select, pre";
 let paused = false;
-let edited = false;
 
 function addCopyButtons() {
   for (const box of blocks.querySelectorAll(".code")) {
@@ -26,18 +25,22 @@ function addCopyButtons() {
 
 // Nothing is replaced under somebody who types, selects or clicks.
 function busy() {
-  return paused || edited || document.hidden || !getSelection().isCollapsed || blocks.querySelector(":active, form :focus");
+  return paused || document.hidden || !getSelection().isCollapsed || blocks.querySelector(":active, form :focus");
 }
 
 async function reload() {
   const response = await fetch(location.href, { signal: AbortSignal.timeout(30_000) });
-  if (response.redirected) return location.reload(); // the session has ended
+  // The session has ended, or what the page shows is forbidden or deleted: the server has a page that says so.
+  if (response.redirected || [403, 404].includes(response.status)) return location.reload();
   if (!response.ok) throw new Error(response.statusText);
   const fresh = new DOMParser().parseFromString(await response.text(), "text/html").getElementById("blocks");
   stale.hidden = true;
   if (busy()) return;
   const focus = [...blocks.querySelectorAll(focusable)].indexOf(document.activeElement);
   blocks.dataset.refresh = fresh.dataset.refresh;
+  for (const field of blocks.querySelectorAll("form :is(input, select)[id]")) { // keeps what was typed and not submitted
+    fresh.querySelector(`#${field.id}`)?.replaceWith(field);
+  }
   blocks.replaceChildren(...fresh.childNodes);
   addCopyButtons();
   blocks.querySelectorAll(focusable)[focus]?.focus({ preventScroll: true });
@@ -55,10 +58,6 @@ async function keepFresh() {
 pause?.addEventListener("click", () => {
   paused = pause.classList.toggle("paused");
   [pause.textContent, pause.dataset.other] = [pause.dataset.other, pause.textContent];
-});
-blocks.addEventListener("input", () => {
-  edited = true;
-  if (pause) pause.hidden = true;
 });
 document.addEventListener("keydown", (event) => {
   if (event.key !== "/" || event.target.matches("input, textarea, select")) return;
