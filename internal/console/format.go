@@ -46,6 +46,8 @@ func size(bytes float64) string {
 
 func throughput(bytesPerSecond float64) string { return size(bytesPerSecond) + "/s" }
 
+func milliseconds(seconds float64) string { return amount(1000*seconds) + " ms" }
+
 func percent(share float64) string { return amount(math.Round(100*share)) + "%" }
 
 // duration writes seconds in the largest unit of which there are at least two.

@@ -25,18 +25,22 @@ func (v *view) nodes() (*ui.Page, error) {
 			Facts: ui.Facts{v.fact("Next step", mono("metaq cluster status"))},
 		})
 	}
+	return p.Add(v.card("Replicas", v.replicas()), v.card("Settings", v.filters(v.field("Name", "q", "")), v.settings())), nil
+}
+
+func (v *view) replicas() *ui.Table {
 	t := v.table("Node", "Shard", "State", "Log size", "Behind", "Slow syncs", "Disk free", "Disk used")
 	t.Empty = v.empty("The first measurement is under way.", "")
-	for _, r := range paged(v, t, "page", pageRows, v.sample.Replicas) {
+	for _, r := range paged(v, t, "page", cardRows, v.sample.Replicas) {
 		subject, role := history.Replica(r.Node, r.Shard), v.T("Follower")
 		if r.Leads {
 			role = v.T("Leader")
 		}
 		t.Add(mono(r.Node), text(r.Shard).Noting(role), v.replicaState(&r), v.trend(history.ReplicaLogBytes, subject, float64(r.LogBytes), size),
-			figure(size(float64(r.Behind))), figure(amount(r.Sync.Seconds()*1000)+" ms"), v.trend(history.ReplicaDiskFree, subject, float64(r.DiskFree), size),
-			ui.Cell{Text: percent(r.DiskUse), Share: &r.DiskUse, Number: true})
+			v.trend(history.ReplicaBehind, subject, float64(r.Behind), size), v.trend(history.ReplicaSync, subject, r.Sync.Seconds(), milliseconds),
+			v.trend(history.ReplicaDiskFree, subject, float64(r.DiskFree), size), v.trend(history.ReplicaDiskUse, subject, r.DiskUse, percent))
 	}
-	return p.Add(v.card("Replicas", t), v.card("Settings", v.filters(v.field("Name", "q", "")), v.settings())), nil
+	return t
 }
 
 func (v *view) replicaState(r *sample.Replica) ui.Cell {

@@ -3,12 +3,16 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/console/ui"
+	"github.com/metaqio/metaq/internal/history"
 	"github.com/metaqio/metaq/internal/manage"
 	"github.com/metaqio/metaq/internal/sample"
 )
@@ -94,4 +98,22 @@ func TestMembersThatAreLeftOutAreCounted(t *testing.T) {
 	table := viewOf(nil).members(g)
 	require.Equal(t, "1–16 of 1,000. 200 more not shown.", table.Summary)
 	require.Contains(t, table.Pages, ui.Link{Text: "All members", URL: "/console/clients?group=billing&kind=consumer"})
+}
+
+func TestNumbersThatMoveHaveCharts(t *testing.T) {
+	v := viewOf(nil)
+	v.Options, v.caller = &Options{History: new(history.History)}, &broker.Caller{User: "support", Role: broker.Viewer}
+	for second := range int64(2) {
+		v.sample = &sample.Sample{
+			At:       time.Unix(1e9+second, 0),
+			Replicas: []sample.Replica{{Node: "n", Shard: "s", LogBytes: 1, Behind: 1, Sync: time.Millisecond, DiskFree: 1, DiskUse: 0.5}},
+			Groups:   []sample.Group{{Name: "billing", Topics: []sample.Subscription{{Topic: "orders", Lag: 3, LagAge: time.Second}}}},
+		}
+		v.History.Add(v.sample)
+	}
+	cells := slices.Concat(v.replicas().Rows[0][3:], v.subscribers(&manage.Topic{Name: "orders", Groups: []string{"billing"}}).Rows[0][2:])
+	for i, peak := range []string{"1 B", "1 B", "1 ms", "1 B", "50%", "3", "1 s"} {
+		require.NotNil(t, cells[i].Chart, i)
+		require.Equal(t, "last 1 s peak "+peak, cells[i].Chart.Label)
+	}
 }

@@ -122,7 +122,9 @@ func (v *view) subscribers(topic *manage.Topic) *ui.Table {
 	for _, name := range paged(v, t, "groups", cardRows, topic.Groups) {
 		g := cmp.Or(v.sample.Group(name), &sample.Group{})
 		if i := slices.IndexFunc(g.Topics, func(s sample.Subscription) bool { return s.Topic == topic.Name }); i >= 0 {
-			t.Add(groupLink(name), number(g.Members), number(g.Topics[i].Lag), v.age(g.Topics[i].LagAge.Milliseconds()))
+			s, subject := &g.Topics[i], history.Subscription(name, topic.Name)
+			t.Add(groupLink(name), number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), amount),
+				v.trend(history.SubscriptionLagAge, subject, s.LagAge.Seconds(), v.duration))
 		} else {
 			t.Add(groupLink(name).Noting(v.T("Not measured yet")), figure(""), figure(""), figure(""))
 		}

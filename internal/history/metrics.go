@@ -19,24 +19,32 @@ const (
 	DiskUse      Metric = "disk-use" // of the fullest disk, from 0 to 1
 )
 
-// Metrics of a topic, a group or a [Replica].
+// Metrics of a topic, a group, a [Subscription] or a [Replica].
 const (
-	TopicIn          Metric = "topic-in"
-	TopicOut         Metric = "topic-out"
-	TopicInBytes     Metric = "topic-in-bytes"
-	TopicStored      Metric = "topic-stored"
-	GroupOut         Metric = "group-out"
-	GroupLag         Metric = "group-lag"
-	GroupLagAge      Metric = "group-lag-age" // seconds
-	GroupRetries     Metric = "group-retries"
-	GroupMembers     Metric = "group-members"
-	GroupDeadLetters Metric = "group-dead-letters"
-	ReplicaLogBytes  Metric = "replica-log-bytes"
-	ReplicaDiskFree  Metric = "replica-disk-free" // bytes
+	TopicIn            Metric = "topic-in"
+	TopicOut           Metric = "topic-out"
+	TopicInBytes       Metric = "topic-in-bytes"
+	TopicStored        Metric = "topic-stored"
+	GroupOut           Metric = "group-out"
+	GroupLag           Metric = "group-lag"
+	GroupLagAge        Metric = "group-lag-age" // seconds
+	GroupRetries       Metric = "group-retries"
+	GroupMembers       Metric = "group-members"
+	GroupDeadLetters   Metric = "group-dead-letters"
+	ReplicaLogBytes    Metric = "replica-log-bytes"
+	ReplicaDiskFree    Metric = "replica-disk-free" // bytes
+	ReplicaDiskUse     Metric = "replica-disk-use"  // from 0 to 1
+	ReplicaBehind      Metric = "replica-behind"    // bytes
+	ReplicaSync        Metric = "replica-sync"      // seconds that the slowest 1 % of the syncs took at least
+	SubscriptionLag    Metric = "subscription-lag"
+	SubscriptionLagAge Metric = "subscription-lag-age" // seconds
 )
 
 // Replica is the subject for a node's replica of a shard.
 func Replica(node, shard string) string { return node + "/" + shard }
+
+// Subscription is the subject for a group in one topic.
+func Subscription(group, topic string) string { return group + "/" + topic }
 
 // measure reports the values of a sample, those first that matter most when not all can be kept.
 func measure(s *sample.Sample, put func(m Metric, subject string, value float64)) {
@@ -53,8 +61,12 @@ func measure(s *sample.Sample, put func(m Metric, subject string, value float64)
 	put(DiskUse, "", all.DiskUse)
 	for i := range s.Replicas {
 		r := &s.Replicas[i]
-		put(ReplicaLogBytes, Replica(r.Node, r.Shard), float64(r.LogBytes))
-		put(ReplicaDiskFree, Replica(r.Node, r.Shard), float64(r.DiskFree))
+		subject := Replica(r.Node, r.Shard)
+		put(ReplicaLogBytes, subject, float64(r.LogBytes))
+		put(ReplicaDiskFree, subject, float64(r.DiskFree))
+		put(ReplicaDiskUse, subject, r.DiskUse)
+		put(ReplicaBehind, subject, float64(r.Behind))
+		put(ReplicaSync, subject, r.Sync.Seconds())
 	}
 	for i := range s.Groups {
 		g := &s.Groups[i]
@@ -72,11 +84,21 @@ func measure(s *sample.Sample, put func(m Metric, subject string, value float64)
 		put(TopicInBytes, t.Name, t.InByteRate)
 		put(TopicStored, t.Name, float64(t.Stored))
 	}
+	for i := range s.Groups {
+		for _, sub := range s.Groups[i].Topics {
+			if sub.Lag > 0 { // most have none, and need no subject
+				subject := Subscription(s.Groups[i].Name, sub.Topic)
+				put(SubscriptionLag, subject, float64(sub.Lag))
+				put(SubscriptionLagAge, subject, sub.LagAge.Seconds())
+			}
+		}
+	}
 }
 
 // Metrics lists all metrics.
 func Metrics() (all []Metric) {
-	one := sample.Sample{Replicas: make([]sample.Replica, 1), Groups: make([]sample.Group, 1), Topics: make([]sample.Topic, 1)}
+	behind := sample.Group{Topics: []sample.Subscription{{Lag: 1}}}
+	one := sample.Sample{Replicas: make([]sample.Replica, 1), Groups: []sample.Group{behind}, Topics: make([]sample.Topic, 1)}
 	measure(&one, func(m Metric, _ string, _ float64) { all = append(all, m) })
 	return all
 }
