@@ -77,3 +77,16 @@ func TestMemberThatHasGoneStillHasAPage(t *testing.T) {
 	require.NoError(t, c.Close())
 	require.Equal(t, http.StatusOK, b.await(address, "no member .* is connected.*Next step").status)
 }
+
+func TestEmptyPagesOfferACommand(t *testing.T) {
+	b := start(t)
+	b.act("topics-new", "name", "a|b")
+	b.act("groups-new", "name", "c|d")
+	for address, commands := range map[string]string{
+		"topics/a|b":       `metaq offset reset --group 'trial' --topic 'a\|b'`,
+		"groups/c|d":       `metaq offset reset --group 'c\|d'.*metaq group members 'c\|d'`,
+		"dead-letters/c|d": `metaq group update 'c\|d'`,
+	} {
+		require.Regexp(t, commands, b.get(address).text())
+	}
+}

@@ -56,7 +56,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	}
 	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.link("Dead letters", at("dead-letters")), Actions: []ui.Link{v.link("Open group", at("groups", group))}}
 	t := v.table("Reason", "Topic", "Dead letters")
-	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "")
+	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(group)+" --retry-max 5")
 	if p.Add(v.missing(counts.Missing, t)); counts.Total == 0 {
 		return p.Add(panel(t)), nil
 	}

@@ -92,7 +92,7 @@ func (v *view) group() (*ui.Page, error) {
 
 func (v *view) members(g *manage.Group) *ui.Table {
 	t := v.clientTable()
-	t.Empty = v.empty("No consumer of this group is connected.", "")
+	t.Empty = v.empty("No consumer of this group is connected.", "metaq group members "+quoted(g.Name))
 	v.addClients(t, paged(v, t, "members", cardRows, g.Clients))
 	if len(g.Clients) == manage.MaxLimit && g.Members > len(g.Clients) {
 		t.Summary += " " + v.leftOut(g.Members-len(g.Clients))
@@ -121,7 +121,7 @@ func oldestFirst(queues []manage.Progress) []manage.Progress {
 
 func (v *view) groupQueues(g *manage.Group) *ui.Table {
 	t := v.table("Topic", "Queue", "Member", "Offset", "In flight", "Lag", "Oldest waiting")
-	t.Empty = v.empty("This group has not consumed anything yet.", "")
+	t.Empty = v.empty("This group has not consumed anything yet.", subscribeCommand(g.Name, "orders"))
 	for _, q := range paged(v, t, "queues", cardRows, oldestFirst(g.Queues)) {
 		offset := figure("")
 		if q.Offset >= 0 {

@@ -19,7 +19,15 @@ func sendCommand(topic string) string {
 	if message.ValidTopic(topic) != nil {
 		topic = "Greetings"
 	}
-	return "metaq message send --topic '" + topic + "' --body hello"
+	return "metaq message send --topic " + quoted(topic) + " --body hello"
+}
+
+// quoted makes a name one word of a shell.
+func quoted(name string) string { return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'" }
+
+// subscribeCommand gives a group offsets in a topic. It asks before it changes anything.
+func subscribeCommand(group, topic string) string {
+	return "metaq offset reset --group " + quoted(group) + " --topic " + quoted(topic) + " --to earliest"
 }
 
 func (v *view) topics() (*ui.Page, error) {
@@ -118,7 +126,8 @@ func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
 
 func (v *view) subscribers(topic *manage.Topic) *ui.Table {
 	t := v.table("Group", "Members", "Lag", "Oldest waiting")
-	t.Empty = v.empty("No group consumes this topic. A group appears when its first consumer connects.", "")
+	t.Empty = v.empty("No group consumes this topic. A group appears when its first consumer connects, or when it is given offsets.",
+		"metaq group create trial && "+subscribeCommand("trial", topic.Name))
 	for _, name := range paged(v, t, "groups", cardRows, topic.Groups) {
 		g := cmp.Or(v.sample.Group(name), &sample.Group{})
 		if i := slices.IndexFunc(g.Topics, func(s sample.Subscription) bool { return s.Topic == topic.Name }); i >= 0 {
