@@ -1,5 +1,6 @@
 // Screenshots and accessibility checks.
 import { writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import axe from "axe-core";
 import type { Page } from "playwright-core";
 import { large, type World } from "./world.js";
@@ -31,8 +32,7 @@ async function inLanguage(world: World, locale: string, pages: Record<string, st
       for (const colorScheme of themes) {
         const variant = `${locale}-${size}-${colorScheme}`;
         await page.emulateMedia({ colorScheme });
-        const clip = { x: 0, y: 0, width: viewport.width, height: 1600 };
-        await page.screenshot({ path: `${folder}/${name}-${variant}.jpg`, fullPage: true, clip, caret: "initial" });
+        await page.screenshot({ path: `${folder}/${name}-${variant}.jpg`, fullPage: true, caret: "initial" });
         if (audited.includes(variant)) faults.push(...(await violations(page)).map((v) => `${name}-${variant}: ${v}`));
       }
     }
@@ -48,5 +48,6 @@ export async function gallery(world: World, pages: Record<string, string>): Prom
   const picture = (file: string): string => `<a href="${file}"><img src="${file}" alt="${file}" height="300"></a>`;
   const sections = Object.keys(pages).map((name) => `<h2>${name}</h2>${variants.map((v) => picture(`${name}-${v}.jpg`)).join("\n")}`);
   writeFileSync(`${folder}/index.html`, `<!doctype html><title>The console</title>\n${sections.join("\n")}`);
+  console.log(`${sections.length * variants.length} screenshots: ${resolve(folder, "index.html")}`);
   return faults.flat();
 }
