@@ -18,11 +18,14 @@ var (
 		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
 		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke token",
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
+		"resend dead letters": "Send again", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
+		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
+		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
 	}
 	changeKinds = map[string]phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction",
-		"shard": "Shard", "receiver": "Receiver",
+		"shard": "Shard", "node": "Node", "receiver": "Receiver",
 	}
 )
 

@@ -6,8 +6,10 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"io/fs"
 	"maps"
 	"net/http"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -84,6 +86,22 @@ func TestEveryPhraseIsTranslated(t *testing.T) {
 		}
 	}
 	require.Empty(t, strings.Join(problems, "\n"))
+}
+
+func TestEveryAuditedActionHasAName(t *testing.T) {
+	actions, found := regexp.MustCompile(`(?:audit\.Change\{Action: |\.operate\(ctx, c, )"([^"]+)"`), 0
+	require.NoError(t, filepath.WalkDir("..", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(name)
+		for _, m := range actions.FindAllSubmatch(source, -1) {
+			require.NotEmpty(t, changeActions[string(m[1])], "changeActions lacks %q of %s", m[1], name)
+			found++
+		}
+		return err
+	}))
+	require.NotZero(t, found)
 }
 
 func TestTranslationsShowAllArguments(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 // How much of a body or a thread dump a page shows.
 const (
-	textBytes = 34 << 10
+	textBytes = 32 << 10
 	hexBytes  = 4 << 10
 )
 

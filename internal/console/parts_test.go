@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -116,4 +117,10 @@ func TestNumbersThatMoveHaveCharts(t *testing.T) {
 		require.NotNil(t, cells[i].Chart, i)
 		require.Equal(t, "last 1 s peak "+peak, cells[i].Chart.Label)
 	}
+}
+
+func TestManualGivesTheLimitsOfBodies(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/console.md")
+	require.NoError(t, err)
+	require.Contains(t, string(manual), size(textBytes)+", or "+size(hexBytes)+" in hex")
 }
