@@ -38,11 +38,14 @@ func (v *view) changes() (*ui.Page, error) {
 	t.Empty = v.empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
 		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)),
-			text(e.Name).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)))
+			text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)))
 	}
 	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
 	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil
 }
+
+// subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
+func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.Name, "/") }
 
 // recentChanges are the newest changes of one thing, or of everything.
 func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
@@ -57,7 +60,7 @@ func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
 	for _, e := range list.Items {
 		step := ui.Step{Title: v.named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.relative(e.Time)}
 		if name == "" {
-			step.Title, step.URL = step.Title+" · "+v.named(changeKinds, e.Kind)+" "+e.Name, subjectAt(e.Kind, e.Name)
+			step.Title, step.URL = step.Title+" · "+v.named(changeKinds, e.Kind)+" "+subjectOf(&e), subjectAt(e.Kind, e.Name)
 		} else if e.Before != "" {
 			step.Text = difference(e.Before, e.After)
 		}

@@ -82,7 +82,8 @@ func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) 
 	v := &view{Options: &c.opts, language: languageOf(r), w: w, r: r, caller: &broker.Caller{}}
 	p := v.page("The console cannot reach the leader")
 	p.Lead = v.T("The leader of the first shard serves all pages. A shard has a leader while most of its nodes run and reach each other.")
-	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status"), ui.Links{v.link("Try again", v.here())}))
+	p.Actions = []ui.Link{v.link("Try again", v.here())}
+	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status")))
 }
 
 // view is one request for a page.

@@ -85,12 +85,13 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 	}
 	if q.From+q.Until+q.Cursor != "" && q.ID+q.Key == "" {
 		v.continued(t, found.Next, 0)
-	} else if slices.Reverse(t.Rows); found.GaveUp {
+	} else if slices.Reverse(t.Rows); len(t.Rows) == pageRows {
+		t.Summary = v.T("Only the newest %s are shown.", count(pageRows))
+	}
+	if found.GaveUp {
 		t.Empty = v.empty("None of the newest messages matches.", "")
 		t.Summary = v.T("Only the newest %s messages were searched. Older ones are left out, even if they match.", count(found.Examined))
 		t.Pages = []ui.Link{v.link("Search from the start", with(at("messages")+"?"+v.r.URL.RawQuery, "from", "earliest"))}
-	} else if len(t.Rows) == pageRows {
-		t.Summary = v.T("Only the newest %s are shown.", count(pageRows))
 	}
 	return []ui.Block{v.missing(found.Missing, t), panel(t)}
 }

@@ -103,6 +103,10 @@ func (v *view) measured(m history.Metric, subject string, value float64, format 
 	if peak := slices.Max(s.Values); peak > 0 {
 		t.Peak = v.T("peak %s", format(float64(peak)))
 	}
-	t.Chart = ui.Plot(t.Span+" "+t.Peak, s.Times, s.Values)
+	var scale float32
+	if m == history.DiskUse || m == history.ReplicaDiskUse {
+		scale = 1 // or every disk would look full
+	}
+	t.Chart = ui.Plot(t.Span+" "+t.Peak, s.Times, s.Values, scale)
 	return t
 }

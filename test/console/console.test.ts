@@ -154,6 +154,7 @@ describe("the console", () => {
 
   test("changes: who did what", async () => {
     await admin.open("changes");
+    await admin.sees(/Edit lag Alarm rule/);
     await admin.submit("Search", { Kind: "Topic", Name: "returns" });
     await admin.sees(/admin 127\.0\.0\.1\S* Delete returns.*2 → 3.*Create returns/);
   });

@@ -12,19 +12,20 @@ const (
 	chartHeight = 60
 )
 
-// Chart is a line over time, on a scale from zero to its peak.
+// Chart is a line over time, on a scale from zero to its peak or a higher top.
 type Chart struct {
 	Label string // for those who cannot see it
 	Path  string // SVG path data
 }
 
-// Plot draws values, which are not negative, at ascending times. It returns nil for fewer than two points in time.
-func Plot(label string, times []int64, values []float32) *Chart {
+// Plot draws values, which are not negative, at ascending times, on a scale that reaches at least top.
+// It returns nil for fewer than two points in time.
+func Plot(label string, times []int64, values []float32, top float32) *Chart {
 	last := len(values) - 1
 	if last < 1 || times[last] <= times[0] {
 		return nil
 	}
-	peak := float64(slices.Max(values))
+	peak := float64(max(slices.Max(values), top))
 	y := func(i int) int64 {
 		if peak <= 0 {
 			return chartHeight

@@ -29,8 +29,9 @@ func TestNoTextBecomesMarkup(t *testing.T) {
 }
 
 func TestPlot(t *testing.T) {
-	require.Nil(t, Plot("", []int64{1}, []float32{1}))
-	require.Nil(t, Plot("", []int64{1, 1}, []float32{1, 2}))
-	require.Equal(t, "M-20 99V60L0 60L240 60h20V99", Plot("", []int64{1, 2, 3}, []float32{0, 0, 0}).Path)
-	require.Equal(t, "M-20 99V30L0 30L60 0L240 60h20V99", Plot("", []int64{0, 1, 4}, []float32{4, 8, 0}).Path)
+	require.Nil(t, Plot("", []int64{1}, []float32{1}, 0))
+	require.Nil(t, Plot("", []int64{1, 1}, []float32{1, 2}, 0))
+	require.Equal(t, "M-20 99V60L0 60L240 60h20V99", Plot("", []int64{1, 2, 3}, []float32{0, 0, 0}, 0).Path)
+	require.Equal(t, "M-20 99V30L0 30L60 0L240 60h20V99", Plot("", []int64{0, 1, 4}, []float32{4, 8, 0}, 0).Path)
+	require.Equal(t, "M-20 99V45L0 45L240 45h20V99", Plot("", []int64{0, 1}, []float32{0.25, 0.25}, 1).Path)
 }
