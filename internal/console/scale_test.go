@@ -51,7 +51,8 @@ func crowded(b *testing.B) *browser {
 	groups, err := strconv.Atoi(cmp.Or(os.Getenv("METAQ_GROUPS"), "5000"))
 	require.NoError(b, err)
 	s := start(b, metaqtest.Setting("sample-interval", window.String()), metaqtest.Setting("max-groups", strconv.Itoa(groups+100)),
-		metaqtest.Setting("retention-bytes", "256MiB")) // its disk is memory
+		metaqtest.Setting("max-topics", strconv.Itoa(groups+11_000)), // each group has a retry topic
+		metaqtest.Setting("retention-bytes", "256MiB"))               // its disk is memory
 	for i := range 10_000 {
 		s.server.Send(metaqtest.Message{Topic: fmt.Sprint("topic-", i), Body: []byte("x")})
 	}
