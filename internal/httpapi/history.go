@@ -10,7 +10,7 @@ import (
 
 type seriesQuery struct {
 	Metric  history.Metric `path:"metric" example:"lag" doc:"Such as in, lag, topic-in or group-lag-age; the error for an unknown one lists all."`
-	Subject string         `query:"subject" maxLength:"600" doc:"The topic, the group or NODE/SHARD, for a metric of one."`
+	Subject string         `query:"subject" maxLength:"600" doc:"The topic, the group, GROUP/TOPIC or NODE/SHARD, for a metric of one."`
 }
 
 // historyRoutes tell the past: of a number, and of a message.
