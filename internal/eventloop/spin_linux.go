@@ -2,6 +2,7 @@ package eventloop
 
 import (
 	"runtime"
+	"syscall"
 	"time"
 )
 
@@ -48,6 +49,7 @@ func (p *Poll) Wait(limit time.Duration) (events []Event, err error) {
 		if n, err := p.ask(); n > 0 || err != nil {
 			return p.take(n), err
 		}
+		_, _, _ = syscall.RawSyscall(syscall.SYS_SCHED_YIELD, 0, 0, 0) // our answer may have woken a client's thread on this processor
 	}
 	return p.Block(limit)
 }
