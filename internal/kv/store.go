@@ -103,7 +103,11 @@ func options(fs vfs.FS, state *state) *pebble.Options {
 		Cache:        pebble.NewCache(cacheBytes),
 		DisableWAL:   true,
 		MemTableSize: memTableBytes,
-		Logger:       logger{state},
+		// Each checkpoint's table spans all queues, so a compaction rewrites the whole level below it. By default that would follow every second
+		// checkpoint, and take a tenth of a busy server's time; now it follows every eighth.
+		L0CompactionThreshold: 16,
+		L0StopWritesThreshold: 32,
+		Logger:                logger{state},
 		EventListener: &pebble.EventListener{
 			BackgroundError: state.background,
 			DataCorruption: func(i pebble.DataCorruptionInfo) {
