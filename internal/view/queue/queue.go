@@ -43,7 +43,7 @@ type Queue struct {
 	persisted message.QueueOffset // entries before it are in the store
 	firstNo   int64               // number of mem[0]
 	mem       []*chunk
-	newest    *chunk  // the last of mem, unless that is empty
+	newest    *chunk  // the last of mem; nil when that is empty
 	recent    []Entry // not in the store yet, of a queue that has no chunks
 	ahead     atomic.Pointer[ahead]
 	min       atomic.Int64 // smallest offset that can be read; only grows, see raise
@@ -71,7 +71,10 @@ func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag 
 	if q.topic.gone || off != q.end && !q.leap(off, pos) {
 		return false
 	}
-	if q.topic.kind != dense {
+	// With the test for nil the compiler leaves out its own, which would read the chunk: with many queues that is in no cache.
+	if c, i := q.newest, uint64(off)%chunkEntries; c != nil && i != 0 {
+		c[i] = indexed{pos, size, tag}
+	} else if q.topic.kind != dense {
 		q.recent = append(q.recent, Entry{Position: pos, Offset: off, Tag: tag, Size: size})
 	} else if !q.put(off, pos, size, tag) {
 		return false
@@ -97,9 +100,7 @@ func (q *Queue) put(off message.QueueOffset, pos message.Position, size, tag int
 			return false
 		}
 	}
-	if c := q.newest; c != nil { // always; the compiler's own check would read the chunk, which with many queues is in no cache
-		c[i] = indexed{pos, size, tag}
-	}
+	q.newest[i] = indexed{pos, size, tag}
 	return true
 }
 
@@ -144,7 +145,9 @@ func (q *Queue) giveUp(no int64) bool {
 	}
 	q.topic.view.mem.give(q.mem[0])
 	q.mem[0] = nil
-	q.mem = q.mem[1:]
+	if q.mem = q.mem[1:]; len(q.mem) == 0 {
+		q.newest = nil
+	}
 	q.firstNo++
 	return true
 }

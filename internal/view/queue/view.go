@@ -187,7 +187,7 @@ func (v *View) drop(name string) {
 		for _, c := range q.mem {
 			v.mem.leave(c)
 		}
-		q.mem, q.recent = nil, nil
+		q.mem, q.newest, q.recent = nil, nil, nil
 		if !q.woken && !q.Waiters.Empty() { // they are told that the topic is gone
 			q.woken = true
 			v.arrived = append(v.arrived, q)
