@@ -107,7 +107,7 @@ func (p *proxy) serve(c *protocol.Command) {
 }
 
 func (p *proxy) full() bool {
-	return p.bytes > minKept && (p.bytes > maxKept || p.w.d.replica.bytes.Load() > maxAllKept)
+	return p.bytes > minKept && (p.bytes > maxKept || p.w.d.replica.bytes.Load()+int64(p.w.kept) > maxAllKept)
 }
 
 // keep copies the request that is being served.
@@ -128,7 +128,7 @@ func (p *proxy) account(bytes int) {
 		return
 	}
 	p.bytes += bytes
-	p.w.d.replica.bytes.Add(int64(bytes))
+	p.w.kept += bytes
 	if p.held && !p.full() {
 		p.held = false
 		p.s.Release()

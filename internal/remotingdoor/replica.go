@@ -45,6 +45,7 @@ func (d *Door) follow() {
 type replicaWorker struct {
 	*worker
 	left []*conn // whose leadership is over; the broker is told when the views are given back
+	kept int     // bytes that are not in replica.bytes yet: an atomic addition for each request would wait for its copy to reach the memory
 }
 
 // guest is a client whose requests another node passes on. They are served in one term only: none is stored behind one that was refused.
@@ -80,6 +81,14 @@ func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
 func (w *replicaWorker) Flush() {
 	w.disconnect()
 	w.worker.Flush()
+	w.countKept()
+}
+
+func (w *replicaWorker) countKept() {
+	if w.kept != 0 {
+		w.d.replica.bytes.Add(int64(w.kept))
+		w.kept = 0
+	}
 }
 
 func (w *replicaWorker) disconnect() {
@@ -102,6 +111,7 @@ func (w *replicaWorker) Closed(s *remoting.Session) {
 		}
 	}
 	w.disconnect()
+	w.countKept()
 }
 
 // registers says whether requests of a code are those that other brokers send to each name server. They are not passed on.
