@@ -30,5 +30,5 @@ func uncached(f vfs.File, off, n int64) (forget func()) {
 			return forget
 		}
 	}
-	return func() { _ = unix.Fadvise(int(fd), from, to-from, unix.FADV_DONTNEED) } // advice
+	return func() { evict(f, from, to-from) }
 }

@@ -169,6 +169,13 @@ func readAhead(f vfs.File, off, n int64) {
 	}
 }
 
+// evict asks the kernel to take a range out of the page cache.
+func evict(f vfs.File, off, n int64) {
+	if fd := f.Fd(); fd != vfs.InvalidFd {
+		_ = unix.Fadvise(int(fd), off, n, unix.FADV_DONTNEED) // advice
+	}
+}
+
 // readAsAsked has the kernel read what it is asked for and nothing ahead of it, or as usual again.
 func readAsAsked(f vfs.File, only bool) {
 	advice := unix.FADV_NORMAL

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/metaqio/metaq/message"
 )
@@ -51,4 +52,19 @@ func TestWhatThePageCacheHadIsRememberedForAMoment(t *testing.T) {
 	m.since.Store(longAgo)
 	m.renew()
 	require.False(t, m.knows(0, 1))
+}
+
+func TestWhatIsEvictedIsReadFromTheDisk(t *testing.T) {
+	o := small(vfs.Default, false)
+	o.Dir = t.TempDir()
+	l, _ := open(t, o)
+	all := fill(t, l, 3*evictStep)
+	require.NoError(t, l.Sync())
+	var disk unix.Statfs_t
+	require.NoError(t, unix.Statfs(o.Dir, &disk))
+	l.Evict(-evictStep, evictStep+1)
+	require.Equal(t, disk.Type == unix.TMPFS_MAGIC, l.Resident(all[0].pos, 100), "only a disk in memory keeps it")
+	require.True(t, l.Resident(evictStep, 100))
+	_, err := l.FrameAt(all[0].pos)
+	require.NoError(t, err)
 }

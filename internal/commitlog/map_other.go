@@ -23,6 +23,8 @@ func (*fileMap) close() error { return nil }
 
 func readAhead(vfs.File, int64, int64) {}
 
+func evict(vfs.File, int64, int64) {}
+
 func readAsAsked(vfs.File, bool) {}
 
 func startWriteBack(vfs.File, int64, int64) {}
