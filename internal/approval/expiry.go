@@ -70,7 +70,7 @@ func (s *Service) trackTrials(ctx context.Context) error {
 		if e.Mode != Trial {
 			break
 		}
-		for name := range s.unowned(kind, "") {
+		for _, name := range s.unowned(kind, "") {
 			old, known := trials.Get(s.records, kind.key(name))
 			t := old.Value
 			if !known {

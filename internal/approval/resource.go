@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -94,17 +93,18 @@ func (s *Service) names(kind Kind) (names []string) {
 	return names
 }
 
-// unowned yields the names of a kind that no application claims, in order, behind a key.
-func (s *Service) unowned(kind Kind, after string) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		names := slices.DeleteFunc(s.names(kind), func(name string) bool { return kind.key(name) <= after || s.reserved(kind, name) })
-		slices.Sort(names)
-		for _, name := range names {
-			if a, _ := applications.Get(s.records, kind.key(name)); !a.Value.live() && !yield(name) {
-				return
-			}
+// unowned lists the names of a kind that no application claims, in order, behind a key.
+func (s *Service) unowned(kind Kind, after string) []string {
+	names := slices.DeleteFunc(s.names(kind), func(name string) bool {
+		key := kind.key(name)
+		if key <= after || s.reserved(kind, name) {
+			return true
 		}
-	}
+		a, _ := applications.Get(s.records, key)
+		return a.Value.live()
+	})
+	slices.Sort(names)
+	return names
 }
 
 // Unowned gives a page of what can be adopted, by kind and name. The query's state and owner do not count.
@@ -117,7 +117,7 @@ func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next stri
 		if q.Kind != "" && q.Kind != kind {
 			continue
 		}
-		for name := range s.unowned(kind, q.Cursor) {
+		for _, name := range s.unowned(kind, q.Cursor) {
 			if len(list) == q.limit() {
 				return list, last, nil
 			}
