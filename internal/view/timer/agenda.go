@@ -63,7 +63,7 @@ func (a *Agenda) At(clock func() int64) error {
 	if back := a.now - now; back > stepped {
 		a.Clear() // what was to wait for a time is due earlier than the clock says now, see timeOf
 		a.back = back
-	} else if ahead := -back - time.Since(a.seen).Milliseconds(); a.back > 0 && ahead > a.back/2 {
+	} else if a.returned(now) {
 		a.Clear() // and is not any more
 		a.back = 0
 	}
@@ -80,9 +80,18 @@ func (a *Agenda) At(clock func() int64) error {
 	return nil
 }
 
+// returned says that the clock was set back, and has been set forward again since the last At.
+func (a *Agenda) returned(now int64) bool {
+	return a.back > 0 && now-a.now-time.Since(a.seen).Milliseconds() > a.back/2
+}
+
 // later asks the clock again, after something was found: what was parked meanwhile is not from the future. A clock that was set
-// back just now is for the next At.
-func (a *Agenda) later() { a.now = max(a.now, a.clock()) }
+// back just now, or has returned, is for the next At.
+func (a *Agenda) later() {
+	if now := a.clock(); !a.returned(now) {
+		a.now = max(a.now, now)
+	}
+}
 
 // hear takes over what was parked meanwhile.
 func (a *Agenda) hear() {

@@ -434,3 +434,25 @@ func TestAClockThatIsSetBackForAMomentMakesNothingEarly(t *testing.T) {
 	require.NoError(t, a.At(at(now)))
 	require.Len(t, a.Take(nil, 10, 1<<20), 1)
 }
+
+// The same when the clock is right again between two readings of one At.
+func TestAClockThatReturnsWhileTheAgendaWorksMakesNothingEarly(t *testing.T) {
+	const hour, right = 3600_000, 100 * 3600_000
+	v := load(t, openStore(t))
+	a := NewAgenda(v, &sync.RWMutex{})
+	park := func(pos message.Position) {
+		_, err := shard.FoldBytes(v, shard.At{Position: pos, Time: right}, record(message.TopicTimer, fmt.Sprintf("TIMER_DELAY_SEC\x013600\x02TIMER_OUT_MS\x01%d\x02", right+hour)))
+		require.NoError(t, err)
+	}
+	park(1)
+	require.NoError(t, a.At(at(right)))
+	require.NoError(t, a.At(at(right-2*hour)))
+	park(2)
+	now := int64(right - 2*hour)
+	require.NoError(t, a.At(func() (was int64) { was, now = now, right; return was }))
+	require.Empty(t, a.Take(nil, 10, 1<<20))
+	require.NoError(t, a.At(at(right+hour-1)))
+	require.Empty(t, a.Take(nil, 10, 1<<20))
+	require.NoError(t, a.At(at(right+hour)))
+	require.Len(t, a.Take(nil, 10, 1<<20), 2)
+}
