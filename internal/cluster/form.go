@@ -135,8 +135,11 @@ func (n *Node) findSelf(answers []sighting) (address string, err error) {
 	return address, nil
 }
 
-// adopt takes the cluster of its members.
-func (n *Node) adopt(address string, members []sighting) (done bool, err error) {
+// adopt takes the cluster of its members. Those of a cluster that was recovered elsewhere do not count: they are about to stop.
+func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
+	members := slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool {
+		return slices.ContainsFunc(seen, func(o sighting) bool { return slices.Contains(o.Former, s.Cluster) })
+	})
 	for _, s := range members {
 		if s.Cluster != members[0].Cluster {
 			return false, fmt.Errorf("%s and %s belong to different clusters: correct --join", members[0].address, s.address)

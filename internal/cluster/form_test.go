@@ -154,6 +154,17 @@ func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "different clusters")
 }
 
+func TestANodeOfTheClusterThatWasGivenUpKeepsNobodyFromJoining(t *testing.T) {
+	a, b, _ := three(t)
+	old, recovered := sighting{state: *a.state()}, sighting{state: *b.state()}
+	recovered.Secede(nil)
+	empty := sites(t, 1)[0].start(Options{})
+	done, err := empty.adopt(empty.address, []sighting{old, recovered})
+	require.NoError(t, err)
+	require.True(t, done)
+	require.Equal(t, recovered.Cluster, empty.state().Cluster)
+}
+
 func TestClocksThatAreApartAreNamed(t *testing.T) {
 	begun := time.Now()
 	for clock, want := range map[time.Duration]string{0: "<nil>", time.Minute: "<nil>", -3 * time.Minute: "3m0s apart", 4 * time.Minute: "3m0s apart"} {
