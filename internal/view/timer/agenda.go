@@ -154,7 +154,11 @@ func (a *Agenda) trim() {
 	}
 }
 
-func (a *Agenda) add(p Parked) { a.next.push(item{Parked: p, at: a.timeOf(&p)}) }
+func (a *Agenda) add(p Parked) {
+	at := a.timeOf(&p)
+	a.back = max(a.back, p.Due-at) // the clock may have been behind since before the first At, as after a boot
+	a.next.push(item{Parked: p, at: at})
+}
 
 // timeOf is when a message is to be delivered by the clock as it is now. One that was to wait for a time and was stored in
 // what is the future now waits that long from now on: neither too short, nor until the clock is where it was.

@@ -456,3 +456,18 @@ func TestAClockThatReturnsWhileTheAgendaWorksMakesNothingEarly(t *testing.T) {
 	require.NoError(t, a.At(at(right+hour)))
 	require.Len(t, a.Take(nil, 10, 1<<20), 2)
 }
+
+// The same when the clock is behind from the start, until a time server sets it.
+func TestAClockThatIsBehindAtTheStartMakesNothingEarly(t *testing.T) {
+	const hour, right = 3600_000, 100 * 3600_000
+	v := load(t, openStore(t))
+	_, err := shard.FoldBytes(v, shard.At{Position: 1, Time: right}, record(message.TopicTimer, fmt.Sprintf("TIMER_DELAY_SEC\x013600\x02TIMER_OUT_MS\x01%d\x02", right+hour)))
+	require.NoError(t, err)
+	a := NewAgenda(v, &sync.RWMutex{})
+	for _, now := range []int64{right - 2*hour, right, right + hour - 1} {
+		require.NoError(t, a.At(at(now)))
+		require.Empty(t, a.Take(nil, 10, 1<<20))
+	}
+	require.NoError(t, a.At(at(right+hour)))
+	require.Len(t, a.Take(nil, 10, 1<<20), 1)
+}
