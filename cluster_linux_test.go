@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,16 @@ func freeAddress(t *testing.T) string {
 	return ln.Addr().String()
 }
 
+func isReady(addr string) bool {
+	once := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	answer, err := once.Get("http://" + addr + "/readyz")
+	if err != nil {
+		return false
+	}
+	defer answer.Body.Close()
+	return answer.StatusCode == http.StatusOK
+}
+
 func TestEmbeddedBrokersFormACluster(t *testing.T) {
 	t.Parallel()
 	join := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
@@ -34,13 +45,16 @@ func TestEmbeddedBrokersFormACluster(t *testing.T) {
 	var starting sync.WaitGroup
 	for i, addr := range join {
 		starting.Go(func() {
-			nodes[i], errs[i] = metaq.Start(t.Context(), metaq.Options{Dir: t.TempDir(), Addr: addr, Join: join})
+			nodes[i], errs[i] = metaq.Start(t.Context(), metaq.Options{Dir: t.TempDir(), Addr: addr, Join: join, Settings: map[string]string{"segment-bytes": "16MiB"}})
 		})
 	}
 	starting.Wait()
 	require.NoError(t, errors.Join(errs...))
 	for _, b := range nodes {
 		t.Cleanup(func() { require.NoError(t, b.Close()) })
+	}
+	for _, addr := range join { // a new replica has no vote before it has caught up
+		require.Eventually(t, func() bool { return isReady(addr) }, 2*time.Minute, 20*time.Millisecond)
 	}
 	c, err := client.New(strings.Join(join, ";"))
 	require.NoError(t, err)

@@ -41,7 +41,8 @@ type Embedded struct {
 }
 
 // Start starts a broker. When it returns, the data is recovered and clients are served, until ctx ends or Close is called.
-// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently.
+// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently. The cluster survives
+// the stop of a node once /readyz answers 200 at the address of each.
 //
 // The error is [ErrFolderInUse], syscall.EADDRINUSE for a port that somebody else has, or says what is wrong with the options or the data. Then
 // nothing is left open.
