@@ -21,7 +21,9 @@ const (
 func (r *Replica) Run(ctx context.Context) error {
 	var back handBack
 	var still standstill
+	defer r.reportLoss()
 	for n := r.node; pause(ctx, retryPause); {
+		r.reportLoss()
 		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
 		if own.Leading && !own.hasRoom() {
 			r.leaveFullDisk(ctx, own)

@@ -33,6 +33,8 @@ type Record struct {
 
 	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
 	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
+
+	Losses []Loss `json:"losses,omitempty"` // of all shards, oldest first; replaced, never changed
 }
 
 // Holding is what a node has of a shard.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/raftlog"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
@@ -23,6 +24,8 @@ type Replica struct {
 	node  *Node
 	name  string
 	shard atomic.Pointer[shard.Shard]
+
+	reported raftlog.Loss // belongs to Run
 
 	mu       sync.Mutex // guards outboxes
 	outboxes map[route]*outbox

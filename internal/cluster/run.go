@@ -83,6 +83,7 @@ func (n *Node) tend(ctx context.Context) error {
 		if n.report(s.address, cmp.Or(err, s.checkGap(own), s.checkClock())); err != nil {
 			continue
 		}
+		n.keepLosses(s.Losses...)
 		switch n.learn(s.Self, s.Known); {
 		case !s.Leading || s.Term < own.Term:
 		case s.cannotReach(own.Self.ID):

@@ -21,6 +21,7 @@ type Status struct {
 	Shards   []ShardStatus `json:"shards"` // the control shard first
 
 	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
+	Losses    []Loss           `json:"losses,omitempty"` // of the last 30 days, oldest first
 }
 
 // ShardStatus is how a shard is.
@@ -85,6 +86,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		}
 	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
+	st.Losses = recentLosses(own.Losses, found)
 	return st
 }
 

@@ -113,7 +113,7 @@ func (n *Node) serveWatch(_ uint64, c net.Conn) {
 	for due := true; n.life.Err() == nil; {
 		changed, s := n.view.Load().changed, n.state()
 		if due || news(told, s) || s.Clock.Sub(told.Clock) >= pulseTime {
-			s.Known, s.Join, s.Shared = nil, nil, nil
+			s.Known, s.Join, s.Shared, s.Losses = nil, nil, nil, nil
 			c.SetWriteDeadline(time.Now().Add(silenceTime))
 			if told = s; writeJSON(c, s) != nil {
 				return

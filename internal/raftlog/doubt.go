@@ -81,8 +81,7 @@ func (n *Node) countVote(m Message) error {
 	}
 	doubts := func(id uint64) bool { return inDoubt[id] }
 	if founding := n.fresh && n.st.last() == 0; !pre && !founding && (majority(members.Voters, doubts) || majority(members.Outgoing, doubts)) {
-		n.opts.Logger.Error("a majority of the replicas may have lost the end of the log. All voters chose this one as the most complete; "+
-			"what was acknowledged behind its end, if anything, is missing", "last_entry", n.st.last(), "log_ends_at", int64(n.opts.Log.Tail()))
+		n.noteLoss()
 	}
 	for _, v := range n.votes {
 		if err := n.rn.Step(v.raft); err != nil {

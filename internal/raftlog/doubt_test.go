@@ -80,6 +80,23 @@ func TestAllVotersTogetherChooseTheMostCompleteLog(t *testing.T) {
 	require.True(t, c.nodes[1].Leading())
 	require.Equal(t, last+1, c.nodes[0].st.last())
 	require.Contains(t, c.said.String(), `is missing" last_entry=201`)
+	kept, _ := c.nodes[1].st.find(last)
+	require.Equal(t, Loss{Elected: 1, Entry: last, End: kept.end(), near: kept.pos}, c.nodes[1].Status().Loss)
+	require.Zero(t, c.nodes[0].Status().Loss)
+}
+
+func TestALossTellsTheTimeOfAnEntryBeforeTheCheckpoint(t *testing.T) {
+	c := (&group{t: t, founders: []uint64{1, 2, 3}, async: true}).found()
+	require.Zero(t, c.nodes[0].Status().Loss, "a new cluster has lost nothing")
+	for i, n := range c.nodes {
+		require.NoError(t, n.opts.Log.Sync())
+		base := Base{Position: n.opts.Log.Tail(), Index: n.st.last(), Term: n.Term()}
+		require.NoError(t, c.cutPower(i, func(o *Options) { o.Base, o.Now = base, func() int64 { return 2 } }))
+	}
+	c.run(100, c.nodes)
+	loss := leader(c.nodes).Status().Loss
+	require.EqualValues(t, 2, loss.Elected)
+	require.EqualValues(t, 1, loss.Written(leader(c.nodes).opts.Log))
 }
 
 func TestAReplicaThatKeptEverythingIsNotInDoubt(t *testing.T) {

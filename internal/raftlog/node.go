@@ -90,6 +90,7 @@ type Node struct {
 	clock   clock
 	replica replica
 	doubt   doubt
+	loss    Loss
 	votes   []Message       // for this node, in the election at hand
 	offer   *raftpb.Message // of the lead, see takeLead
 
@@ -174,6 +175,7 @@ type Status struct {
 	Leader  uint64 // 0: none is known
 	// InDoubt says that this replica may have lost entries that it confirmed, and has not caught up since.
 	InDoubt bool
+	Loss    Loss // the last one since Open
 }
 
 // Status may be called by any goroutine.
@@ -181,7 +183,7 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := n.rn.BasicStatus()
-	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0}
+	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss}
 }
 
 // Leading says whether the node leads and has applied everything that earlier leaders left: it may stamp and propose.

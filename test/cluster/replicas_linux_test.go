@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -181,6 +182,44 @@ func TestAMajorityThatWasOnlyKilledElectsWithAsync(t *testing.T) {
 	g[0].start(options...)
 	g[1].start(options...)
 	require.Equal(t, before, g[1].read(topic))
+}
+
+func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t)
+	options := g.twoSmall("--durability=async")
+	g.start(options...)
+	filled := time.Now().Truncate(time.Millisecond)
+	g[0].fill(1)
+	require.Empty(t, g[0].awaitStatus("up", func(cluster.Status) bool { return true }).Losses)
+	for _, n := range g {
+		n.awaitFile("data/broker-b/raft.boot", true)
+		n.kill()
+		require.NoError(t, os.Remove(n.path("data/broker-b/raft.boot"))) // as after a new start of the machine
+	}
+	cut := time.Now()
+	g.start(options...)
+	losses := g[0].awaitStatus("warned", func(s cluster.Status) bool { return len(s.Losses) > 0 }).Losses
+	require.Len(t, losses, 1)
+	require.WithinRange(t, losses[0].Written, filled, cut)
+	require.WithinRange(t, losses[0].Elected, cut, time.Now())
+	require.Greater(t, losses[0].Position, int64(200_000))
+
+	for _, n := range g { // each node keeps the report, whoever has made it
+		eventually(t, func() error {
+			var r cluster.Record
+			if err := daemon.ReadClusterFile(n.path("data"), &r); err != nil || len(r.Losses) == 0 {
+				return errors.Join(err, errors.New("no loss is noted"))
+			}
+			return nil
+		})
+	}
+	for _, n := range g {
+		n.kill()
+	}
+	g[0].start(options...)
+	g[0].awaitAnswer("broker-b may have lost messages", "cluster", "status")
+	g[0].awaitAnswer(fmt.Sprintf(`"position": %d`, losses[0].Position), "cluster", "status", "--output=json")
 }
 
 func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {

@@ -37,6 +37,9 @@ func newStatus() *cobra.Command {
 			for _, s := range status.Snapshots {
 				cli.Done(cmd, "%s", s)
 			}
+			for _, l := range status.Losses {
+				cli.Done(cmd, "%s", l)
+			}
 			if cli.Done(cmd, "%s", status.Summary); !led {
 				return errors.New("there is no leader: one is elected as soon as a majority of the voters is ready and connected")
 			}
