@@ -94,7 +94,10 @@ func (s *Server) wipeWrite(c Conn, cmd *protocol.Command) *protocol.Command {
 	if err := h.Decode(&cmd.Ext); err != nil {
 		return invalid(cmd, err)
 	}
-	n := s.setPerm(c, h.BrokerName, "wiped", withoutWrite)
+	n, err := s.setPerm(c, h.BrokerName, true)
+	if err != nil {
+		return cmd.Reply(protocol.RespSystemError, err.Error())
+	}
 	r := cmd.Reply(protocol.RespSuccess, "")
 	(&protocol.WipeWritePermResponse{WipeTopicCount: n}).Encode(&r.Ext)
 	return r
@@ -106,17 +109,28 @@ func (s *Server) addWrite(c Conn, cmd *protocol.Command) *protocol.Command {
 	if err := h.Decode(&cmd.Ext); err != nil {
 		return invalid(cmd, err)
 	}
-	n := s.setPerm(c, h.BrokerName, "added", readWrite)
+	n, err := s.setPerm(c, h.BrokerName, false)
+	if err != nil {
+		return cmd.Reply(protocol.RespSystemError, err.Error())
+	}
 	r := cmd.Reply(protocol.RespSuccess, "")
 	(&protocol.AddWritePermResponse{AddTopicCount: n}).Encode(&r.Ext)
 	return r
 }
 
-func (s *Server) setPerm(c Conn, broker, what string, change func(int32) int32) int32 {
-	s.mu.Lock()
-	n := s.table.setPerm(broker, change)
-	s.mu.Unlock()
+func (s *Server) setPerm(c Conn, broker string, wipe bool) (_ int32, err error) {
+	n, what, change := 0, "added", readWrite
+	if wipe {
+		what, change = "wiped", withoutWrite
+	}
+	if !s.sharesShard(broker) {
+		s.mu.Lock()
+		n = s.table.setPerm(broker, change)
+		s.mu.Unlock()
+	} else if n, err = s.shareWipe(broker, wipe); err != nil {
+		return 0, err
+	}
 	s.log.Info("write permission changed", "how", what, "broker", broker, "topics", n, "by", c.Remote())
 	s.administered(c, "change write permission", "broker %s, %s: %d topics", broker, what, n)
-	return int32(n)
+	return int32(n), nil
 }

@@ -36,7 +36,9 @@ func (s *Server) implicitRoute(c Conn, topic string) *protocol.TopicRouteData {
 	for _, l := range s.locals {
 		if b := s.table.brokers[l.Name]; b != nil && l.Address(c) != "" {
 			r.BrokerDatas = append(r.BrokerDatas, b.data(addresses))
-			r.QueueDatas = append(r.QueueDatas, protocol.QueueData{BrokerName: l.Name, Perm: t.Perm, ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums})
+			r.QueueDatas = append(r.QueueDatas, protocol.QueueData{
+				BrokerName: l.Name, Perm: s.table.shownPerm(l.Name, t.Perm), ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums,
+			})
 		}
 	}
 	if len(r.BrokerDatas) == 0 {

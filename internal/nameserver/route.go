@@ -81,7 +81,7 @@ func (t *table) route(name, orderConf, local string, actingMaster bool) *protoco
 		}
 		r.BrokerDatas = append(r.BrokerDatas, data)
 		r.QueueDatas = append(r.QueueDatas, protocol.QueueData{
-			BrokerName: q.broker.name, Perm: q.perm, ReadQueueNums: q.read, WriteQueueNums: q.write, TopicSysFlag: q.sysFlag,
+			BrokerName: q.broker.name, Perm: t.shownPerm(q.broker.name, q.perm), ReadQueueNums: q.read, WriteQueueNums: q.write, TopicSysFlag: q.sysFlag,
 		})
 		for _, m := range q.broker.members {
 			if len(m.filterServers) > 0 {

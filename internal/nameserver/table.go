@@ -32,6 +32,8 @@ type table struct {
 	members int // of all brokers
 	entries int // queues of all topics
 	mapped  int // logical queues of all static topics
+	// wiped is State.Wiped; it is replaced, never changed.
+	wiped map[string]bool
 	// generation grows with every change that a route can show.
 	generation uint64
 }

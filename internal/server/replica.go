@@ -25,7 +25,8 @@ const clientStreams = "client"
 // Scopes of the name server's values in the log. Part of the on-disk format.
 const (
 	scopeNames = "nameserver"
-	scopeKV    = "kv/" // and the namespace
+	scopeKV    = "kv/"   // and the namespace
+	scopeWiped = "wiped" // the names are shards
 )
 
 // imported is set when the log has what the name server's file had before the cluster was formed.
@@ -154,6 +155,9 @@ func flatten(s nameserver.State) map[setting.Key]string {
 	for name, value := range s.Settings {
 		all[setting.Key{Scope: scopeNames, Name: name}] = value
 	}
+	for shard := range s.Wiped {
+		all[setting.Key{Scope: scopeWiped, Name: shard}] = "true"
+	}
 	for namespace, values := range s.KV {
 		for name, value := range values {
 			all[setting.Key{Scope: scopeKV + namespace, Name: name}] = value
@@ -164,7 +168,7 @@ func flatten(s nameserver.State) map[setting.Key]string {
 
 // namesState undoes flatten.
 func namesState(all map[setting.Key]string) nameserver.State {
-	s := nameserver.State{KV: map[string]map[string]string{}, Settings: map[string]string{}}
+	s := nameserver.State{KV: map[string]map[string]string{}, Settings: map[string]string{}, Wiped: map[string]bool{}}
 	for k, value := range all {
 		if namespace, ok := strings.CutPrefix(k.Scope, scopeKV); ok {
 			if s.KV[namespace] == nil {
@@ -173,6 +177,8 @@ func namesState(all map[setting.Key]string) nameserver.State {
 			s.KV[namespace][k.Name] = value
 		} else if k.Scope == scopeNames {
 			s.Settings[k.Name] = value
+		} else if k.Scope == scopeWiped {
+			s.Wiped[k.Name] = true
 		}
 	}
 	return s

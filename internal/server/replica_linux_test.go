@@ -141,3 +141,42 @@ func TestWhatAdministratorsSetIsTheSameOnAllNodes(t *testing.T) {
 	startMembers(t, all...)
 	check(all...)
 }
+
+func TestAWipedShardStaysSoOnAllNodesUntilItIsAddedAgain(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	requirePerms := func(m *member, topic string, want ...int32) {
+		t.Helper()
+		var r protocol.TopicRouteData
+		require.NoError(t, protocol.ParseJSON(m.does(t, protocol.ReqGetRouteinfoByTopic, "", "topic", topic).Body, &r))
+		var perms []int32
+		for _, q := range r.QueueDatas {
+			perms = append(perms, q.Perm)
+		}
+		require.Equal(t, want, perms, topic)
+	}
+	all[0].does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "1", "")...)
+	requirePerms(all[0], "T", 6, 6, 6)
+	leader := awaitPlaces(t, all).Leader
+	follower := all[slices.IndexFunc(all, func(m *member) bool { return m.addr != leader })]
+	count, _ := follower.does(t, protocol.ReqWipeWritePermOfBroker, "", "brokerName", "broker-b").Ext.Get("wipeTopicCount")
+	require.NotEqual(t, "0", string(count))
+	requirePerms(follower, "T", 6, 4, 6)
+	follower.does(t, protocol.ReqPutKvConfig, "", "namespace", "N", "key", "k", "value", "v")
+	follower.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("New", "1", "")...)
+
+	stopAll(all)
+	startMembers(t, all...)
+	awaitPlaces(t, all)
+	for _, m := range all {
+		operate(t, func(ctx context.Context) (string, error) { return m.cluster.Operator().MoveLeader(ctx, m.addr, false) })
+		for _, topic := range []string{"T", "New", "%RETRY%unknown"} {
+			requirePerms(m, topic, 6, 4, 6)
+		}
+	}
+	all[0].does(t, protocol.ReqAddWritePermOfBroker, "", "brokerName", "broker-b")
+	requirePerms(all[0], "TBW102", 7, 7, 7)
+	all[2].stop()
+	requirePerms(all[1], "T", 6, 6, 6)
+}
