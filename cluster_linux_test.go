@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -28,34 +27,63 @@ func freeAddress(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-func isReady(addr string) bool {
-	once := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := once.Get("http://" + addr + "/readyz")
-	if err != nil {
-		return false
+// newCluster gives the options of three nodes.
+func newCluster(t *testing.T) (all []metaq.Options) {
+	join := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	for _, addr := range join {
+		all = append(all, metaq.Options{Dir: t.TempDir(), Addr: addr, Join: join, Settings: map[string]string{"segment-bytes": "16MiB"}})
 	}
-	defer answer.Body.Close()
-	return answer.StatusCode == http.StatusOK
+	return all
 }
 
-func TestEmbeddedBrokersFormACluster(t *testing.T) {
-	t.Parallel()
-	join := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
-	nodes, errs := make([]*metaq.Embedded, 3), make([]error, 3)
+func startTogether(t *testing.T, all []metaq.Options) []*metaq.Embedded {
+	nodes, errs := make([]*metaq.Embedded, len(all)), make([]error, len(all))
 	var starting sync.WaitGroup
-	for i, addr := range join {
-		starting.Go(func() {
-			nodes[i], errs[i] = metaq.Start(t.Context(), metaq.Options{Dir: t.TempDir(), Addr: addr, Join: join, Settings: map[string]string{"segment-bytes": "16MiB"}})
-		})
+	for i, o := range all {
+		starting.Go(func() { nodes[i], errs[i] = metaq.Start(t.Context(), o) })
 	}
 	starting.Wait()
 	require.NoError(t, errors.Join(errs...))
 	for _, b := range nodes {
 		t.Cleanup(func() { require.NoError(t, b.Close()) })
 	}
-	for _, addr := range join { // a new replica has no vote before it has caught up
-		require.Eventually(t, func() bool { return isReady(addr) }, 2*time.Minute, 20*time.Millisecond)
+	return nodes
+}
+
+// sendToEachShard requires that three shards have leaders.
+func sendToEachShard(t *testing.T, join []string) {
+	c, err := client.New(strings.Join(join, ";"))
+	require.NoError(t, err)
+	defer c.Close()
+	for _, shard := range []string{"broker-a", "broker-b", "broker-c"} {
+		p, err := c.Producer(client.ProducerGroup(shard), client.Retries(100), client.SendLimit(2*time.Minute), client.Pick(func(_ *client.Message, all []client.Queue) int {
+			return max(0, slices.IndexFunc(all, func(q client.Queue) bool { return q.Broker == shard }))
+		}))
+		require.NoError(t, err)
+		sent, err := p.Send(t.Context(), &client.Message{Topic: "T", Body: []byte("x")})
+		require.NoError(t, err)
+		require.Equal(t, shard, sent.Queue.Broker)
 	}
+}
+
+func TestANewClusterSurvivesAStopAtOnceAndRestartsInTurn(t *testing.T) {
+	t.Parallel()
+	all := newCluster(t)
+	nodes := startTogether(t, all)
+	require.NoError(t, nodes[0].Close()) // each leads a shard
+	sendToEachShard(t, all[0].Join)
+
+	require.NoError(t, errors.Join(nodes[1].Close(), nodes[2].Close()))
+	for _, o := range all {
+		start(t, o)
+	}
+	sendToEachShard(t, all[0].Join)
+}
+
+func TestEmbeddedBrokersFormACluster(t *testing.T) {
+	t.Parallel()
+	all := newCluster(t)
+	nodes, join := startTogether(t, all), all[0].Join
 	c, err := client.New(strings.Join(join, ";"))
 	require.NoError(t, err)
 	defer c.Close()

@@ -1,6 +1,7 @@
 package metaq
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,8 +42,9 @@ type Embedded struct {
 }
 
 // Start starts a broker. When it returns, the data is recovered and clients are served, until ctx ends or Close is called.
-// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently. The cluster survives
-// the stop of a node once /readyz answers 200 at the address of each.
+// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently. A new node then
+// waits until its vote counts, for a minute at most and only while all of Options.Join run. So when Start has returned for each, any may be stopped.
+// Later starts wait for no other node, and need no order.
 //
 // The error is [ErrFolderInUse], syscall.EADDRINUSE for a port that somebody else has, or says what is wrong with the options or the data. Then
 // nothing is left open.
@@ -54,13 +56,19 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start broker: %w", err)
 	}
-	ctx, stop := context.WithCancel(ctx)
+	running, stop := context.WithCancel(ctx)
 	b := &Embedded{addr: node.Address(), stop: stop, done: make(chan struct{})}
 	go func() { // Close waits for it
 		defer close(b.done)
 		defer stop()
-		b.err = run(ctx, node, o)
+		b.err = run(running, node, o)
 	}()
+	if len(o.Join) == 0 {
+		return b, nil
+	}
+	if node.AwaitFirstVote(running); running.Err() != nil {
+		return nil, fmt.Errorf("start broker: %w", cmp.Or(b.Close(), context.Cause(running)))
+	}
 	return b, nil
 }
 

@@ -184,3 +184,24 @@ func TestToleranceCountsOnlyVotesThatCount(t *testing.T) {
 		require.Equal(t, want, spare, states)
 	}
 }
+
+func TestNobodyWaitsForAVoteWhileANodeIsDown(t *testing.T) {
+	a, _, c := three(t)
+	require.NoError(t, c.ln.Close())
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	a.AwaitReady(ctx)
+	require.NoError(t, ctx.Err())
+}
+
+func TestAClusterSurvivesNothingBeforeItsShardsAreFounded(t *testing.T) {
+	a, b, c := three(t)
+	for _, s := range []*site{a, b, c} {
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- s.control.shard.Load().Run(ctx) }()
+		defer func() { stop(); <-ended }()
+	}
+	require.Eventually(t, func() bool { return strings.HasPrefix(a.Status(t.Context()).Summary, "3 of 3") }, time.Minute, 20*time.Millisecond)
+	require.Zero(t, a.Status(t.Context()).Survives)
+}

@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/metaqio/metaq/internal/placement"
@@ -164,8 +166,8 @@ func (n *Node) inPlace() (replicas, leads bool) {
 // leadTime is how long a node that is otherwise ready waits for the leads to be in place.
 const leadTime = 5 * time.Second
 
-// awaitReady closes ready when the node does its part, unless ctx ends first.
-func (n *Node) awaitReady(ctx context.Context) {
+// watchReadiness closes ready when the node does its part, unless ctx ends first.
+func (n *Node) watchReadiness(ctx context.Context) {
 	for since := time.Now(); pause(ctx, retryPause); {
 		own := n.state()
 		if replicas, leads := n.inPlace(); !own.serves() || !own.Admitted || !replicas {
@@ -173,6 +175,20 @@ func (n *Node) awaitReady(ctx context.Context) {
 		} else if leads || time.Since(since) > leadTime {
 			close(n.ready)
 			return
+		}
+	}
+}
+
+// AwaitReady returns when [Node.Ready] is closed or ctx ends. It gives up if a node of Options.Join does not run: who waits may be about to start that.
+func (n *Node) AwaitReady(ctx context.Context) {
+	down := func(s sighting) bool { return errors.Is(s.err, syscall.ECONNREFUSED) }
+	for !slices.ContainsFunc(n.survey(ctx, n.named()...), down) {
+		select {
+		case <-n.ready:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(urgentSurvey):
 		}
 	}
 }

@@ -22,7 +22,7 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	watching.Go(func() { n.watchLeader(ctx) })
-	watching.Go(func() { n.awaitReady(ctx) })
+	watching.Go(func() { n.watchReadiness(ctx) })
 	watching.Go(func() { n.gossip(ctx) })
 	watching.Go(func() { n.spread(ctx) })
 	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves

@@ -85,6 +85,9 @@ func (n *Node) Status(ctx context.Context) Status {
 			st.Survives, weakest = spare, ", because of shard "+s.Name
 		}
 	}
+	if len(l.Shards) == 0 && own.FirstShards > 1 && st.Survives > 0 { // their first election needs all founders
+		st.Survives, weakest = 0, ", because its shards are not founded yet"
+	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
 	st.Losses = recentLosses(own.Losses, found)
 	return st

@@ -22,6 +22,9 @@ import (
 // resignTime is how long a leader that is to stop waits for another one. The rest of daemon.GracePeriod is for requests and the last sync.
 const resignTime = 3 * time.Second
 
+// firstVoteTime bounds [Server.AwaitFirstVote]: a node that hangs, or a long copy, must not keep a program from starting.
+const firstVoteTime = time.Minute
+
 // acceptPause follows a connection that could not be accepted.
 const acceptPause = 50 * time.Millisecond
 
@@ -47,7 +50,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.cluster, err = n.newNode(folder); err != nil {
 		return err
 	}
-	n.raise = n.cluster.Require
+	n.raise, n.newcomer = n.cluster.Require, n.place.Cluster == ""
 	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
 	defer n.acceptNodes(ln)()
@@ -178,6 +181,16 @@ func (n *Server) peers() func(net.Conn) {
 		return nil
 	}
 	return n.cluster.Accept
+}
+
+// AwaitFirstVote waits until the votes of a node that is new to its cluster count, if they can be expected to. Other servers do not wait: their
+// majority may be started after them. REQUIRES: Run runs.
+func (n *Server) AwaitFirstVote(ctx context.Context) {
+	if n.newcomer {
+		ctx, cancel := context.WithTimeout(ctx, firstVoteTime)
+		defer cancel()
+		n.cluster.AwaitReady(ctx)
+	}
 }
 
 // attend says when the node is ready and, when ctx ends, gives its lead away while it still serves.

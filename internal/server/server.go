@@ -65,10 +65,11 @@ type Server struct {
 	storing   chan struct{}          // taken by who stores the overrides
 	data      *daemon.DataDir        // nil where the folder is only a name
 
-	cluster *cluster.Node  // nil without the setting join
-	place   cluster.Record // in it, at the start
-	replica replica
-	host    *shards.Host // nil without a cluster
+	cluster  *cluster.Node  // nil without the setting join
+	place    cluster.Record // in it, at the start
+	newcomer bool           // it has founded or joined it in this run
+	replica  replica
+	host     *shards.Host // nil without a cluster
 
 	addresses *addresses
 	broker    *broker.Broker
