@@ -235,7 +235,11 @@ func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
 	}
 	g[0].awaitAnswer("3 of 3", "cluster", "status")
 	l := startLoad(g)
+	l.addJava(g, true)
 	restart := func(n *node, program string, empty bool) {
+		other := g.without(n)[0] // with one shard, the Java client's retries all go to the leader in its route
+		other.awaitAnswer("leads already", "cluster", "move-leader", other.address)
+		l.settle(g)
 		if n.stop(); empty {
 			require.NoError(t, os.RemoveAll(n.path("data")))
 		}
@@ -257,6 +261,7 @@ func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
 	restart(g[1], binary, false)
 	restart(g[2], binary, false)
 	l.check(g)
+	require.Empty(t, l.errorsOf(javaPlain))
 	g[0].awaitAnswer("2 shards are spread", "cluster", "rebalance", "--shards=2", "--yes")
 	g[0].awaitAnswer("survives the failure of 1", "cluster", "status")
 	for _, n := range g {
