@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"time"
 )
 
@@ -36,6 +37,9 @@ type request struct {
 	Again     bool   `json:"again,omitempty"` // it was pending
 	DryRun    bool   `json:"dryRun,omitempty"`
 	Forwarded bool   `json:"forwarded,omitempty"`
+
+	Audited bool           `json:"audited,omitempty"` // see Operator.audited
+	From    netip.AddrPort `json:"from,omitzero"`     // the operator's, unless it is audited; set by the first node that gets it
 }
 
 type answer struct {
@@ -55,10 +59,16 @@ type Operator struct {
 	Dial            DialFunc     // default a net.Dialer's
 	Shard           string       // whose lead MoveLeader moves; default the control shard
 	Progress        func(string) // is told what a change waits for; may be nil
+
+	audited bool // by its user, who knows the person
 }
 
-// Operator administers the cluster through this node.
-func (n *Node) Operator() Operator { return n.at(n.Self().Address) }
+// Operator administers the cluster through this node. Its changes are not given to Options.Audit.
+func (n *Node) Operator() Operator {
+	o := n.at(n.Self().Address)
+	o.audited = true
+	return o
+}
 
 // at is how this node reaches the one at an address.
 func (n *Node) at(address string) Operator {
@@ -99,6 +109,7 @@ func (o Operator) Rebalance(ctx context.Context, shards int, dryRun bool) (outco
 // await repeats a request while it is pending, also over the elections that it causes.
 func (o Operator) await(ctx context.Context, r request) (outcome string, err error) {
 	var last pending
+	r.Audited = o.audited
 	for again := true; again; again = pause(ctx, urgentSurvey) {
 		err = o.call(ctx, r, &outcome)
 		if p, ok := errors.AsType[pending](err); ok {
@@ -137,6 +148,9 @@ func (n *Node) serveCall(_ uint64, c net.Conn) {
 	if readJSON(c, &r) != nil {
 		return
 	}
+	if !r.Forwarded && !r.Audited {
+		r.From, _ = netip.ParseAddrPort(c.RemoteAddr().String()) // all are of TCP
+	}
 	ctx, cancel := context.WithTimeout(n.life, callTime)
 	defer cancel()
 	result, err := n.answer(ctx, r)
@@ -163,20 +177,28 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		return nil, errNoLeader
 	case r.Op == opAdmit:
 		return "", n.admit(ctx, r.Node)
-	case r.Op == opMoveLeader:
+	}
+	outcome, err := n.command(ctx, r)
+	return n.audit(r, outcome, err)
+}
+
+// command does what an operator asks of the leader.
+func (n *Node) command(ctx context.Context, r request) (outcome string, err error) {
+	switch r.Op {
+	case opMoveLeader:
 		return n.moveLeader(ctx, r)
-	case r.Op == opRemove:
+	case opRemove:
 		return n.remove(ctx, r)
-	case r.Op == opPromote:
+	case opPromote:
 		return n.promote(ctx, r)
-	case r.Op == opAdd:
+	case opAdd:
 		return n.add(ctx, r)
-	case r.Op == opReplace:
+	case opReplace:
 		return n.replace(ctx, r)
-	case r.Op == opRebalance:
+	case opRebalance:
 		return n.rebalance(ctx, r)
 	}
-	return nil, fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
+	return "", fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
 }
 
 // forward passes a request to the leader, one hop at the most.

@@ -81,6 +81,11 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 	return outcome, nil
 }
 
+// AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
+func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
+	return m.audit(ctx, &broker.Caller{Protocol: "cluster", Addr: c.From}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
+}
+
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
 func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
 	return m.operate(ctx, c, "move leader", node, dryRun, func(o cluster.Operator) (string, error) {

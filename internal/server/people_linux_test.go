@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/apiclient"
 	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
@@ -125,4 +128,53 @@ func TestClassicChangesAreAuditedWithBeforeAndAfter(t *testing.T) {
 	for name := range secrets.Extra {
 		require.Equal(t, "(hidden)", audited(secrets, name))
 	}
+}
+
+func TestCommandsWithTheClusterSecretAreAudited(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	leader := func() *member { return memberAt(all, awaitPlaces(t, all).Leader) }
+	// Without users the trail is in the memory of whoever led.
+	noted := func(action string) (events []string) {
+		for _, m := range all {
+			list, _ := m.broker.Audit.List(audit.Query{Kind: "node"})
+			for _, e := range list {
+				if e.Action == action {
+					require.Regexp(t, `^cluster 127.0.0.1:\d+$`, e.Protocol+" "+e.Address)
+					events = append(events, e.Name+" "+e.After)
+				}
+			}
+		}
+		return events
+	}
+	first := leader()
+	next := all[(slices.Index(all, first)+1)%3]
+	o := cluster.Operator{Address: next.addr}
+	operate(t, func(ctx context.Context) (string, error) { return o.MoveLeader(ctx, next.addr, true) })
+	operate(t, func(ctx context.Context) (string, error) { return first.cluster.Operator().Rebalance(ctx, 0, false) })
+	_, err := o.Remove(t.Context(), "nobody:1", false)
+	require.Error(t, err)
+	require.Empty(t, slices.Concat(noted("move leader"), noted("rebalance"), noted("remove")), "a dry run, the way of the HTTP API, and a refusal")
+
+	outcome := operate(t, func(ctx context.Context) (string, error) { return o.MoveLeader(ctx, next.addr, false) })
+	require.Equal(t, []string{fmt.Sprintf("%s %q", next.addr, outcome)}, noted("move leader"))
+	for action, command := range map[string]func(context.Context) (string, error){
+		"add":       func(ctx context.Context) (string, error) { return o.Add(ctx, first.addr, false) },
+		"replace":   func(ctx context.Context) (string, error) { return o.Replace(ctx, first.addr, first.addr, false) },
+		"promote":   func(ctx context.Context) (string, error) { return o.Promote(ctx, first.addr, false) },
+		"rebalance": func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 0, false) },
+	} {
+		outcome := operate(t, command)
+		require.Contains(t, strings.Join(noted(action), "\n"), outcome)
+	}
+
+	gone := leader()
+	o.Address = all[(slices.Index(all, gone)+1)%3].addr
+	until(t, func() error {
+		_, err := o.Remove(t.Context(), gone.addr, false)
+		return unless(err == nil || strings.Contains(err.Error(), "is no member"), err)
+	})
+	require.Contains(t, strings.Join(noted("remove"), "\n"), gone.addr+` "begun: `)
+	require.Equal(t, 1, strings.Count(strings.Join(noted("remove"), "\n"), "is removed"))
 }
