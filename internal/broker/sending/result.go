@@ -2,6 +2,7 @@ package sending
 
 import (
 	"bytes"
+	"net/netip"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -32,6 +33,7 @@ type Sent struct {
 	Time      int64               // ms, when they were stored
 	Key       []byte              // unique key; of several messages, that of the request, if it has one
 	Handle    []byte              // by which a timed message can be recalled; empty for others
+	Host      netip.AddrPort      // in their ids, if an earlier leader has stored them; else not valid
 }
 
 // Clone copies a result with everything that it refers to.

@@ -32,13 +32,14 @@ type Service struct {
 	windows  *dedup.View
 
 	tagWarnings *rate.Limiter
+	inquiries   inquiries
 }
 
 // New makes the service. The views of timers and transactions are asked for their limits.
 func New(st *store.Store, reg *registry.Registry, l *clients.Locks, from *clients.Senders, m *metrics.Meters, timers *timer.View, txns *txn.View, windows *dedup.View) *Service {
 	return &Service{
 		store: st, registry: reg, locks: l, senders: from, meters: m, timers: timers, txns: txns, windows: windows,
-		tagWarnings: rate.NewLimiter(rate.Every(tagWarningInterval), tagWarnings),
+		tagWarnings: rate.NewLimiter(rate.Every(tagWarningInterval), tagWarnings), inquiries: inquiries{turn: make(chan struct{}, 1)},
 	}
 }
 
