@@ -116,6 +116,9 @@ func (h *heads) sentHead(conf *broker.Config) []byte {
 
 // appendMessageIDs appends the offset ids of a request's messages, separated by commas.
 func appendMessageIDs(dst []byte, sent *sending.Sent, hostHex []byte) []byte {
+	if sent.Host.IsValid() {
+		hostHex = appendHostHex(nil, sent.Host)
+	}
 	for i, at := range sent.Positions {
 		if i > 0 {
 			dst = append(dst, ',')

@@ -79,7 +79,7 @@ func (c *conn) buffer(to broker.Reply) []byte {
 func (c *conn) put(to broker.Reply, buffer []byte) {
 	switch {
 	case c.proxy != nil:
-		c.proxy.put(c, to, buffer, false)
+		c.proxy.put(c, to, buffer, verdict{})
 	case to.Detached:
 		c.Post(buffer)
 	default:
@@ -92,7 +92,7 @@ func (c *conn) write(to broker.Reply, a *protocol.Command) {
 	switch {
 	case a == nil || to.OneWay:
 	case c.proxy != nil:
-		c.proxy.put(c, to, a.Append(c.buffer(to)), bounces(a))
+		c.proxy.put(c, to, a.Append(c.buffer(to)), verdict{bounce: bounces(a)})
 	default:
 		c.put(to, a.Append(c.buffer(to)))
 	}

@@ -48,7 +48,7 @@ type Options struct {
 	Settle func(context.Context)
 	// Followers lists the other replicas that are up, without their offsets (GET_BROKER_HA_STATUS); may be nil.
 	Followers func(context.Context) []protocol.HAConnectionInfo
-	// Hold is how long a request then waits for a leader, or for the answer of one that was replaced; 2 s when zero.
+	// Hold is how long a request then waits for a leader, for the answer of one that was replaced, or for the next to settle it; 2 s when zero.
 	Hold time.Duration
 	// Started is when the process began.
 	Started time.Time
@@ -80,6 +80,7 @@ func New(o Options) *Door {
 		}
 		d.replica = &replica{hold: cmp.Or(o.Hold, defaultHold), proxies: map[*proxy]struct{}{}}
 		d.replica.running.Go(d.follow)
+		d.replica.running.Go(func() { d.keepMark(o.Leader == nil) })
 	}
 	return d
 }

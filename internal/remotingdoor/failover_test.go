@@ -283,20 +283,6 @@ func TestSendsInFlightAreStoredOnceAndInOrder(t *testing.T) {
 	}
 }
 
-func TestASendOfUnknownFateIsNotRepeated(t *testing.T) {
-	withTrio(t, func(t *testing.T, c *trio) {
-		old, r := c.leader(), c.raw(c.follower())
-		r.succeeds(r.later(sendOf("T", "one")))
-		old.unconfirmed.Store(true)
-		answer := r.later(sendOf("T", "two"))
-		synctest.Wait()
-		old.kill()
-		require.Nil(t, <-answer)
-		<-time.After(3 * time.Second)
-		require.Equal(t, []string{"one", "two"}, c.bodies("T"))
-	})
-}
-
 func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		old := c.leader()

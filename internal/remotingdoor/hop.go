@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"math"
 	"net"
@@ -12,12 +13,15 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/message"
 )
 
 // A hop is the stream over which a follower passes the frames of one client's connection to the leader, and back. It begins with a greeting in JSON, which
-// the leader answers with one byte as soon as it serves.
+// the leader answers with one byte as soon as it serves. If sends are in doubt, a [sending.Doubt] in JSON follows, and another byte once the leader has
+// searched its log.
 type hop struct {
 	p      *proxy
 	cancel context.CancelFunc
@@ -38,10 +42,23 @@ type greeting struct {
 	Term   uint64         `json:"term"`
 	Remote netip.AddrPort `json:"remote"` // the client
 	Local  netip.AddrPort `json:"local"`  // by which it has reached the follower
+
+	// Older releases ignore these, and answer helloReady.
+	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
+	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
 }
+
+// The leader's answers.
+const (
+	helloReady      = 1 // frames may come
+	helloUnderstood = 2 // InDoubt or Marks
+)
+
+var errOlder = errors.New("the leader's release does not settle sends in doubt")
 
 const (
 	maxGreeting = 1 << 10
+	maxDoubt    = maxGreeting + 2*(maxTold+message.MaxBatch)*len("9223372036854775807,")
 	hopBuffer   = 16 << 10
 )
 
@@ -54,14 +71,66 @@ func (d *Door) Accept(conn net.Conn, srv *remoting.Server) {
 	if json.NewDecoder(io.LimitReader(conn, maxGreeting)).Decode(&g) != nil || !d.serves(ctx, g.Term) {
 		return
 	}
-	if _, err := conn.Write([]byte{1}); err != nil || !keep() {
+	if g.Marks {
+		if _, err := conn.Write([]byte{helloUnderstood}); err == nil && keep() {
+			d.tellMarks(conn, g.Term)
+		}
+		return
+	}
+	earlier, err := d.settle(ctx, conn, &g)
+	if err != nil {
+		d.opts.Log.Debug("the fate of a client's sends is not known", "client", g.Remote, "error", err)
+		return
+	}
+	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
 		return
 	}
 	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
 	}
-	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: &guest{term: g.Term}})
+	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: &guest{term: g.Term, inDoubt: g.InDoubt, earlier: earlier}})
+}
+
+// settle searches the log if a greeting has sends in doubt.
+func (d *Door) settle(ctx context.Context, conn net.Conn, g *greeting) (*sending.Earlier, error) {
+	if g.InDoubt <= 0 {
+		return nil, nil
+	}
+	if _, err := conn.Write([]byte{helloUnderstood}); err != nil {
+		return nil, err
+	}
+	var doubt sending.Doubt
+	if err := json.NewDecoder(io.LimitReader(conn, int64(maxDoubt))).Decode(&doubt); err != nil {
+		return nil, err
+	}
+	return d.b.Earlier(ctx, g.Term, g.Remote, doubt)
+}
+
+// greet opens a stream to a node, which ends with ctx.
+func (d *Door) greet(ctx context.Context, node uint64, g greeting) (net.Conn, error) {
+	conn, err := d.opts.Dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	answer, err := say(conn, g)
+	if err == nil && (g.Marks || g.InDoubt > 0) && answer != helloUnderstood {
+		err = errOlder
+	}
+	return conn, err
+}
+
+// say writes JSON, and reads the byte that answers it.
+func say(conn net.Conn, v any) (byte, error) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return 0, err
+	}
+	if _, err = conn.Write(b); err == nil {
+		_, err = io.ReadFull(conn, b[:1])
+	}
+	return b[0], err
 }
 
 // serves waits until it is known whether this node serves in a term.
@@ -79,18 +148,21 @@ func (d *Door) serves(ctx context.Context, term uint64) bool {
 	}
 }
 
-// dial makes a hop to the leader, which opens in the background.
-func (p *proxy) dial() *hop {
+// dial makes a hop to the leader, which opens in the background. in may be nil.
+func (p *proxy) dial(in *inquiry) *hop {
 	d, to := p.w.d, p.to
 	ctx, cancel := context.WithCancel(d.ctx)
 	h := &hop{p: p, cancel: cancel, more: make(chan struct{}, 1), finished: make(chan struct{})}
 	d.replica.running.Go(func() {
 		defer cancel()
-		err := h.run(ctx, to)
+		err := h.run(ctx, to, in)
 		d.opts.Log.Debug("a client's stream to the leader has ended", "client", p.s.Remote(), "error", err)
 		h.tell(func() {
 			h.open = false
-			p.spend()
+			if p.spend(); errors.Is(err, errOlder) {
+				p.giveUp(errFateUnknown)
+				return
+			}
 			p.advance()
 		})
 	})
@@ -106,21 +178,17 @@ func (h *hop) tell(f func()) {
 	})
 }
 
-func (h *hop) run(ctx context.Context, to broker.Leader) error {
+func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry) error {
 	d, s := h.p.w.d, h.p.s
 	slow := time.AfterFunc(d.replica.hold, h.cancel)
 	defer slow.Stop()
-	conn, err := d.opts.Dial(ctx, to.ID)
-	if err != nil {
-		return err
+	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local()}
+	if in != nil {
+		g.InDoubt = in.sends
 	}
-	context.AfterFunc(ctx, func() { conn.Close() })
-	hello, err := json.Marshal(greeting{to.Term, s.Remote(), s.Local()})
-	if err == nil {
-		_, err = conn.Write(hello)
-	}
-	if err == nil {
-		_, err = io.ReadFull(conn, hello[:1])
+	conn, err := d.greet(ctx, to.ID, g)
+	if err == nil && in != nil {
+		_, err = say(conn, in.doubt)
 	}
 	if err != nil || !slow.Stop() {
 		return err
@@ -189,13 +257,25 @@ func (h *hop) write(ctx context.Context, conn net.Conn) {
 type hopAnswer struct {
 	frame  []byte
 	opaque int32
-	bounce bool
+	verdict
+}
+
+// verdictOf is that of an answer. Its positions are appended to room.
+func verdictOf(a *protocol.Command, room *[]message.Position) verdict {
+	if a.Code != protocol.RespSuccess {
+		return verdict{bounce: bounces(a), stopping: a.Detail() == protocol.DetailStopping}
+	}
+	ids, _ := a.Ext.Get("msgId")
+	first := len(*room)
+	*room = appendPositions(*room, ids)
+	return verdict{stored: (*room)[first:]}
 }
 
 // read passes on what the leader sends, as fast as the client takes it.
 func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 	var c protocol.Command
 	var answers []hopAnswer
+	var positions []message.Position
 	for bytes := 0; ; {
 		frame, err := nextFrame(in)
 		if err == nil {
@@ -204,7 +284,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		switch {
 		case err != nil:
 		case c.IsResponse():
-			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, bounces(&c)}), bytes+len(frame)
+			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
 		case c.IsOneway():
 			h.p.s.Notify(&c)
 		default:
@@ -212,7 +292,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		}
 		if len(answers) > 0 && (err != nil || in.Buffered() == 0 || bytes >= hopBuffer) {
 			h.deliver(ctx, answers, bytes)
-			answers, bytes = nil, 0
+			answers, positions, bytes = nil, positions[len(positions):], 0
 		}
 		if err != nil {
 			return err
@@ -244,7 +324,7 @@ func (h *hop) deliver(ctx context.Context, answers []hopAnswer, bytes int) {
 			return
 		}
 		for _, a := range answers {
-			if p.hop == h && p.answered(a.opaque, a.bounce) {
+			if p.hop == h && p.answered(a.opaque, a.verdict) {
 				p.s.Out = append(p.s.Out, a.frame...)
 			}
 		}

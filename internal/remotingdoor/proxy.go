@@ -11,12 +11,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/message"
 )
 
 // A proxy gives the requests of one client's connection to whoever leads: to the broker of this node, or over a hop. It keeps each until it is answered.
 //
 // When the lead moves, new requests wait until the old leader has answered all that it got. Those that it has refused go to the new one first, so the order
-// is kept. If it does not answer a request that may have changed something, the connection is closed: every client takes that for an unknown outcome.
+// is kept. So do the sends that it leaves in doubt. If it does not answer another request that may have changed something, or nobody settles those
+// sends, the connection is closed: every client takes that for an unknown outcome.
 //
 // A proxy belongs to the driver of its session.
 type proxy struct {
@@ -36,6 +38,7 @@ type proxy struct {
 	bytes int        // that it keeps
 	held  bool       // they are too many, and the session is not read
 
+	doubts
 	beat   lastBeat
 	timed  bool // advance is to come
 	closed bool
@@ -46,7 +49,9 @@ type pending struct {
 	frame        []byte
 	code, opaque int32
 	oneWay       bool
-	direct       bool // it was served as it came, and nobody refers to its frame
+	direct       bool  // it was served as it came, and nobody refers to its frame
+	inDoubt      bool  // it is a send that a leader may have stored
+	bound        bound // of its records
 	bounced      int
 	number       uint64
 	since        time.Time // it is in the queue
@@ -93,13 +98,14 @@ func (p *proxy) serve(c *protocol.Command) {
 		w.dispatch(w.newConn(p.s), &silent)
 	}
 	if p.local == nil || !p.leaving.IsZero() || w.loop.Term() != p.to.Term {
-		p.enqueue(p.keep(c))
-		p.advance()
+		if p.enqueue(p.keep(c)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
+			p.advance()
+		}
 		return
 	}
 	if !c.IsOneway() {
 		r := p.keep(c)
-		r.direct = true
+		r.direct, r.bound = true, p.bound()
 		p.sent.add(r)
 	}
 	p.beat.note(c.Code, p.s.Frame())
@@ -140,34 +146,49 @@ func (p *proxy) enqueue(r *pending) {
 	p.queue = append(p.queue, r)
 }
 
+// verdict is what an answer means to the proxy.
+type verdict struct {
+	bounce   bool               // see bounces
+	stopping bool               // another node has stopped before it knew the outcome
+	stored   []message.Position // of a send's messages
+}
+
 // answered takes an answer of the leader, and says whether it is for the client.
-func (p *proxy) answered(opaque int32, bounce bool) bool {
-	r := p.sent.take(opaque)
-	if r == nil {
+func (p *proxy) answered(opaque int32, v verdict) (final bool) {
+	switch r := p.sent.take(opaque); {
+	case r == nil:
 		return false
-	}
-	if bounce = bounce && r.bounced < maxBounces; bounce {
+	case v.bounce && r.bounced < maxBounces:
 		r.bounced++
 		p.enqueue(r)
 		p.spend()
-	} else if p.account(-r.size()); r.direct {
-		pendings.Put(r)
+	case v.bounce && r.inDoubt, v.stopping && r.isSend():
+		p.takeBack(r)
+		p.spend()
+	default:
+		if final = true; r.isSend() {
+			p.stored(v.stored)
+		}
+		if p.account(-r.size()); r.direct {
+			pendings.Put(r)
+		}
 	}
 	if p.sent.empty() && !p.leaving.IsZero() {
 		p.soon()
 	}
-	return !bounce
+	return final
 }
 
 // put is conn.put for an answer of this node's broker.
-func (p *proxy) put(c *conn, to broker.Reply, buffer []byte, bounce bool) {
+func (p *proxy) put(c *conn, to broker.Reply, buffer []byte, v verdict) {
 	if to.Detached {
+		own := verdict{bounce: v.bounce, stored: slices.Clone(v.stored)}
 		c.Run(func() {
-			if p.local == c && p.answered(to.ID, bounce) {
+			if p.local == c && p.answered(to.ID, own) {
 				c.Out = append(c.Out, buffer...)
 			}
 		})
-	} else if p.local == c && p.answered(to.ID, bounce) {
+	} else if p.local == c && p.answered(to.ID, v) {
 		c.Out = buffer
 	}
 }
@@ -209,10 +230,13 @@ func (p *proxy) advance() {
 			p.later()
 			return
 		}
-		p.attach(leader)
+		p.approach(leader)
 	}
 	for len(p.queue) > 0 && p.leaving.IsZero() && (p.local != nil || p.hop != nil && p.hop.open) {
 		p.pass(p.dequeue())
+	}
+	if p.attached() {
+		p.asked, p.earlier = 0, nil
 	}
 	if len(p.queue) > 0 || !p.leaving.IsZero() {
 		p.later()
@@ -239,11 +263,11 @@ func (p *proxy) later() {
 }
 
 // attach begins to give requests to a leader, and first tells it who the client is.
-func (p *proxy) attach(leader broker.Leader) {
+func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 	p.to = leader
 	beat := p.beat.again(p.w.d.b)
 	if !leader.Here {
-		if p.hop = p.dial(); beat != nil {
+		if p.hop = p.dial(in); beat != nil {
 			p.hop.send(beat.Append(nil), 0)
 		}
 		return
@@ -258,16 +282,22 @@ func (p *proxy) attach(leader broker.Leader) {
 func (p *proxy) pass(r *pending) {
 	p.beat.note(r.code, r.frame)
 	free := r.size()
+	if !r.inDoubt {
+		r.bound = p.bound()
+	}
 	if !r.oneWay {
 		p.sent.add(r)
 		free = 0
 	}
-	if p.hop != nil {
+	switch {
+	case p.hop != nil:
 		p.hop.send(r.frame, free)
-		return
+	case r.inDoubt:
+		p.w.sendAgain(p.local, decoded(r.frame), p.earlier)
+	default:
+		p.w.dispatch(p.local, decoded(r.frame))
+		p.account(-free)
 	}
-	p.w.dispatch(p.local, decoded(r.frame))
-	p.account(-free)
 }
 
 // decoded is the command in a frame that a session has served.
@@ -282,12 +312,14 @@ func (p *proxy) leave(next broker.Leader) {
 	if p.leaving.IsZero() {
 		p.leaving = time.Now()
 	}
-	hold, unsafe := p.w.d.replica.hold, p.unsafe()
+	unsafe, sending := p.risks()
 	var wait time.Duration
-	switch {
+	switch r := p.w.d.replica; {
 	case p.hop != nil && !p.hop.open:
+	case sending && r.settles.Load() <= p.to.Term: // nobody else can tell their fate
+		wait, unsafe = r.hold, true
 	case unsafe, p.hop != nil && next.ID == 0 && !p.spent: // it may only have been silent for a moment
-		wait = hold
+		wait = r.hold
 	case !p.sent.empty(): // messages that a pop has taken would be invisible
 		wait = 4 * lookAgain
 	}
@@ -299,20 +331,22 @@ func (p *proxy) leave(next broker.Leader) {
 		return
 	}
 	for r := range p.sent.all {
-		p.enqueue(r)
+		p.takeBack(r)
 	}
 	p.sent = unanswered{}
 	slices.SortFunc(p.queue, func(a, b *pending) int { return cmp.Compare(a.number, b.number) })
 }
 
-// unsafe says whether the leader has a request that must not be served twice.
-func (p *proxy) unsafe() bool {
+// risks says whether the leader has requests that must not be served twice: others than sends, and sends.
+func (p *proxy) risks() (unsafe, sending bool) {
 	for r := range p.sent.all {
-		if !repeatable(r.code) {
-			return true
+		if r.isSend() {
+			sending = true
+		} else if !repeatable(r.code) {
+			return true, sending
 		}
 	}
-	return false
+	return false, sending
 }
 
 func (p *proxy) detach() {
@@ -330,6 +364,10 @@ func (p *proxy) detach() {
 func (p *proxy) expire() {
 	lost := false
 	for len(p.queue) > 0 && time.Since(p.queue[0].since) >= p.w.d.replica.hold {
+		if p.queue[0].inDoubt {
+			p.giveUp(errFateUnknown)
+			return
+		}
 		r := p.dequeue()
 		p.refuse(r)
 		lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
@@ -347,7 +385,9 @@ func (p *proxy) refuse(r *pending) {
 // giveUp refuses what no leader has got, and closes the connection.
 func (p *proxy) giveUp(why error) {
 	for len(p.queue) > 0 {
-		p.refuse(p.dequeue())
+		if r := p.dequeue(); !r.inDoubt {
+			p.refuse(r)
+		}
 	}
 	p.s.Close(why)
 	p.close()

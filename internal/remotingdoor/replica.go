@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
 )
@@ -19,6 +20,9 @@ type replica struct {
 	hold    time.Duration
 	bytes   atomic.Int64 // of the requests that all proxies keep
 	running sync.WaitGroup
+
+	mark    atomic.Int64  // the newest
+	settles atomic.Uint64 // the last term whose leader is known to settle sends in doubt; older releases do not
 
 	mu      sync.Mutex // guards proxies
 	proxies map[*proxy]struct{}
@@ -52,6 +56,9 @@ type replicaWorker struct {
 type guest struct {
 	term uint64
 	conn *conn
+
+	inDoubt int              // so many of its next sends
+	earlier *sending.Earlier // for them
 }
 
 // Serve implements remoting.Worker.
@@ -69,10 +76,16 @@ func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
 		if a.conn == nil {
 			a.conn = w.newConn(s)
 		}
-		if a.term == w.loop.Term() {
-			w.dispatch(a.conn, c)
-		} else {
+		switch {
+		case a.term != w.loop.Term():
 			a.conn.Refused(a.conn.reply(c, 0), refusal.ErrFollower)
+		case a.inDoubt > 0 && sends(c.Code) && !c.IsOneway():
+			w.sendAgain(a.conn, c, a.earlier)
+			if a.inDoubt--; a.inDoubt == 0 {
+				a.earlier = nil
+			}
+		default:
+			w.dispatch(a.conn, c)
 		}
 	}
 }
@@ -133,7 +146,7 @@ func repeatable(code int32) bool {
 	switch code {
 	case protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage, protocol.ReqPeekMessage, protocol.ReqNotification,
 		protocol.ReqHeartBeat, protocol.ReqUnregisterClient, protocol.ReqLockBatchMq, protocol.ReqUnlockBatchMq, protocol.ReqUpdateConsumerOffset,
-		protocol.ReqEndTransaction, protocol.ReqCheckClientConfig:
+		protocol.ReqEndTransaction, protocol.ReqCheckClientConfig, protocol.ReqAckMessage, protocol.ReqBatchAckMessage:
 		return true
 	}
 	verb, _, _ := strings.Cut(protocol.ReqName(code), "_")

@@ -54,5 +54,9 @@ func (c *conn) Sent(to broker.Reply, sent *sending.Sent) {
 		c.replied(to, sent)
 		return
 	}
-	c.put(to, c.appendSent(c.buffer(to), to, sent))
+	if buffer := c.appendSent(c.buffer(to), to, sent); c.proxy != nil {
+		c.proxy.put(c, to, buffer, verdict{stored: sent.Positions})
+	} else {
+		c.put(to, buffer)
+	}
 }

@@ -3,8 +3,10 @@ package remotingdoor
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -36,6 +38,8 @@ type trio struct {
 	t     *testing.T
 	nodes []*testNode
 	port  atomic.Uint32
+
+	outside *testNode // see outsider
 }
 
 type testNode struct {
@@ -51,6 +55,9 @@ type testNode struct {
 	mute, deaf  atomic.Bool // towards other nodes
 	frozen      atomic.Bool // towards clients
 	unconfirmed atomic.Bool // it gets no messages of raft, but its streams work
+	taciturn    atomic.Bool // its answers on hops are lost
+	older       atomic.Bool // it reads greetings as the releases do that settle no sends
+	behind      atomic.Bool // of raft it gets only the heartbeats of a leader
 }
 
 func withTrio(t *testing.T, test func(*testing.T, *trio)) {
@@ -103,7 +110,7 @@ func (c *trio) start(n *testNode) {
 	n.b, _, err = broker.Open(broker.Options{Config: broker.Defaults(), Shard: shard.Options{
 		FS: vfs.NewMem(), Dir: "data", ID: n.id, Voters: []uint64{1, 2, 3}, SegmentBytes: 1 << 20, RingBytes: 4 << 20,
 		Send: func(m raftlog.Message) {
-			if to := c.nodes[m.To()-1]; n.reaches(to) && !to.unconfirmed.Load() {
+			if to := c.nodes[m.To()-1]; n.reaches(to) && to.hears(m) {
 				to.mail <- m
 			}
 		},
@@ -112,15 +119,7 @@ func (c *trio) start(n *testNode) {
 	require.Zero(c.t, n.b.Shard().Log().Tail(), "nothing is written before somebody leads")
 	n.door = New(Options{
 		Broker: n.b, NameServer: c.names(n), StoreHost: (*remoting.Session).Local, Settings: func() map[string]string { return nil },
-		Dial: func(_ context.Context, id uint64) (net.Conn, error) {
-			to := c.nodes[id-1]
-			if to.dead.Load() {
-				return nil, syscall.ECONNREFUSED
-			}
-			near, far := line(n.addr, to.addr, func() bool { return n.reaches(to) && to.reaches(n) })
-			go to.door.Accept(far, to.srv)
-			return near, nil
-		},
+		Dial: c.streams(n),
 	})
 	n.srv, err = remoting.New(remoting.Options{NewWorker: n.door.NewWorker, NoLoop: true})
 	require.NoError(c.t, err)
@@ -147,6 +146,77 @@ func (c *trio) start(n *testNode) {
 		require.NoError(c.t, n.b.Close())
 	})
 	c.t.Cleanup(n.kill)
+}
+
+// hears says whether a message of raft gets through to it.
+func (n *testNode) hears(m raftlog.Message) bool {
+	return !n.unconfirmed.Load() && (!n.behind.Load() || strings.Contains(m.String(), "MsgHeartbeat "))
+}
+
+// streams is Options.Dial of a node.
+func (c *trio) streams(n *testNode) func(context.Context, uint64) (net.Conn, error) {
+	return func(_ context.Context, id uint64) (net.Conn, error) {
+		to := c.nodes[id-1]
+		if to.dead.Load() {
+			return nil, syscall.ECONNREFUSED
+		}
+		near, far := line(n.addr, to.addr, func() bool { return n.reaches(to) && to.reaches(n) })
+		go func() {
+			end := streamEnd{far, far, to}
+			if to.older.Load() {
+				var g greeting
+				json.NewDecoder(far).Decode(&g)
+				known, _ := json.Marshal(greeting{Term: g.Term, Remote: g.Remote, Local: g.Local})
+				end.in = io.MultiReader(bytes.NewReader(known), far)
+			}
+			to.door.Accept(end, to.srv)
+		}()
+		return near, nil
+	}
+}
+
+// streamEnd is the leader's end of a stream.
+type streamEnd struct {
+	net.Conn
+	in io.Reader
+	n  *testNode
+}
+
+func (e streamEnd) Read(b []byte) (int, error) { return e.in.Read(b) }
+
+func (e streamEnd) Write(b []byte) (int, error) {
+	if e.n.taciturn.Load() && len(b) > 8 { // marks, and the answers to greetings, are shorter than frames
+		return len(b), nil
+	}
+	return e.Conn.Write(b)
+}
+
+// outsider starts a node without a replica.
+func (c *trio) outsider() *testNode {
+	n := &testNode{addr: netip.MustParseAddrPort("127.0.0.4:10911")}
+	var err error
+	n.b, _, err = broker.Open(broker.Options{Config: broker.Defaults(), Shard: shard.Options{FS: vfs.NewMem(), Dir: "data", SegmentBytes: 1 << 20, RingBytes: 4 << 20}})
+	require.NoError(c.t, err)
+	leader := func() (newest broker.Leader) {
+		for _, o := range c.nodes {
+			if l := o.b.Leader(); o.reaches(o) && l.Term > newest.Term {
+				newest = l
+			}
+		}
+		changed := make(chan struct{})
+		time.AfterFunc(50*time.Millisecond, func() { close(changed) })
+		return broker.Leader{ID: newest.ID, Term: newest.Term, Changed: changed}
+	}
+	n.door = New(Options{Broker: n.b, StoreHost: (*remoting.Session).Local, Dial: c.streams(n), Leader: leader})
+	n.srv, err = remoting.New(remoting.Options{NewWorker: n.door.NewWorker, NoLoop: true})
+	require.NoError(c.t, err)
+	c.t.Cleanup(func() {
+		n.srv.Serve(c.t.Context())
+		n.door.Close()
+		require.NoError(c.t, n.b.Close())
+	})
+	c.outside = n
+	return n
 }
 
 func (n *testNode) reaches(to *testNode) bool { return !n.mute.Load() && !to.deaf.Load() }
@@ -190,7 +260,7 @@ func line(from, to netip.AddrPort, up func() bool) (near, far net.Conn) {
 }
 
 func (c *trio) dial(_ context.Context, _, addr string) (net.Conn, error) {
-	n := c.nodes[netip.MustParseAddrPort(addr).Addr().As4()[3]-1]
+	n := append(c.nodes[:3:3], c.outside)[netip.MustParseAddrPort(addr).Addr().As4()[3]-1]
 	if n.dead.Load() {
 		return nil, syscall.ECONNREFUSED
 	}
