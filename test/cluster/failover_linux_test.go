@@ -43,10 +43,12 @@ func killLeaders(t *testing.T, kills, shards int, durability string) {
 			l.settle(g)
 		}
 		leader := g.at(g[0].awaitLeaders()[i%shards].Leader)
+		pipe := startPipe(g.without(leader)[i%2], i%shards, fmt.Sprint("pipe-", i))
 		before, killed := l.acks(), time.Now()
 		leader.kill()
 		g.without(leader)[0].awaitLeaders()
 		elections = append(elections, time.Since(killed))
+		pipe.check(killed, elections[i])
 		l.awaitProgress()
 		for name, acked := range l.acks() {
 			for _, a := range acked[len(before[name]):] {
