@@ -2,12 +2,16 @@ package sim
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -94,6 +98,46 @@ func (w *world) answered(s *send, a *protocol.Command, err error) bool {
 		w.Checked["refusal"]++
 	}
 	return s.fate == delivered
+}
+
+// hold is how long a node waits for a leader.
+const hold = 2 * time.Second
+
+// burst is sends that are in flight together.
+type burst struct {
+	node   netip.AddrPort
+	began  time.Time
+	probe  *time.Timer
+	served time.Time // when another connection to that node has reached a leader; zero: none has
+}
+
+// watchBurst finds out whether a leader has appeared for sends that wait long.
+func (c *client) watchBurst(q *queue) *burst {
+	b := &burst{node: c.conn.Remote(), began: time.Now()}
+	b.probe = time.AfterFunc(hold*3/4, func() {
+		conn, err := remoting.Dial(context.Background(), b.node.String(), remoting.ClientOptions{Dial: c.w.outside.dial, Timeout: callTime})
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		if refused(conn.Call(context.Background(), q.command(protocol.ReqGetMaxOffset, "probe"))) == nil {
+			b.served = time.Now()
+		}
+	})
+	return b
+}
+
+// checkHeld looks at the outcome of a send through a node that a single fault has spared: it may close the connection only for want of a leader.
+func (w *world) checkHeld(b *burst, s *send, err error) {
+	switch waited := time.Since(b.began); {
+	case w.victim == nil || w.victim.ip == b.node.Addr() || errors.Is(err, context.DeadlineExceeded):
+	case err == nil:
+		if waited > hold/4 {
+			w.Checked["held send"]++
+		}
+	case waited < hold || !b.served.IsZero() && time.Since(b.served) > hold/10:
+		w.violate(s.kind, "%s was not held by %s: after %s: %v", s, b.node, waited, err)
+	}
 }
 
 // place notes that a client was told a message's offset. A message has one offset for ever, and an offset one message.

@@ -66,7 +66,9 @@ func (w *world) episode(first fault) {
 			sleep(w.between(0, 3*time.Second))
 			m := pick(w, w.nodes...)
 			w.logf("FAULT %s at %s", f.name, m.ip)
-			w.Faults[f.name]++
+			if w.Faults[f.name]++; w.mustServe {
+				w.victim = m
+			}
 			f.inject(w, m)
 			w.logf("OVER %s at %s", f.name, m.ip)
 		})
@@ -74,6 +76,7 @@ func (w *world) episode(first fault) {
 	acting.Wait()
 	w.await(patience, w.healthy)
 	w.awaitService(patience)
+	w.victim = nil
 }
 
 // hold raises some counters for as long as a fault lasts.

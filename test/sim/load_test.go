@@ -101,12 +101,15 @@ func (c *client) sendBurst(q *queue) {
 	w := c.w
 	var answered sync.WaitGroup
 	var before *send
+	burst := c.watchBurst(q)
+	defer burst.probe.Stop()
 	for range 1 + w.rng.IntN(4) {
 		s := w.newSend("message", q)
 		s.after, before = before, s
 		answered.Add(1)
 		c.conn.Go(s.command(0), func(a *protocol.Command, err error) {
 			defer answered.Done()
+			w.checkHeld(burst, s, err)
 			if c.note(a, err); w.answered(s, a, err) {
 				w.served[c.shard] = time.Now()
 				w.place(s, number(a, "queueOffset"))

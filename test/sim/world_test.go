@@ -47,6 +47,7 @@ type world struct {
 	nodes     []*machine // the members
 	outside   *process   // of the clients and the operator
 	mustServe bool       // during the current fault
+	victim    *machine   // of that fault, if so
 
 	wanted  int                  // shards
 	shards  []string             // that have clients
