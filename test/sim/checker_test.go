@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 type ledger struct {
 	sends      []*send // by id
 	queues     []*queue
-	topics     []string
+	topics     []topic
 	clockError time.Duration // by which timers may be early
 }
 
@@ -44,6 +45,13 @@ type send struct {
 	due      time.Time // of a timer
 
 	decided, ended bool // a transaction: by the producer; and the broker has acknowledged that
+
+	acked, placed, endedAt time.Duration // when a client first learnt that it was stored, its offset, and that it has ended
+}
+
+type topic struct {
+	name string
+	at   time.Duration // of the acknowledgement
 }
 
 type queue struct {
@@ -83,7 +91,7 @@ func (w *world) newSend(kind string, q *queue) *send {
 }
 
 func (w *world) promise(s *send, f fate) {
-	s.fate = f
+	s.fate, s.acked = f, cmp.Or(s.acked, w.now())
 	w.Checked[s.kind]++
 }
 
@@ -148,7 +156,7 @@ func (w *world) place(s *send, offset int) {
 	if other := s.queue.at[offset]; other != nil && other != s {
 		w.violate(other.kind, "%s has lost offset %d to %s", other, offset, s)
 	}
-	s.offset, s.queue.at[offset] = offset, s
+	s.offset, s.queue.at[offset], s.placed = offset, s, cmp.Or(s.placed, w.now())
 }
 
 func (w *world) identify(r *message.Record) *send {
@@ -185,9 +193,9 @@ func (w *world) audit() {
 	}
 	for _, shard := range w.shards {
 		c := &client{w: w, shard: shard}
-		for _, name := range w.ledger.topics {
-			if a := c.insist(command(protocol.ReqGetTopicConfig, nil, "topic", name)); a.Code != protocol.RespSuccess {
-				w.violate("topic", "%s is lost on %s: %s", name, shard, a.Remark)
+		for _, t := range w.ledger.topics {
+			if a := c.insist(command(protocol.ReqGetTopicConfig, nil, "topic", t.name)); a.Code != protocol.RespSuccess {
+				w.violate("topic", "%s is lost on %s: %s", t.name, shard, a.Remark)
 			}
 		}
 	}

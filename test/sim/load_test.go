@@ -26,7 +26,7 @@ func (w *world) startLoad() {
 	w.repeat(3*time.Second, func() { c.sendTwice(q) })
 	w.repeat(10*time.Second, func() {
 		if name := fmt.Sprint("topic-", time.Since(w.began).Milliseconds()); w.createTopic(name, "") == nil {
-			w.ledger.topics = append(w.ledger.topics, name)
+			w.ledger.topics = append(w.ledger.topics, topic{name, w.now()})
 			w.Checked["topic"]++
 		}
 	})
@@ -164,6 +164,7 @@ func (c *client) transact(q *queue) {
 		s.decided = true
 		return
 	}
+	s.acked = w.now()
 	sleep(w.between(0, 2*time.Second))
 	w.promise(s, pick(w, delivered, delivered, dropped))
 	if s.decided = true; w.oneIn(3) {
@@ -172,6 +173,7 @@ func (c *client) transact(q *queue) {
 	_, position, err := message.ParseOffsetID(field(a, "msgId"))
 	check(err)
 	s.ended = refused(c.call(endCommand(int(position), number(a, "queueOffset"), s.fate == delivered, false))) == nil
+	s.endedAt = w.now()
 }
 
 // answerCheck tells a broker the decision. Once that was acknowledged it tells the opposite, which has an effect only if the broker has lost it.

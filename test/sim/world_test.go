@@ -68,7 +68,7 @@ func newWorld(seed uint64) *world {
 	w.wanted = []int{3, 1, 1}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
-		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "checkpoint-interval": pick(w, "10s", "1m"),
+		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
 		"retention-follower-wait": "5s", "snapshot-bytes-per-second": pick(w, "256KiB", "0"),
 		"shards": fmt.Sprint(w.wanted), "disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 	}
@@ -125,6 +125,8 @@ func (w *world) playLoss() {
 	w.await(patience, w.healthy)
 	w.audit()
 }
+
+func (w *world) now() time.Duration { return time.Since(w.began) }
 
 func (w *world) async() bool { return w.settings["durability"] == "async" }
 

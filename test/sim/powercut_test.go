@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/cluster"
+)
+
+// With async durability, a power cut of all nodes may take what was acknowledged last. The other faults promise more, so it has a story of its own.
+
+const syncInterval = 200 * time.Millisecond
+
+const lostMessages = "acknowledged messages lost"
+
+func TestAPowerCutOfAllNodesTakesOnlyTheLastMoments(t *testing.T) {
+	enter(t, (*world).playPowerCut)
+	total, first := result{Effects: map[string]int{}, Faults: map[string]int{}, Checked: map[string]int{}}, *firstSeed+*firstSeed%2
+	runs := max(3, *seconds/2000)
+	for i := range uint64(runs) {
+		seed := first + 2*i // even ones have async durability
+		r := spawn(t, seed)()
+		if n := len(r.Violations); n > 0 {
+			t.Errorf("%d violations; repeat with: test/sim/run -run PowerCut -seed %d -logs /tmp\n%s", n, seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
+		}
+		total.add(r)
+	}
+	t.Logf("%d seeds from %d: %d simulated seconds\neffects: %s\nchecked: %s", runs, first, total.Seconds, list(total.Effects), list(total.Checked))
+	require.Positive(t, total.Effects[lostMessages])
+}
+
+// playPowerCut requires all that clients were told up to a sync-interval before the cut, and a true report of the rest.
+func (w *world) playPowerCut() {
+	sleep(w.between(5*time.Second, 40*time.Second))
+	for _, q := range w.ledger.queues {
+		if c := (&client{w: w, shard: q.shard}); q.topic == mainTopic && q.id == 0 { // so that there is something to lose
+			w.repeat(syncInterval/10, func() { c.sendBurst(q) })
+		}
+	}
+	sleep(w.between(time.Second, 2*time.Second))
+	var horizon time.Duration
+	var ups []func()
+	pick(w, w.nodes...).midWrite(func() {
+		horizon = w.now() - syncInterval - 4*w.syncTime // a sync may wait for the last one, and for those of a new segment
+		for _, m := range w.nodes {
+			ups = append(ups, m.down(m.cutPower))
+		}
+	})
+	w.quiet = true
+	w.writers.Wait()
+	sleep(4 * callTime) // for answers that are under way
+	w.ledger.forgive(horizon)
+	sleep(4 * callTime) // for pulls at forgotten offsets
+	for _, up := range ups {
+		sleep(w.between(0, 5*time.Second))
+		up()
+	}
+	w.await(patience, w.healthy)
+	w.stopLoad()
+	w.audit()
+	status := must(w.operator(pick(w, w.nodes...)).Status(context.Background()))
+	for _, shard := range w.shards {
+		if i := slices.IndexFunc(status.Losses, func(l cluster.Loss) bool { return l.Shard == shard }); i >= 0 {
+			w.auditReport(status.Losses[i])
+		} else {
+			w.violate("report", "the status says nothing of %s", shard)
+		}
+	}
+}
+
+// forgive takes back what clients were told after a moment.
+func (l *ledger) forgive(horizon time.Duration) {
+	for _, s := range l.sends {
+		if s.fate == delivered && s.acked > horizon {
+			s.fate = open
+		}
+		if s.offset >= 0 && s.placed > horizon {
+			delete(s.queue.at, s.offset)
+			s.queue.read, s.offset = min(s.queue.read, s.offset), -1
+		}
+		s.ended = s.ended && s.endedAt <= horizon
+	}
+	for _, q := range l.queues {
+		q.commits = slices.DeleteFunc(q.commits, func(c commit) bool { return c.at > horizon })
+	}
+	l.topics = slices.DeleteFunc(l.topics, func(t topic) bool { return t.at > horizon })
+}
+
+// auditReport requires that the reported time parts the messages that are left from those that are lost.
+func (w *world) auditReport(l cluster.Loss) {
+	written := l.Written.Sub(w.began)
+	for _, s := range w.ledger.sends {
+		switch {
+		case s.kind != "message" || s.queue.shard != l.Shard || s.acked == 0:
+		case s.offset >= 0 && s.sent.Truncate(time.Millisecond) > written:
+			w.violate("report", "%s is left, although %s", s, l)
+		case s.offset < 0 && s.acked < written:
+			w.violate("report", "%s is lost, although %s", s, l)
+		case s.offset < 0:
+			w.Effects[lostMessages]++
+		}
+	}
+	w.Checked["report"]++
+}
