@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -32,11 +31,12 @@ type proxy struct {
 	spent   bool          // it has refused a request, or the hop is broken
 	rest    time.Time     // it is not tried again before
 
-	sent  unanswered
-	queue []*pending // still to be passed on
-	count uint64     // requests so far
-	bytes int        // that it keeps
-	held  bool       // they are too many, and the session is not read
+	copies copies
+	sent   unanswered
+	queue  []*pending // still to be passed on
+	count  uint64     // requests so far
+	bytes  int        // that it keeps
+	held   bool       // they are too many, and the session is not read
 
 	doubts
 	beat   lastBeat
@@ -56,15 +56,16 @@ type pending struct {
 	number       uint64
 	since        time.Time // it is in the queue
 	next         *pending  // in a pendingList
+	slab         *slab     // in which it lies; may be nil
 }
-
-var pendings = sync.Pool{New: func() any { return new(pending) }}
 
 func (r *pending) size() int { return cap(r.frame) + 128 }
 
 const (
 	// A connection is not read while it has more than maxKept bytes of requests, or minKept when all together have more than maxAllKept.
 	maxKept, minKept, maxAllKept = 32 << 20, 64 << 10, 256 << 20
+	// pipelineBytes of requests show that a client does not wait for each answer.
+	pipelineBytes = 16 << 10
 	// maxBounces is how often a request is passed on again.
 	maxBounces = 8
 	// lookAgain is the period in which a proxy looks after what waits.
@@ -98,14 +99,14 @@ func (p *proxy) serve(c *protocol.Command) {
 		w.dispatch(w.newConn(p.s), &silent)
 	}
 	if p.local == nil || !p.leaving.IsZero() || w.loop.Term() != p.to.Term {
-		if p.enqueue(p.keep(c)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
+		if p.enqueue(p.keep(c, false)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
 			p.advance()
 		}
 		return
 	}
 	if !c.IsOneway() {
-		r := p.keep(c)
-		r.direct, r.bound = true, p.bound()
+		r := p.keep(c, true)
+		r.bound = p.bound()
 		p.sent.add(r)
 	}
 	p.beat.note(c.Code, p.s.Frame())
@@ -117,13 +118,10 @@ func (p *proxy) full() bool {
 }
 
 // keep copies the request that is being served.
-func (p *proxy) keep(c *protocol.Command) *pending {
-	r, frame := pendings.Get().(*pending), p.s.Frame()
-	if cap(r.frame) > 4*len(frame) {
-		r.frame = nil
-	}
+func (p *proxy) keep(c *protocol.Command, direct bool) *pending {
+	r := p.copies.make(p.s.Frame(), direct && p.bytes >= pipelineBytes && sends(c.Code))
 	p.count++
-	*r = pending{frame: append(r.frame[:0], frame...), code: c.Code, opaque: c.Opaque, oneWay: c.IsOneway(), number: p.count}
+	r.code, r.opaque, r.oneWay, r.number, r.direct = c.Code, c.Opaque, c.IsOneway(), p.count, direct
 	p.account(r.size())
 	return r
 }
@@ -170,7 +168,7 @@ func (p *proxy) answered(opaque int32, v verdict) (final bool) {
 			p.stored(v.stored)
 		}
 		if p.account(-r.size()); r.direct {
-			pendings.Put(r)
+			p.copies.free(r)
 		}
 	}
 	if p.sent.empty() && !p.leaving.IsZero() {
