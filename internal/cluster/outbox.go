@@ -10,8 +10,9 @@ import (
 const (
 	// maxQueued bounds the bytes that wait for one node, but for the last message. More is dropped, and raft sends it again.
 	maxQueued = 64 << 20
-	// lingerTime is how long news of a commit waits for entries to travel with. Under load that halves the messages in both directions.
-	lingerTime = 5 * time.Millisecond
+	// What no commit waits for is kept back for so long, or until it is so much, to travel with more: news of a commit, and entries for a spare follower.
+	lingerTime  = 5 * time.Millisecond
+	lingerBytes = 1 << 20
 )
 
 // outbox holds the messages of a route.
@@ -25,6 +26,24 @@ type outbox struct {
 	taken    int               // that of writing
 	due      bool              // messages are to be written now
 	lingers  bool              // endLinger is to come
+	direct   direct
+}
+
+// direct lets who has a few bytes write them while the connection's writer is idle: that is cheaper than waking it.
+type direct struct {
+	offer   func([]byte) int // see eventloop.Offerer; nil: the writer is at work, or there is none
+	encoder encoder
+	rest    []byte // that the connection has not taken; the writer begins with it
+}
+
+// Write implements io.Writer, without waiting.
+func (d *direct) Write(b []byte) (int, error) {
+	n := 0
+	if len(d.rest) == 0 {
+		n = d.offer(b)
+	}
+	d.rest = append(d.rest, b[n:]...)
+	return len(b), nil
 }
 
 func (o *outbox) put(m raftlog.Message) {
@@ -37,7 +56,7 @@ func (o *outbox) put(m raftlog.Message) {
 	if o.queued+o.taken < maxQueued {
 		o.messages, o.queued = append(o.messages, m), o.queued+weight(&m)
 	}
-	if !m.CanWait() {
+	if !m.CanWait() || o.queued >= lingerBytes {
 		o.wake()
 	} else if !o.lingers {
 		o.lingers = true
@@ -55,11 +74,34 @@ func (o *outbox) endLinger() {
 
 // wake has what waits written. REQUIRES: mu held.
 func (o *outbox) wake() {
-	o.due = true
+	if d := &o.direct; d.offer != nil && o.queued <= bufferBytes && d.encoder.write(d, o.messages...) == nil {
+		clear(o.messages)
+		if o.messages, o.queued = o.messages[:0], 0; len(d.rest) == 0 {
+			return
+		}
+	}
+	o.due, o.direct.offer = true, nil
 	select {
 	case o.filled <- struct{}{}:
 	default:
 	}
+}
+
+// lend lets others write to the connection, unless something is due. REQUIRES: all that was taken is written.
+func (o *outbox) lend(offer func([]byte) int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if !o.due {
+		o.direct.offer = offer
+	}
+}
+
+// reclaim ends that, and returns the end of what they have begun to write.
+func (o *outbox) reclaim() (rest []byte) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	rest, o.direct.rest, o.direct.offer = o.direct.rest, nil, nil
+	return rest
 }
 
 // take returns what is due, or nil. That is valid, and counts against the bound, until the next call.
@@ -68,6 +110,7 @@ func (o *outbox) take() []raftlog.Message {
 	defer o.mu.Unlock()
 	clear(o.writing)
 	if o.writing, o.taken = o.writing[:0], 0; !o.due || len(o.messages) == 0 {
+		o.due = false
 		return nil
 	}
 	o.writing, o.messages, o.taken, o.queued, o.due = o.messages, o.writing, o.queued, 0, false

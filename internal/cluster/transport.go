@@ -9,12 +9,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/eventloop"
 	"github.com/metaqio/metaq/internal/raftlog"
 )
 
 const (
 	// receiveWindow is how many bytes are read from a node before the shard has to have taken them.
 	receiveWindow = 8 << 20
+	receiveBatch  = 1 << 20 // how many are given to it at once
 	bufferBytes   = 64 << 10
 
 	redialPause = 50 * time.Millisecond
@@ -72,12 +74,20 @@ func write(ctx context.Context, c net.Conn, o *outbox) error {
 	context.AfterFunc(ctx, func() { c.Close() })
 	listening.Go(func() { end(hearPulse(c)) })
 	var e encoder
+	offer := eventloop.Offerer(c)
+	defer o.reclaim()
 	for {
+		if rest := o.reclaim(); len(rest) > 0 {
+			if _, err := c.Write(rest); err != nil {
+				return err
+			}
+		}
 		for batch := o.take(); batch != nil; batch = o.take() {
 			if err := e.write(c, batch...); err != nil {
 				return err
 			}
 		}
+		o.lend(offer)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -117,15 +127,18 @@ func (r *Replica) read(ctx context.Context, from uint64, in *bufio.Reader) error
 	s, self := r.shard.Load(), r.node.Self().ID
 	for d := new(decoder); ; {
 		for window := receiveWindow; window > 0; {
-			m, err := d.read(in)
-			if err != nil {
-				return err
+			var together []raftlog.Message // what has arrived together is stored together
+			for bytes := 0; len(together) == 0 || in.Buffered() > 0 && bytes < receiveBatch; {
+				m, err := d.read(in)
+				if err != nil {
+					return err
+				}
+				if m.From() != from || m.To() != self {
+					return fmt.Errorf("%w: node %d sent %s", raftlog.ErrMessage, from, &m)
+				}
+				together, bytes, window = append(together, m), bytes+weight(&m), window-weight(&m)
 			}
-			if m.From() != from || m.To() != self {
-				return fmt.Errorf("%w: node %d sent %s", raftlog.ErrMessage, from, &m)
-			}
-			window -= weight(&m)
-			s.Receive(m)
+			s.Receive(together...)
 		}
 		if err := s.AwaitReceived(ctx); err != nil {
 			return err

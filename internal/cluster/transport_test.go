@@ -138,3 +138,58 @@ func TestNewsOfACommitWaitsForEntries(t *testing.T) {
 		require.Equal(t, []raftlog.Message{entries}, o.take())
 	})
 }
+
+func TestMessagesKeepTheirOrderWhoeverWritesThem(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	ours, err := net.Dial("tcp", ln.Addr().String())
+	require.NoError(t, err)
+	theirs, err := ln.Accept()
+	require.NoError(t, err)
+	require.NoError(t, ours.(*net.TCPConn).SetWriteBuffer(64<<10)) // so that it often takes a part
+	o, ended := &outbox{filled: make(chan struct{}, 1)}, make(chan error)
+	go func() { ended <- write(t.Context(), ours, o) }()
+	frame := func(i int) []byte {
+		return bytes.Repeat([]byte{byte(i)}, []int{1, copyBytes, 100, copyBytes + 1, 7}[i%5])
+	}
+	var d decoder
+	for count := range 40 {
+		for i := range count {
+			o.put(appending(t, frame(count+i)))
+		}
+		for i := range count {
+			m, err := d.read(theirs)
+			require.NoError(t, err)
+			require.True(t, bytes.Equal(frame(count+i), m.Frames[0]))
+		}
+		_, err = theirs.Write([]byte{0})
+		require.NoError(t, err)
+	}
+	require.NoError(t, theirs.Close())
+	require.Error(t, <-ended)
+	o.put(appending(t, []byte("for the next connection")))
+	require.Empty(t, o.reclaim())
+	require.Len(t, o.take(), 1)
+}
+
+func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
+	o, room := &outbox{filled: make(chan struct{}, 1)}, 100
+	var wire bytes.Buffer
+	o.lend(func(b []byte) int {
+		n, _ := wire.Write(b[:min(len(b), room-wire.Len())])
+		return n
+	})
+	frames := [][]byte{[]byte("whole"), make([]byte, room), []byte("behind a part")}
+	for i, f := range frames {
+		o.put(appending(t, f))
+		require.Len(t, o.filled, min(i, 1))
+	}
+	wire.Write(o.reclaim())
+	require.NoError(t, new(encoder).write(&wire, o.take()...))
+	for _, f := range frames {
+		m, err := new(decoder).read(&wire)
+		require.NoError(t, err)
+		require.Equal(t, f, m.Frames[0])
+	}
+}

@@ -18,8 +18,8 @@ const (
 	maxFrame  = 32 << 20 // twice the largest batch of a shard
 )
 
-// copyBytes is the size up to which copying a frame is cheaper than having the kernel gather it.
-const copyBytes = 2 << 10
+// copyBytes is the size up to which a frame is copied behind its header, so that they are written as one piece.
+const copyBytes = 32 << 10
 
 // readChunk reads into the memory that buffer gives. word has room for the length.
 func readChunk(r io.Reader, word []byte, limit uint32, buffer func(size int) []byte) ([]byte, error) {

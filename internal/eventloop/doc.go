@@ -21,5 +21,7 @@
 //
 //   - poll_linux.go: the epoll set.
 //   - spin_linux.go: [Poll.Wait], which polls for a moment before it blocks.
+//   - park_linux.go: waiting in the runtime's poller, see [Poll.ShareThread].
+//   - offer_linux.go: [Offerer], a write to a net.Conn that never waits.
 //   - socket_linux.go: reading, writing, closing, and the way out of and back into package net.
 package eventloop

@@ -37,6 +37,7 @@ type Poll struct {
 	events []Event
 
 	spinner spinner
+	parker  *parker // nil: Block keeps its thread
 }
 
 // NewPoll makes an empty set. The error is that of the kernel, usually too many open files.
@@ -61,6 +62,13 @@ func NewPoll() (*Poll, error) {
 	return p, nil
 }
 
+// ShareThread has Block give its thread to other goroutines. That is for a process with more to wait for than this set: a thread that blocks keeps one of
+// the runtime's processors, until a monitor that wakes every few microseconds takes it away. The error is that of the kernel.
+func (p *Poll) ShareThread() (err error) {
+	p.parker, err = newParker(p)
+	return err
+}
+
 // Close gives the set's descriptors back. Sockets that are still in it stay open. Wake does nothing from then on, but
 // must not run at the same time.
 func (p *Poll) Close() error {
@@ -69,6 +77,9 @@ func (p *Poll) Close() error {
 		return nil
 	}
 	unix.Close(int(wake))
+	if p.parker != nil {
+		_ = p.parker.file.Close() // nothing was written
+	}
 	if err := unix.Close(p.ep); err != nil {
 		return fmt.Errorf("close epoll set: %w", err)
 	}
@@ -98,6 +109,10 @@ func (p *Poll) ask() (int, error) {
 // Block waits until something is ready, Wake is called or the time is over; less than zero waits without limit. It may
 // return early and with nothing. The events are valid until the next call of Ready or Block.
 func (p *Poll) Block(limit time.Duration) ([]Event, error) {
+	if p.parker != nil {
+		n, err := p.parker.park(limit)
+		return p.take(n), err
+	}
 	ms := -1
 	if limit >= 0 {
 		ms = int((limit + time.Millisecond - 1) / time.Millisecond)

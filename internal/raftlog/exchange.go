@@ -2,6 +2,7 @@ package raftlog
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -88,22 +89,47 @@ func (n *Node) step(m Message) error {
 
 // sendAll sends the messages that vouch for what is on the disk (answers), or the others. Heartbeats have gone their own way.
 func (n *Node) sendAll(messages []*raftpb.Message, answers bool) {
-	for _, m := range messages {
+	for i, m := range messages {
 		switch m.GetType() {
 		case raftpb.MsgHeartbeat, raftpb.MsgHeartbeatResp:
 		case raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 			if m.GetType() == raftpb.MsgVoteResp && !m.GetReject() {
 				n.clock.silent = 0 // the candidate gets its time
 			}
-			if answers {
+			if answers && (i+1 == len(messages) || !n.repeats(messages[i+1], m)) {
 				n.send(Message{raft: m})
 			}
 		default:
 			if !answers {
-				n.send(Message{raft: m})
+				n.send(Message{raft: m, spare: len(m.GetEntries()) > 0 && n.spare(m.GetTo())})
 			}
 		}
 	}
+}
+
+// repeats says that an answer tells all that the one before it does.
+func (n *Node) repeats(answer, before *raftpb.Message) bool {
+	return answer.GetTo() == before.GetTo() && (&Message{raft: answer}).Supersedes(&Message{raft: before, doubt: n.doubt.id})
+}
+
+// spare says that a follower is not needed for the next commit: enough others have confirmed more than it has. If they falter, it gets ahead of them.
+// Where each entry is synced none is spare, for nobody knows whose disk will be faster.
+func (n *Node) spare(follower uint64) bool {
+	members := &n.replica.members
+	if n.opts.Sync != nil || len(members.Outgoing) > 0 {
+		return false
+	}
+	var own tracker.Progress
+	others := make([]uint64, 0, maxMembers)
+	n.eachFollower(func(id uint64, p tracker.Progress) {
+		if id == follower {
+			own = p
+		} else if !p.IsLearner {
+			others = append(others, p.Match)
+		}
+	})
+	ahead := slices.DeleteFunc(others, func(match uint64) bool { return match <= own.Match })
+	return own.State == tracker.StateReplicate && len(ahead) >= max(len(members.Voters)/2, 1)
 }
 
 // send completes a message and gives it to the network. One whose frames cannot be had is dropped, as the network might have done. Only the tail's holder

@@ -106,3 +106,41 @@ func TestAFollowerCatchesUpInBoundedSteps(t *testing.T) {
 	c.requireAgreement()
 	require.InDelta(t, maxInflightBytes, most, 2*maxEntriesBytes)
 }
+
+func TestEntriesMayWaitOnlyForAFollowerThatIsNotNeeded(t *testing.T) {
+	for _, async := range []bool{true, false} {
+		c := (&group{t: t, founders: []uint64{1, 2, 3}, async: async}).found()
+		mayWait := func() (followers []int) {
+			c.write(c.nodes[0], 1, 10)
+			for i := 1; i < 3; i++ {
+				if m := c.mail[i][len(c.mail[i])-1]; m.CanWait() {
+					require.Len(t, m.Frames, 1)
+					followers = append(followers, i)
+				}
+			}
+			return followers
+		}
+		require.Empty(t, mayWait(), "either may be the faster one")
+		c.run(1, c.nodes[:2])
+		if !async {
+			require.Empty(t, mayWait())
+			continue
+		}
+		require.Equal(t, []int{2}, mayWait())
+		c.run(5, []*Node{c.nodes[0], c.nodes[2]})
+		require.Equal(t, []int{1}, mayWait(), "it has faltered")
+		c.requireAgreement()
+	}
+}
+
+func TestWhatComesTogetherIsConfirmedOnce(t *testing.T) {
+	c := newTrio(t)
+	last := c.write(c.nodes[0], 5, 10)
+	for _, m := range c.mail[1] {
+		require.NoError(t, c.nodes[1].Step(m))
+	}
+	c.mail[0] = nil
+	require.NoError(t, c.nodes[1].Pump())
+	require.Len(t, c.mail[0], 1)
+	require.Equal(t, last, c.mail[0][0].raft.GetIndex())
+}

@@ -19,6 +19,7 @@ type Message struct {
 	ends    doubt   // from a leader: where that of the receiver ends
 	members entryID // in an election: the committed entry that made the sender's members
 
+	spare  bool      // of the receiver, see Node.spare
 	lent   []*[]byte // see Buffer
 	parsed bool      // so nobody else has it
 }

@@ -23,8 +23,11 @@ func (m *Message) IsHeartbeat() bool {
 	return m.raft.GetType() == raftpb.MsgHeartbeat || m.raft.GetType() == raftpb.MsgHeartbeatResp
 }
 
-// CanWait says that the message only tells a follower what is committed, as the next entries will too.
-func (m *Message) CanWait() bool {
+// CanWait says that no commit waits for the message, so that it may travel with later ones.
+func (m *Message) CanWait() bool { return m.spare || m.onlyCommits() }
+
+// onlyCommits says that the message only tells a follower what is committed, as the next entries will too.
+func (m *Message) onlyCommits() bool {
 	return m.raft.GetType() == raftpb.MsgApp && len(m.Frames) == 0 && m.ends.id == 0
 }
 
@@ -33,7 +36,7 @@ func (m *Message) Supersedes(before *Message) bool {
 	if m.raft.GetType() != before.raft.GetType() || m.raft.GetTerm() != before.raft.GetTerm() || m.raft.GetIndex() < before.raft.GetIndex() {
 		return false
 	}
-	return before.CanWait() || m.raft.GetType() == raftpb.MsgAppResp && !m.raft.GetReject() && !before.raft.GetReject() && before.doubt == 0
+	return before.onlyCommits() || m.raft.GetType() == raftpb.MsgAppResp && !m.raft.GetReject() && !before.raft.GetReject() && before.doubt == 0
 }
 
 // AppendHeader encodes all but the frames: the numbers as varints, then raft's protobuf.

@@ -130,7 +130,7 @@ type driverCase struct {
 
 var driverCases = []driverCase{
 	{"loop", func(o *Options) { o.Loops = 1 }, false},
-	{"two loops", func(o *Options) { o.Loops = 2 }, false},
+	{"two loops", func(o *Options) { o.Loops, o.ShareThreads = 2, true }, false},
 	{"goroutines", func(o *Options) { o.NoLoop = true }, false},
 	{"tls", func(o *Options) { o.TLS = testTLS().server }, true},
 }

@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"runtime"
@@ -29,7 +30,7 @@ const stallTime = 2 * time.Second
 // maxTick is the longest time between two steps of a sweep.
 const maxTick = 250 * time.Millisecond
 
-// loop drives many connections from one thread. All of its fields belong to that thread, except the mailbox.
+// loop drives many connections from one goroutine. All of its fields belong to that, except the mailbox.
 type loop struct {
 	core
 	poll *eventloop.Poll
@@ -64,6 +65,11 @@ func newLoop(srv *Server) (*loop, error) {
 		return nil, err
 	}
 	o := &srv.opts
+	if o.ShareThreads {
+		if err := poll.ShareThread(); err != nil {
+			return nil, errors.Join(err, poll.Close())
+		}
+	}
 	l := &loop{poll: poll, nextLate: noTime}
 	l.core.init(srv, l)
 	l.core.replace = l.replace
@@ -77,8 +83,10 @@ func newLoop(srv *Server) (*loop, error) {
 
 // run drives the loop until it is stopped and its last session is gone.
 func (l *loop) run() {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	if !l.opts.ShareThreads {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+	}
 	for !l.stop || l.open > 0 {
 		if len(l.events)+len(l.turn) == 0 {
 			l.wait()

@@ -12,8 +12,10 @@ import (
 type Options struct {
 	// NewWorker makes the worker of a driver; it is called once a driver, before anything is read. It must be set.
 	NewWorker func(d Driver) Worker
-	// Loops is the number of event loops, each a thread: default one for two processors. Linux only.
+	// Loops is the number of event loops: default one for two processors. Linux only.
 	Loops int
+	// ShareThreads has loops wait as goroutines do, instead of each in a thread of its own. That is faster where they hand work to other goroutines all the time.
+	ShareThreads bool
 	// NoLoop lets a goroutine drive each connection, as it is done for TLS and on other systems in any case.
 	NoLoop bool
 

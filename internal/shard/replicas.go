@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/commitlog"
@@ -37,17 +38,21 @@ func (s *Shard) Campaign() {
 	})
 }
 
-// Receive takes a message of another replica. Heartbeats do not wait for the tail.
-func (s *Shard) Receive(m raftlog.Message) {
-	if s.Failure() == nil && s.node.Hear(m) {
-		s.pump()
+// Receive takes messages of another replica, and keeps the slice. If the tail is free the caller stores them, so it may wait for the disk; not for
+// heartbeats alone.
+func (s *Shard) Receive(messages ...raftlog.Message) {
+	if s.Failure() != nil {
 		return
 	}
-	s.do(func() {
-		if err := s.node.Step(m); errors.Is(err, commitlog.ErrFull) {
-			_ = s.noteFull(err, s.opts.SegmentBytes)
-		} else if err != nil {
-			s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
+	messages = slices.DeleteFunc(messages, s.node.Hear)
+	inline := slices.ContainsFunc(messages, func(m raftlog.Message) bool { return !m.IsHeartbeat() })
+	s.doAs(inline || s.opts.Manual, func() {
+		for _, m := range messages {
+			if err := s.node.Step(m); errors.Is(err, commitlog.ErrFull) {
+				_ = s.noteFull(err, s.opts.SegmentBytes)
+			} else if err != nil {
+				s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
+			}
 		}
 	})
 }

@@ -147,14 +147,17 @@ func (s *Shard) Do(ctx context.Context, b *Batch) error {
 }
 
 // do runs f as the tail's holder, soon; not at all when the shard is stopped.
-func (s *Shard) do(f func()) {
+func (s *Shard) do(f func()) { s.doAs(s.opts.Manual, f) }
+
+// doAs is do; with inline, the caller holds the tail if that is free.
+func (s *Shard) doAs(inline bool, f func()) {
 	s.mu.Lock()
 	if s.stopped != nil {
 		s.mu.Unlock()
 		return
 	}
 	s.jobs = append(s.jobs, f)
-	s.unlockAndHold(s.opts.Manual, nil)
+	s.unlockAndHold(inline, nil)
 }
 
 // runJob is do for a shard that is stopped.

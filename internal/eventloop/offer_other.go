@@ -1,0 +1,8 @@
+//go:build !linux
+
+package eventloop
+
+import "net"
+
+// Offerer is nil: only on Linux can a connection be written without waiting.
+func Offerer(net.Conn) func([]byte) int { return nil }
