@@ -17,7 +17,7 @@ type flight struct {
 
 	began         time.Time // when the first of the sends came
 	sends         []pendingSend
-	keys          []byte // unique keys of requests with several messages
+	keys          []byte // unique ones of the sends, side by side: their records have left the processor's cache when they are answered
 	copies, bytes int    // what transactions have committed: it was counted when it was sent
 	commits, ends []Reply
 	pops          []Reply

@@ -39,6 +39,8 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 	if r.Batch {
 		unique, _ := message.Property(r.Properties, message.PropertyUniqueKey)
 		f.keys = append(f.keys, unique...)
+	} else {
+		f.keys = append(f.keys, ticket.Key(&f.batch)...)
 	}
 	f.sends = append(f.sends, pendingSend{to, ticket, int32(at), int32(len(f.keys))})
 }

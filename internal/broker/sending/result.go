@@ -25,6 +25,9 @@ type extent struct {
 	count, keyLen uint16
 }
 
+// Key is the unique key of a single message, in the memory of its batch.
+func (e extent) Key(batch *shard.Batch) []byte { return batch.Records[e.keyAt:][:e.keyLen] }
+
 // Sent says where the messages of a request are stored. Of a duplicate it tells where the original is.
 type Sent struct {
 	Queue     int32
@@ -52,7 +55,7 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	if first.Gone {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
 	}
-	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, batch.Records[t.keyAt:t.keyAt+int32(t.keyLen)]
+	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, t.Key(batch)
 	sent.Positions, sent.Handle = sent.Positions[:0], sent.Handle[:0]
 	for i := range int(t.count) {
 		sent.Positions = append(sent.Positions, batch.Position(int(t.first)+i))
