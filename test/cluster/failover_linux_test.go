@@ -64,6 +64,9 @@ func killLeaders(t *testing.T, kills, shards int, durability string) {
 			t.Logf("fail-over: sends of %s: %s; %d failed", name, percentiles(sends[name]), len(l.errorsOf(name)))
 		}
 	}
+	if failed := l.errorsOf(javaPlain); long && shards > 1 && len(failed) > 0 { // with a single shard it has nowhere to retry
+		t.Log("fail-over: the first error:", failed[0])
+	}
 	l.check(g)
 }
 

@@ -76,7 +76,7 @@ func TestOneSearchServesAllWhoWait(t *testing.T) {
 		q.serve(gone, log)
 		require.Len(t, q.waiting, 5, "who gives up leaves the others waiting")
 		q.serve(t.Context(), log)
-		require.Empty(t, q.waiting)
+		require.Empty(t, q.take())
 	})
 }
 
