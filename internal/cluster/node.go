@@ -128,7 +128,7 @@ func (n *Node) Ready() <-chan struct{} { return n.ready }
 // Close ends all connections but those of Dial, and waits for their goroutines. It may be called twice.
 func (n *Node) Close() error {
 	n.stop()
-	n.control.stop()
+	n.control.halt()
 	return nil
 }
 

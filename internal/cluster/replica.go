@@ -65,7 +65,7 @@ func (r *Replica) handle(kind string, serve func(from uint64, c net.Conn)) {
 	})
 }
 
-// Close ends the replica's connections. Then its shard may be closed.
+// Close ends the replica's connections. Then its shard is to be closed.
 func (r *Replica) Close() {
 	n := r.node
 	n.mu.Lock()
@@ -74,6 +74,14 @@ func (r *Replica) Close() {
 	delete(n.handlers, r.purpose(purposeSnapshot))
 	delete(n.handlers, r.purpose(purposeResume))
 	n.mu.Unlock()
+	r.halt()
+}
+
+// halt ends the goroutines. One that reads entries may hold the tail, and wait for room on the disk.
+func (r *Replica) halt() {
+	if s := r.shard.Load(); s != nil {
+		s.Hurry()
+	}
 	r.stop()
 }
 

@@ -61,8 +61,14 @@ func (s *Shard) Receive(messages ...raftlog.Message) {
 func (s *Shard) pauseForRoom(cause error) bool {
 	_ = s.noteFull(cause, 0)
 	time.Sleep(tickTime)
+	if s.hurried.Load() {
+		s.stop()
+	}
 	return s.Failure() == nil
 }
+
+// Hurry says that Close is to come: from now on the shard stops instead of waiting for room on the disk, so that Receive returns.
+func (s *Shard) Hurry() { s.hurried.Store(true) }
 
 // Confirmed is how far the other replicas are: see [raftlog.Node.Confirmed].
 func (s *Shard) Confirmed() map[uint64]uint64 { return s.node.Confirmed() }

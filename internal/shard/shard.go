@@ -173,6 +173,7 @@ type Shard struct {
 	leads       atomic.Uint64           // term in which this replica leads, 0: it does not
 	full        atomic.Pointer[refusal] // nil while messages can be stored
 	marked      atomic.Bool             // see markAhead
+	hurried     atomic.Bool             // see Hurry
 	closing     sync.WaitGroup
 	closed      chan struct{}
 }
@@ -325,14 +326,19 @@ func (s *Shard) Applied() message.Position { return message.Position(s.applied.L
 // Checkpointed is the position up to which the views are on the disk.
 func (s *Shard) Checkpointed() message.Position { return message.Position(s.checkpoint.at.Load()) }
 
-// Close ends the shard in order: what waits is processed, the log synced and a
-// checkpoint written. It is safe to call twice.
-func (s *Shard) Close() error {
+// stop has nothing accepted any more.
+func (s *Shard) stop() {
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.stopped == nil {
 		s.stopped = ErrStopped
 	}
-	s.mu.Unlock()
+}
+
+// Close ends the shard in order: what waits is processed, the log synced and a
+// checkpoint written. It is safe to call twice.
+func (s *Shard) Close() error {
+	s.stop()
 	select {
 	case <-s.closed:
 		return nil
