@@ -228,6 +228,12 @@ func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
 		t.Skip("METAQ_OLD_BIN names no release with data format 4")
 	}
 	t.Parallel()
+	t.Run("leaders are stopped", func(t *testing.T) { upgradeInTurn(t, old, false) })
+	t.Run("leads are moved first", func(t *testing.T) { upgradeInTurn(t, old, true) })
+}
+
+// upgradeInTurn has the Java client too if leads are moved: with one shard, its retries all go to the leader in its route.
+func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
 	g := newGroup(t)
 	for _, n := range g {
 		n.program = []string{old}
@@ -235,11 +241,14 @@ func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
 	}
 	g[0].awaitAnswer("3 of 3", "cluster", "status")
 	l := startLoad(g)
-	l.addJava(g, true)
+	if moveLeads {
+		l.addJava(g, true)
+	}
 	restart := func(n *node, program string, empty bool) {
-		other := g.without(n)[0] // with one shard, the Java client's retries all go to the leader in its route
-		other.awaitAnswer("leads already", "cluster", "move-leader", other.address)
-		l.settle(g)
+		if other := g.without(n)[0]; moveLeads {
+			other.awaitAnswer("leads already", "cluster", "move-leader", other.address)
+			l.settle(g)
+		}
 		if n.stop(); empty {
 			require.NoError(t, os.RemoveAll(n.path("data")))
 		}
