@@ -14,7 +14,7 @@
 //
 // # What it does not
 //
-// It has no buffers, no timers, no goroutines, and no portable twin: elsewhere a goroutine drives each connection.
+// It has no buffers and no goroutines, and a Poll has no portable twin: elsewhere a goroutine drives each connection.
 // Nothing but [Poll.Wake] may be called by two goroutines at once.
 //
 // # Files

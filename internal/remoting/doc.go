@@ -26,6 +26,6 @@
 // [Client] is one connection: calls that wait, calls that call back, one-way requests, and the server's own requests.
 // Calls made together leave in one write. A call that finds nobody reading reads its answer itself. It does not reconnect.
 //
-// Goroutines: one for each listener, one (locked to a thread) for each loop, one for each connection outside of the loops with one
-// more while something is written or posted. Of a client: one that reads, one more while something is written.
+// Goroutines: one for each listener, one for each loop (locked to a thread, unless Options.ShareThreads), one for each connection outside
+// of the loops with one more while something is written or posted. Of a client: one that reads, one more while something is written.
 package remoting

@@ -4,5 +4,5 @@
 // Each driver of connections has a worker with a [broker.Loop], which answers through conn. Administration may block, so it runs on the
 // broker's pool with a copy of the request. table.go names the handler of each request code; errors.go turns reasons into codes.
 //
-// In a cluster it also passes requests on to the leader, and holds them during an election.
+// In a cluster it also passes requests on to the leader, and holds them during an election (proxy.go); doubt.go has the next leader settle sends in flight.
 package remotingdoor
