@@ -64,11 +64,8 @@ func (s *Shard) beginCheckpoint() {
 		for _, d := range done {
 			d()
 		}
-		before := message.Position(s.checkpoint.at.Swap(int64(at.Position))) // under the lock: see untaken
+		s.checkpoint.at.Store(int64(at.Position)) // under the lock: see untaken
 		s.state.Unlock()
-		if ring := message.Position(s.opts.RingBytes); !s.alone() && !s.Leads() { // nobody reads a follower: the cache is for the shards that its node leads
-			s.log.Evict(before-ring, at.Position-ring)
-		}
 		s.store.Reserve(s.reserveBytes())
 		s.Stats.Checkpoints.Add(1)
 		s.Stats.Checkpoint.Observe(time.Since(start))

@@ -2,18 +2,22 @@ package shard
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
-// Run drives the shard's clock until ctx ends: raft ticks, interval syncs and checkpoints by time.
+// Run drives the shard's clock until ctx ends: raft ticks, interval syncs, evictions and checkpoints by time.
 func (s *Shard) Run(ctx context.Context) error {
+	var evicting sync.WaitGroup
+	defer evicting.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	syncing := make(chan error, 1)
 	go func() { syncing <- s.runSyncs(ctx) }() // which may take long: ticks do not wait for it
-	period := tickTime
-	if s.alone() {
-		period = time.Second // nobody else is to be heard
+	period := time.Second                      // nobody else is to be heard
+	if !s.alone() {
+		period = tickTime
+		evicting.Go(func() { s.runEvictions(ctx) })
 	}
 	tick := time.NewTicker(period)
 	defer tick.Stop()

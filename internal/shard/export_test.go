@@ -1,0 +1,4 @@
+package shard
+
+// Evict is a turn of runEvictions.
+var Evict = (*Shard).evict
