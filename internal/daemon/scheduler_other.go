@@ -1,0 +1,6 @@
+//go:build !linux
+
+package daemon
+
+// QuietScheduler does nothing on this system.
+func QuietScheduler() (stop func()) { return func() {} }
