@@ -85,7 +85,10 @@ func (b *Broker) follow(ctx context.Context) error {
 	var own *leadership
 	for {
 		status := sh.Status() // it knows of a lost election also while the disk hangs
-		leads := ctx.Err() == nil && status.Leader == r.id && sh.LeadingTerm() == status.Term
+
+		// Asked once: a stop that came between two looks would wait for duties that nobody has ended.
+		stopped := ctx.Err() != nil
+		leads := !stopped && status.Leader == r.id && sh.LeadingTerm() == status.Term
 		if own != nil && (!leads || own.term != status.Term) {
 			b.store.Serve(0)
 			b.polls.Wake()
@@ -95,7 +98,7 @@ func (b *Broker) follow(ctx context.Context) error {
 			own = b.lead(ctx, status.Term, own)
 		}
 		switch {
-		case ctx.Err() != nil:
+		case stopped:
 			r.announce(0, 0)
 			own.wait()
 			return nil
