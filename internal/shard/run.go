@@ -14,9 +14,10 @@ func (s *Shard) Run(ctx context.Context) error {
 	defer stop()
 	syncing := make(chan error, 1)
 	go func() { syncing <- s.runSyncs(ctx) }() // which may take long: ticks do not wait for it
-	period := time.Second                      // nobody else is to be heard
-	if !s.alone() {
-		period = tickTime
+	period := tickTime
+	if s.alone() {
+		period = time.Second // nobody else is to be heard
+	} else {
 		evicting.Go(func() { s.runEvictions(ctx) })
 	}
 	tick := time.NewTicker(period)
