@@ -15,8 +15,9 @@
 //
 // [NewLogger] (text on a terminal, JSON elsewhere) and [Throttle] (hot warnings), [OpenData] (lock and node file of the data folder),
 // [Listen] (all ports, with clear errors), [WriteReady] (the ready file), [Signals] (graceful stop with a limit, a second signal ends
-// at once), [LimitMemory] (the container's limit) and [Group] (services that start in order and stop in reverse).
+// at once), [LimitMemory] (the container's limit), [QuietScheduler] (fewer wake-ups in a cluster's node) and [Group] (services that start
+// in order and stop in reverse).
 //
-// Goroutines: one in Signals until its stop function is called; one for each service while Group.Run runs.
+// Goroutines: one each in Signals and QuietScheduler until their stop functions are called; one for each service while Group.Run runs.
 // Files: writes LOCK and node in the data folder, and the ready file; reads the configuration files.
 package daemon
