@@ -69,6 +69,9 @@ type Config struct {
 
 	Logs   func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
 	Shards func() []string         // the names of all shards of the cluster; nil: the same
+
+	// PerShard has the settings of the shards that have their own, and under "" those of the others. It is nil if no shard has its own.
+	PerShard map[string]ShardSettings
 }
 
 // Defaults of a broker as RocketMQ's clients expect them.

@@ -1,0 +1,28 @@
+package config
+
+import "time"
+
+// ShardSettings are the settings that may differ between the shards of a cluster.
+type ShardSettings struct {
+	Permission     int32
+	RetentionTime  time.Duration
+	RetentionBytes int64
+}
+
+// SettingsOf returns the settings of any shard of the cluster.
+func (c *Config) SettingsOf(shard string) ShardSettings {
+	if s, ok := c.PerShard[shard]; ok {
+		return s
+	}
+	if s, ok := c.PerShard[""]; ok {
+		return s
+	}
+	return ShardSettings{c.Permission, c.RetentionTime, c.RetentionBytes}
+}
+
+// Of returns the configuration of any shard of the cluster.
+func (c *Config) Of(shard string) Config {
+	own, s := *c, c.SettingsOf(shard)
+	own.Name, own.Permission, own.RetentionTime, own.RetentionBytes = shard, s.Permission, s.RetentionTime, s.RetentionBytes
+	return own
+}
