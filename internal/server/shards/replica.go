@@ -159,9 +159,7 @@ func (r *replica) catchUp(ctx context.Context) error {
 }
 
 func (u *unit) config() broker.Config {
-	c := *u.opts.Control.Config()
-	c.Name = u.name
-	return c
+	return u.opts.Control.Config().Of(u.name)
 }
 
 func (u *unit) configure() {
