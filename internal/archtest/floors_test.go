@@ -23,6 +23,7 @@ var floors = []room{
 	{path: "message", floor: 0},
 	{path: "internal/stats", floor: 0},
 	{path: "internal/placement", floor: 0},
+	{path: "internal/period", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "internal/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/doctest", floor: 0, onlyBy: "nobody"}, // tests only

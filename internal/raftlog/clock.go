@@ -41,8 +41,10 @@ func (n *Node) Tick() (ready bool) {
 		n.tickElection()
 		return n.rn.HasReady()
 	}
-	n.clock.silent = 0
-	if !n.hangs() {
+	if n.clock.silent = 0; n.quiescent() {
+		return false
+	}
+	if n.trackLags(); !n.hangs() {
 		n.sendHeartbeats()
 	} else if to := n.bestSuccessor(); !hung && to != 0 {
 		n.send(Message{raft: n.message(raftpb.MsgTimeoutNow, to)})

@@ -44,8 +44,10 @@ type Options struct {
 	ID uint64
 	// Voters are the founders: the same on all replicas, also on those that join later.
 	Voters []uint64
-	Log    *commitlog.Log
-	FS     vfs.FS
+	// Founder says that no replica with this ID has ever had this log. An empty one has then forgotten nothing, and does not begin in doubt.
+	Founder bool
+	Log     *commitlog.Log
+	FS      vfs.FS
 	// StatePath is the file of term and vote.
 	StatePath string
 	Base      Base
@@ -93,10 +95,12 @@ type Node struct {
 	loss    Loss
 	votes   []Message       // for this node, in the election at hand
 	offer   *raftpb.Message // of the lead, see takeLead
+	beats   map[uint64]heardBeat
 
 	// Of a leader.
 	leadFrom  uint64 // index of the empty entry that it began its term with
 	followers map[uint64]*follower
+	lags      map[uint64]lag
 	refills   bool     // some of them wait for refill
 	wanted    *Members // to be proposed
 	changing  *Members // proposed, not applied yet
@@ -110,7 +114,7 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 	if o.ElectionTicks == 0 {
 		o.ElectionTicks = 10
 	}
-	n = &Node{opts: o, frames: map[entryID]received{}, followers: map[uint64]*follower{}}
+	n = &Node{opts: o, frames: map[entryID]received{}, followers: map[uint64]*follower{}, lags: map[uint64]lag{}, beats: map[uint64]heardBeat{}}
 	n.prop = &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(o.ID), Entries: []*raftpb.Entry{{}}}
 	if err := n.loadReplica(); err != nil {
 		return nil, rec, err
@@ -176,6 +180,8 @@ type Status struct {
 	// InDoubt says that this replica may have lost entries that it confirmed, and has not caught up since.
 	InDoubt bool
 	Loss    Loss // the last one since Open
+	// LastTerm is that of the last entry in the log.
+	LastTerm uint64
 }
 
 // Status may be called by any goroutine.
@@ -183,7 +189,11 @@ func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := n.rn.BasicStatus()
-	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss}
+	last, ok := n.st.find(n.st.last())
+	if !ok {
+		last.term = n.st.baseTerm
+	}
+	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss, LastTerm: last.term}
 }
 
 // Leading says whether the node leads and has applied everything that earlier leaders left: it may stamp and propose.

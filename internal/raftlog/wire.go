@@ -67,3 +67,11 @@ func ParseHeader(b []byte) (Message, error) {
 	m.Frames = make([][]byte, entries)
 	return m, nil
 }
+
+// NodeHeartbeat is a message between two nodes that belongs to no shard. The payload holds their beats.
+func NodeHeartbeat(from, to uint64, payload []byte) Message {
+	return Message{raft: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &from, To: &to, Context: payload}}
+}
+
+// Payload is that of a [NodeHeartbeat].
+func (m *Message) Payload() []byte { return m.raft.GetContext() }

@@ -1,0 +1,18 @@
+package period
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestTimersOfAPeriodExpireTogether(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.Equal(t, time.Second, Until(time.Second))
+		early := After(time.Second)
+		<-time.After(300 * time.Millisecond)
+		require.Equal(t, <-After(time.Second), <-early)
+	})
+}
