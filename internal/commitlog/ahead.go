@@ -23,8 +23,8 @@ const (
 
 var zeros [prewriteStep]byte
 
-// preparer makes the next segment before it is needed, and (with Prewrite) fills blocks ahead of the tail with zeros; how far ahead depends on how
-// much is written. One goroutine (run); the tail's holder calls claim, take, pause and resume.
+// preparer allocates disk space and the next segment before they are needed, and (with Prewrite) fills blocks ahead of the tail with zeros; how far
+// ahead depends on how much is written. One goroutine (run); the tail's holder calls claim, take, pause and resume.
 //
 // Zeros never meet the tail: before each write the tail's holder claims everything up to the write's end and waits for a step of zeros that lies
 // below; a step of zeros is announced (busy) under the same mutex, and begins behind the claim.
@@ -47,7 +47,8 @@ type preparer struct {
 	zeroed  message.Position // zeros were written up to here
 	began   message.Position // where the tail was in the beginning
 
-	prewrite bool // to write zeros; false after an error
+	prewrite  bool             // to write zeros; false after an error
+	retryStep message.Position // like retry, for allocateStep
 
 	zero zeroFile // of the goroutine
 }
@@ -84,7 +85,7 @@ func (p *preparer) claim(end message.Position) {
 	if p.next != nil {
 		last = p.next
 	}
-	work := p.wantsNext() || p.prewrite && p.zeroed < min(end+p.distance()*3/4, last.end())
+	work := p.wantsNext() || p.dueForStep() != nil || p.prewrite && p.zeroed < min(end+p.distance()*3/4, last.end())
 	p.mu.Unlock()
 	if work {
 		select {
@@ -152,7 +153,7 @@ func (p *preparer) pause() (next *segment) {
 func (p *preparer) resume(active *segment, tail message.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.active, p.claimed, p.zeroed, p.retry, p.paused = active, tail, 0, 0, false
+	p.active, p.claimed, p.zeroed, p.retry, p.retryStep, p.paused = active, tail, 0, 0, 0, false
 }
 
 func (p *preparer) run() {
@@ -175,6 +176,12 @@ func (p *preparer) run() {
 // step does one piece of work and says whether there may be more.
 func (p *preparer) step() (more bool) {
 	p.mu.Lock()
+	if s := p.dueForStep(); s != nil {
+		to := p.claimed + p.allocatedAhead()
+		p.mu.Unlock()
+		p.allocateStep(s, to)
+		return true
+	}
 	if p.wantsNext() {
 		p.making = true
 		start := p.active.end()
@@ -242,7 +249,7 @@ func (p *preparer) nextZeros() (s *segment, from message.Position, n int64) {
 			return nil, from, 0
 		}
 	}
-	return s, from, min(prewriteStep, int64(s.end()-from), int64(p.claimed+p.distance()-from))
+	return s, from, min(prewriteStep, s.allocated.Load()-int64(from-s.start), int64(p.claimed+p.distance()-from))
 }
 
 func (p *preparer) writeZeros(s *segment, from message.Position, n int64) error {
@@ -318,10 +325,10 @@ func (p *preparer) close() error {
 	return err
 }
 
-// makeSegment makes the file of a segment, with its blocks, its size and its name on the disk.
+// makeSegment makes the file of a segment, with its first blocks, its size and its name on the disk.
 func (l *Log) makeSegment(start message.Position) (*segment, error) {
 	s := newSegment(l.opts.FS, l.opts.Dir, start, l.opts.SegmentBytes)
-	if err := l.checkRoom(s.path); err != nil {
+	if err := l.checkRoom(s.path, min(InitialBytes, s.size)); err != nil {
 		return nil, err
 	}
 	f, err := s.fs.Create(s.path, vfs.WriteCategoryUnspecified) // fresh: whatever had this name is gone

@@ -179,6 +179,10 @@ func (s *segment) readFor(_ *testing.T, off int64, n int) ([]byte, error) {
 func TestZerosJumpAheadWhenTheTailHasOvertaken(t *testing.T) {
 	fs := vfs.NewMem()
 	p := &preparer{active: newSegment(fs, "log", 0, 1<<30), claimed: 20*pageBytes + 1, began: -prewriteFrom}
+	p.active.allocated.Store(22 * pageBytes)
+	_, _, n := p.nextZeros()
+	require.EqualValues(t, pageBytes, n, "only into allocated blocks")
+	p.active.allocated.Store(1 << 30)
 	s, from, n := p.nextZeros()
 	require.Equal(t, p.active, s)
 	require.EqualValues(t, 21*pageBytes, from, "at first right behind the tail")
@@ -195,6 +199,7 @@ func TestZerosJumpAheadWhenTheTailHasOvertaken(t *testing.T) {
 	_, _, n = p.nextZeros()
 	require.Zero(t, n, "there is no next segment yet")
 	p.next = newSegment(fs, "log", 1<<30, 1<<30)
+	p.next.allocated.Store(InitialBytes)
 	s, from, _ = p.nextZeros()
 	require.Equal(t, p.next, s)
 	require.EqualValues(t, 1<<30, from)

@@ -136,7 +136,12 @@ func (r *recovery) cut(to, end message.Position) error {
 		return nil
 	}
 	err := keep.change(func(f vfs.File) error {
-		return zero(f, keep, int64(to-keep.start), int64(min(end, keep.end())-keep.start))
+		for _, e := range dataExtents(f, keep.size) { // holes are zeros already, and filling them would take disk space
+			if err := zero(f, keep, max(e.from, int64(to-keep.start)), min(e.to, int64(end-keep.start))); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	if err != nil {
 		return l.judge(err)

@@ -134,7 +134,7 @@ func (m *Importer) open(start message.Position) (*segment, error) {
 	f := s.file.Load()
 	info, err := f.Stat()
 	if err == nil && info.Size() < s.size {
-		_ = f.Preallocate(0, s.size) // not every file system can
+		_ = f.Preallocate(0, min(InitialBytes, s.size)) // not every file system can
 		_, err = f.WriteAt([]byte{0}, s.size-1)
 	}
 	return s, errors.Join(err, syncDir(m.FS, m.Dir))

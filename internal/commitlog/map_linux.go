@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime/debug"
 	"sync/atomic"
+	"syscall"
 	"time"
 	"unsafe"
 
@@ -214,4 +215,12 @@ func dataExtents(f vfs.File, size int64) (out []extent) {
 		off = to
 	}
 	return out
+}
+
+// diskBytes is the disk space that a file takes; 0 if the file system does not tell.
+func diskBytes(info os.FileInfo) int64 {
+	if st, ok := info.Sys().(*syscall.Stat_t); ok {
+		return st.Blocks * 512
+	}
+	return 0
 }

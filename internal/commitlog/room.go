@@ -2,12 +2,12 @@ package commitlog
 
 import (
 	"errors"
-	"fmt"
-	"syscall"
+
+	"github.com/metaqio/metaq/message"
 )
 
-// EnsureRoom sees to it that frames of n bytes can be written without another segment, and makes the next one if they
-// could not. Whoever asks for more than it is going to write keeps a reserve for what must be written on a full disk. The
+// EnsureRoom sees to it that frames of n bytes can be written: it allocates their disk space, and makes the next segment if
+// they need it. Whoever asks for more than it is going to write keeps a reserve for what must be written on a full disk. The
 // only error is [ErrFull]; for any other, Write tries again and is the one that says so. Tail's holder only.
 func (l *Log) EnsureRoom(n int64) error {
 	if l.ahead == nil {
@@ -21,10 +21,17 @@ func (l *Log) EnsureRoom(n int64) error {
 			return err
 		}
 	}
-	if int64(l.hold.active.end()-l.Tail()) >= n {
+	active, end := l.hold.active, l.Tail()+message.Position(n)
+	err := l.extend(active, end)
+	if err == nil && end > active.end() {
+		var next *segment
+		if next, err = l.ahead.ensureNext(); next != nil {
+			err = l.extend(next, next.start+message.Position(n)) // a frame is not split, so all n bytes may go there
+		}
+	}
+	if err == nil {
 		return nil
 	}
-	err := l.ahead.ensureNext()
 	if f, ok := errors.AsType[*FailedError](err); ok && (f.Op == "sync" || isPassing(f)) {
 		return l.judge(f)
 	}
@@ -32,14 +39,14 @@ func (l *Log) EnsureRoom(n int64) error {
 }
 
 // ensureNext makes the segment behind the active one, unless it is there.
-func (p *preparer) ensureNext() error {
+func (p *preparer) ensureNext() (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for p.making {
 		p.changed.Wait()
 	}
 	if p.next != nil || p.paused {
-		return nil
+		return p.next, nil
 	}
 	p.making = true
 	start := p.active.end()
@@ -48,15 +55,5 @@ func (p *preparer) ensureNext() error {
 	p.mu.Lock()
 	p.making, p.next = false, s
 	p.changed.Broadcast()
-	return err
-}
-
-// checkRoom refuses to make a segment that would not fit: trying would take all that is left of the disk for a moment,
-// from whoever else needs a little.
-func (l *Log) checkRoom(path string) error {
-	u, err := l.opts.FS.GetDiskUsage(l.opts.Dir)
-	if err != nil || u.AvailBytes >= uint64(l.opts.SegmentBytes) { // where nobody knows, allocating will tell
-		return nil
-	}
-	return &FailedError{Path: path, Op: "allocate", Err: fmt.Errorf("%d bytes are free: %w", u.AvailBytes, syscall.ENOSPC)}
+	return s, err
 }

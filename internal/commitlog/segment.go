@@ -27,6 +27,7 @@ type segment struct {
 	size  int64
 
 	refs       atomic.Int64
+	allocated  atomic.Int64  // bytes from the start that have disk blocks; known only while it is open for writing
 	firstIndex atomic.Uint64 // of the first entry; 0 when there is none yet
 	firstTime  atomic.Int64  // ms; of the first entry
 	lastTime   atomic.Int64  // ms; of the newest entry; 0 when unknown
@@ -123,6 +124,7 @@ func (s *segment) openForWriting() error {
 // reopen returns the segment anew, with its file open for writing. Readers may go on with the old one.
 func (s *segment) reopen() (*segment, error) {
 	again := newSegment(s.fs, s.fs.PathDir(s.path), s.start, s.size)
+	again.allocated.Store(s.allocated.Load())
 	again.firstIndex.Store(s.firstIndex.Load())
 	again.firstTime.Store(s.firstTime.Load())
 	again.lastTime.Store(s.lastTime.Load())
@@ -145,44 +147,6 @@ func (s *segment) change(f func(vfs.File) error) error {
 	}
 	if _, known := errors.AsType[*FailedError](err); err != nil && !known {
 		err = &FailedError{Path: s.path, Op: "write", Err: err}
-	}
-	return err
-}
-
-// allocate gives the file blocks for all of its bytes, and its size, so that later syncs have no metadata to write. REQUIRES: open for writing.
-func (s *segment) allocate() error {
-	f := s.file.Load()
-	info, err := f.Stat()
-	if err != nil {
-		return &FailedError{Path: s.path, Op: "stat", Err: err}
-	}
-	if err := preallocate(f, s.size); err != nil {
-		return &FailedError{Path: s.path, Op: "allocate", Err: err}
-	}
-	if info.Size() >= s.size {
-		return nil
-	}
-	if !inMemory(f) { // where a size would be memory
-		if _, err := f.WriteAt([]byte{0}, s.size-1); err != nil {
-			return &FailedError{Path: s.path, Op: "write", Err: err}
-		}
-	}
-	if err := f.Sync(); err != nil {
-		return &FailedError{Path: s.path, Op: "sync", Err: err}
-	}
-	return nil
-}
-
-// preallocate gives a file blocks. File systems that cannot do that allocate as they are written.
-func preallocate(f vfs.File, size int64) (err error) {
-	for range 1000 {
-		err = f.Preallocate(0, size)
-		if !errors.Is(err, syscall.EINTR) { // a signal of the runtime stops it on some file systems
-			break
-		}
-	}
-	if errors.Is(err, errors.ErrUnsupported) {
-		return nil
 	}
 	return err
 }

@@ -56,7 +56,8 @@ func (s *Shard) noteRoom() {
 
 // lookForRoom finds out that the disk takes writes again: nobody may send to a server that is not ready. REQUIRES: the caller holds the tail.
 func (s *Shard) lookForRoom() {
-	if r := s.full.Load(); r != nil && s.log.EnsureRoom(r.bytes+s.reserve()) == nil {
+	largestWrite := int64(s.opts.RingBytes / 2)
+	if r := s.full.Load(); r != nil && s.log.EnsureRoom(min(r.bytes, largestWrite)+s.reserve()) == nil {
 		s.noteRoom()
 	}
 }

@@ -1,0 +1,127 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// A segment file has its full length from the start, because the length tells readers the segment size. The file is sparse: its blocks are
+// allocated in steps ahead of the tail. Holes and allocated blocks both read as zeros, so a step that a crash loses changes no content.
+const (
+	// InitialBytes is the disk space that a new segment takes, unless the segment is smaller.
+	InitialBytes = 8 << 20
+	// maxAllocatedAhead is twice prewriteAhead, so that zeros are always written into allocated blocks.
+	maxAllocatedAhead = 2 * prewriteAhead
+	// allocationUnit is the smallest step, used when the disk has no space for a larger one.
+	allocationUnit = 1 << 20
+)
+
+// allocate allocates the first step, or the steps of an earlier run again, and gives the file its full length. REQUIRES: open for writing.
+func (s *segment) allocate() error {
+	f := s.file.Load()
+	info, err := f.Stat()
+	if err != nil {
+		return &FailedError{Path: s.path, Op: "stat", Err: err}
+	}
+	has := diskBytes(info)
+	if has < s.size {
+		has = max(has/allocationUnit*allocationUnit, InitialBytes)
+	}
+	s.allocated.Store(min(has, s.size))
+	if err := preallocate(f, 0, s.allocated.Load()); err != nil {
+		return &FailedError{Path: s.path, Op: "allocate", Err: err}
+	}
+	if info.Size() >= s.size {
+		return nil
+	}
+	if !inMemory(f) { // where a size would be memory
+		if _, err := f.WriteAt([]byte{0}, s.size-1); err != nil {
+			return &FailedError{Path: s.path, Op: "write", Err: err}
+		}
+	}
+	if err := f.Sync(); err != nil {
+		return &FailedError{Path: s.path, Op: "sync", Err: err}
+	}
+	return nil
+}
+
+// preallocate gives a file blocks. File systems that cannot do that allocate as they are written.
+func preallocate(f vfs.File, off, n int64) (err error) {
+	for range 1000 {
+		err = f.Preallocate(off, n)
+		if !errors.Is(err, syscall.EINTR) { // a signal of the runtime stops it on some file systems
+			break
+		}
+	}
+	if errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return err
+}
+
+// allocatedTo reports whether the part of the segment before a position has its blocks.
+func (s *segment) allocatedTo(pos message.Position) bool {
+	return min(int64(pos-s.start), s.size) <= s.allocated.Load()
+}
+
+// extend allocates the part of a segment before a position. It may run in two goroutines at once. REQUIRES: open for writing.
+func (l *Log) extend(s *segment, pos message.Position) error {
+	if s.allocatedTo(pos) || !s.acquire() {
+		return nil
+	}
+	from, to := s.allocated.Load(), min((int64(pos-s.start)+allocationUnit-1)/allocationUnit*allocationUnit, s.size)
+	if from >= to {
+		return s.release()
+	}
+	if err := l.checkRoom(s.path, to-from); err != nil {
+		return errors.Join(err, s.release())
+	}
+	if err := preallocate(s.file.Load(), from, to-from); err != nil {
+		return errors.Join(&FailedError{Path: s.path, Op: "allocate", Err: err}, s.release())
+	}
+	for from < to && !s.allocated.CompareAndSwap(from, to) {
+		from = s.allocated.Load()
+	}
+	return s.release()
+}
+
+// checkRoom refuses an allocation that would not fit: trying would take all that is left of the disk, from whoever else needs a little.
+func (l *Log) checkRoom(path string, n int64) error {
+	u, err := l.opts.FS.GetDiskUsage(l.opts.Dir)
+	if err != nil || u.AvailBytes >= uint64(n) { // where nobody knows, allocating will tell
+		return nil
+	}
+	return &FailedError{Path: path, Op: "allocate", Err: fmt.Errorf("%d bytes are free: %w", u.AvailBytes, syscall.ENOSPC)}
+}
+
+// allocatedAhead is how far beyond the tail a step reaches. It grows with the log. REQUIRES: mu held.
+func (p *preparer) allocatedAhead() message.Position {
+	return min(max(2*p.claimed, InitialBytes), maxAllocatedAhead)
+}
+
+// dueForStep returns the segment to extend, once half of the last step is used; otherwise nil. REQUIRES: mu held.
+func (p *preparer) dueForStep() *segment {
+	switch half := p.claimed + p.allocatedAhead()/2; {
+	case p.paused || p.claimed < p.retryStep:
+	case !p.active.allocatedTo(half):
+		return p.active
+	case p.next != nil && !p.next.allocatedTo(half):
+		return p.next
+	}
+	return nil
+}
+
+// allocateStep extends a segment in the background. After an error, [Log.EnsureRoom] allocates what each write needs, and reports a full disk.
+func (p *preparer) allocateStep(s *segment, to message.Position) {
+	if err := p.log.extend(s, to); err != nil {
+		p.log.opts.Log.Debug("disk space could not be allocated ahead of the log", "error", err)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.retryStep = p.claimed + allocationUnit
+	}
+}
