@@ -36,6 +36,8 @@ type Options struct {
 
 	ID     uint64   // of this replica; 1
 	Voters []uint64 // the founders, also on replicas that join later; just this one
+	// Founder is as in [raftlog.Options].
+	Founder bool
 
 	Durability   Durability
 	SyncInterval time.Duration // of Async; 200 ms
@@ -68,6 +70,8 @@ type Options struct {
 	Boot string
 	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.
 	Manual bool
+	// ExternalClock leaves raft's clock to the caller, who calls Tick each TickTime. Run does the rest.
+	ExternalClock bool
 	// ElectionTicks is the shortest election timeout; 10. With Manual, 0 means that there is none, nor pre-vote and check-quorum.
 	ElectionTicks int
 	// Now is the clock, in ms.
@@ -155,8 +159,9 @@ type Shard struct {
 	stopped error
 	crowd   crowd
 
-	watch watch  // over the tail's holder
-	syncs effort // of all kinds
+	watch  watch  // over the tail's holder
+	syncs  effort // of all kinds
+	events events
 
 	tailWake chan struct{} // wakes the tail's goroutine
 	slow     atomic.Bool   // syncs are slow: the tail is held by its goroutine
@@ -275,7 +280,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	s.checkpoint.started = at.Position
 	s.applied.Store(int64(at.Position))
 	ro := raftlog.Options{
-		ID: o.ID, Voters: o.Voters, Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
+		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
 		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks,
 	}
