@@ -164,6 +164,9 @@ func (n *Node) serveCall(_ uint64, c net.Conn) {
 func (n *Node) answer(ctx context.Context, r request) (any, error) {
 	switch own := n.state(); {
 	case r.Op == opState:
+		if n.opts.Disk != nil {
+			own.Disk = n.opts.Disk()
+		}
 		return own, nil
 	case len(own.Voters) == 0:
 		return nil, errStarting

@@ -35,6 +35,8 @@ type Options struct {
 	SaveLayout func(context.Context, placement.Layout) error
 	// Refusing says that the disk is too full for sends, though it may still take the log. It is called only after Attach; nil: never.
 	Refusing func() bool
+	// Disk reports the disk of the data folder, also before Attach; it may be nil, or return nil.
+	Disk func() *Disk
 	// Audit notes a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error
 

@@ -37,6 +37,8 @@ type state struct {
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 
+	Disk *Disk `json:"disk,omitempty"` // only in the answer to opState
+
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open
 	Copied       map[string]int64        `json:"copied,omitempty"`

@@ -115,6 +115,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return shards.Layout(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
 		Refusing:   func() bool { return n.broker.Refusing() },
+		Disk:       func() *cluster.Disk { return n.diskOf(folder) },
 		Audit:      func(ctx context.Context, c cluster.Command) error { return n.manage.AuditCommand(ctx, c) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
