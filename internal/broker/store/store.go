@@ -50,6 +50,7 @@ type Store struct {
 	Queues   *queue.View
 	Offsets  *offset.View
 	Records  *record.View
+	Journal  Journal
 	Clock    *clock.Clock
 	Ages     *clock.Ages
 	Log      *slog.Logger
@@ -73,7 +74,7 @@ func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s.Configure(o.Config)
 	so := o.Shard
 	so.Now, so.Queues, so.Folded = s.Clock.Now, s.Queues, s.folded
-	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records}, so.Views, []shard.View{s.Queues.Records()})
+	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records, &s.Journal}, so.Views, []shard.View{s.Queues.Records()})
 	sh, rec, err := shard.Open(so)
 	if err != nil {
 		return nil, rec, err
