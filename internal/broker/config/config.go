@@ -69,6 +69,7 @@ type Config struct {
 
 	Logs   func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
 	Shards func() []string         // the names of all shards of the cluster; nil: the same
+	Others OtherShards             // nil: the same
 
 	// PerShard has the settings of the shards that have their own, and under "" those of the others. It is nil if no shard has its own.
 	PerShard map[string]ShardSettings
