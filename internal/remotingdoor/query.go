@@ -48,6 +48,6 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 	}
 	answer := protocol.QueryMessageResponse{IndexLastUpdateTimestamp: res.LastTime, IndexLastUpdatePhyoffset: int64(res.LastPosition)}
 	answer.Encode(&a.Ext)
-	a.Body = res.Records
+	a.Body = r.forTools(res.Records)
 	return a
 }
