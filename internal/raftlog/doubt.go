@@ -80,8 +80,8 @@ func (n *Node) countVote(m Message) error {
 		return n.rn.Step(m.raft)
 	}
 	doubts := func(id uint64) bool { return inDoubt[id] }
-	if founding := n.fresh && n.st.last() == 0; !pre && !founding && (majority(members.Voters, doubts) || majority(members.Outgoing, doubts)) {
-		n.noteLoss()
+	if !pre && !n.founding(term) && (majority(members.Voters, doubts) || majority(members.Outgoing, doubts)) {
+		n.noteLoss(term)
 	}
 	for _, v := range n.votes {
 		if err := n.rn.Step(v.raft); err != nil {

@@ -1,11 +1,16 @@
 package raftlog
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/message"
 )
 
 // confirmedByTwo is a trio with durability async whose third node lacks committed entries, up to an index.
@@ -81,8 +86,63 @@ func TestAllVotersTogetherChooseTheMostCompleteLog(t *testing.T) {
 	require.Equal(t, last+1, c.nodes[0].st.last())
 	require.Contains(t, c.said.String(), `is missing" last_entry=201`)
 	kept, _ := c.nodes[1].st.find(last)
-	require.Equal(t, Loss{Elected: 1, Entry: last, End: kept.end(), near: kept.pos}, c.nodes[1].Status().Loss)
+	require.Equal(t, Loss{Elected: 1, Entry: last, End: kept.end(), near: kept.pos, term: c.nodes[1].Term()}, c.nodes[1].Status().Loss)
 	require.Zero(t, c.nodes[0].Status().Loss)
+	for _, n := range c.nodes {
+		require.Equal(t, []message.Position{kept.end()}, c.recordedLosses(n))
+	}
+}
+
+// recordedLosses lists the positions that the commands in a node's log record as lost.
+func (c *group) recordedLosses(n *Node) (positions []message.Position) {
+	var end message.Position
+	require.NoError(c.t, n.opts.Log.Iterate(0, func(f commitlog.Frame) error {
+		if bytes.Equal(f.Payload, entry.Append(nil, entry.PutLoss(end, entry.LossMinutes))) {
+			positions = append(positions, end)
+		}
+		end = f.Position + message.Position(f.Size)
+		return nil
+	}))
+	return positions
+}
+
+func TestElectionsWithoutALossRecordNone(t *testing.T) {
+	c := &group{t: t, founders: []uint64{1, 2, 3}, async: true}
+	for i := range c.founders {
+		c.add()
+		require.NoError(t, c.cutPower(i, nil)) // before the first election
+	}
+	require.NoError(t, c.nodes[0].Campaign())
+	c.requireAgreement()
+	require.NoError(t, c.cutPower(0, nil))
+	c.requireAgreement()
+	require.Greater(t, c.nodes[0].Term(), uint64(1))
+	require.Empty(t, c.recordedLosses(c.nodes[0]))
+}
+
+func TestASoleVoterRecordsItsPowerCut(t *testing.T) {
+	c := (&group{t: t, founders: []uint64{1}, async: true}).found()
+	require.NoError(t, c.nodes[0].opts.Log.Sync())
+	end := c.nodes[0].opts.Log.Tail()
+	c.write(c.nodes[0], 5, 10)
+	require.Empty(t, c.recordedLosses(c.nodes[0]))
+	require.NoError(t, c.cutPower(0, nil))
+	c.run(50, c.nodes)
+	require.Equal(t, []message.Position{end}, c.recordedLosses(c.nodes[0]))
+}
+
+func TestARecoveredReplicaRecordsOneLoss(t *testing.T) {
+	c := newTrio(t)
+	end := c.nodes[0].opts.Log.Tail()
+	require.NoError(t, Secede(c.disks[0], "raft", 1))
+	for range 2 { // the first start ends before the election
+		require.NoError(t, c.cutPower(0, nil))
+	}
+	c.run(50, c.nodes[:1])
+	require.NoError(t, c.cutPower(0, nil))
+	c.run(50, c.nodes[:1])
+	require.True(t, c.nodes[0].Leading())
+	require.Equal(t, []message.Position{end}, c.recordedLosses(c.nodes[0]))
 }
 
 func TestALossTellsTheTimeOfAnEntryBeforeTheCheckpoint(t *testing.T) {

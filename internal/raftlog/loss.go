@@ -1,7 +1,12 @@
 package raftlog
 
 import (
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -12,11 +17,32 @@ type Loss struct {
 	End     message.Position // of that
 
 	near message.Position // where Entry begins, or an earlier one
+	term uint64           // of the election
 }
 
-func (n *Node) noteLoss() {
+// Fresh says that the node's folder had no file of members when the node was opened.
+func (n *Node) Fresh() bool { return n.fresh }
+
+// founding says whether an election in a term is the first of a new shard, which has nothing to lose.
+func (n *Node) founding(term uint64) bool { return n.st.last() == 0 && (n.fresh || term == 1) }
+
+// appendFirst appends the entry with which a leader begins its term. After a loss that entry records the loss, so nothing is committed without the
+// record. A sole voter in doubt counts no votes and finds the loss here.
+func (n *Node) appendFirst(e *raftpb.Entry) error {
+	term, members := e.GetTerm(), n.replica.members
+	others := slices.ContainsFunc(slices.Concat(members.Voters, members.Outgoing), func(id uint64) bool { return id != n.opts.ID })
+	if !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
+		n.noteLoss(term)
+	}
+	if n.loss.term != term {
+		return n.appendOwn(e, commitlog.KindEmpty, nil)
+	}
+	return n.appendOwn(e, commitlog.KindMessages, entry.Append(nil, entry.PutLoss(n.opts.Log.Tail(), entry.LossMinutes)))
+}
+
+func (n *Node) noteLoss(term uint64) {
 	last := n.st.last()
-	n.loss = Loss{Elected: n.opts.Now(), Entry: last, End: n.opts.Log.Tail(), near: n.st.history.before(last).pos}
+	n.loss = Loss{Elected: n.opts.Now(), Entry: last, End: n.opts.Log.Tail(), near: n.st.history.before(last).pos, term: term}
 	if d, ok := n.st.find(last); ok {
 		n.loss.near = d.pos
 	}

@@ -164,7 +164,7 @@ func (n *Node) appendOne(e *raftpb.Entry) error {
 		return n.appendOwn(e, commitlog.KindConfig, n.changing.append(nil))
 	}
 	n.leadFrom = e.GetIndex()
-	return n.appendOwn(e, commitlog.KindEmpty, nil)
+	return n.appendFirst(e)
 }
 
 func (n *Node) appendFrame(f received) error {

@@ -104,12 +104,15 @@ func (n *Node) rejoin(cutFrames int) error {
 	switch {
 	case n.replica.since == seceded:
 		n.replica.since = n.st.last()
+		n.doubt = newDoubt() // the former members may have committed more, so the election records a loss
 	case n.replica.since > n.st.last():
 		return fmt.Errorf("%w: its log ends at entry %d, and had entry %d on the disk; replace it by a new one", ErrReplica, n.st.last(), n.replica.since)
 	case n.fresh && n.st.last() > 0 && (len(n.opts.Voters) > 1 || n.opts.Voters[0] != n.opts.ID):
 		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; give others an empty folder", ErrReplica, n.replicaPath())
 	case n.fresh:
-		n.doubt = newDoubt()
+		if !n.opts.Founder {
+			n.doubt = newDoubt()
+		}
 		n.replica.since = n.st.last() // changes of members in a founder's log are those of an earlier cluster
 	case n.replica.unsure && !n.cacheSurvived():
 		n.beginDoubt("its machine did not stop in order with durability async, or it had not caught up")
