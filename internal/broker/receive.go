@@ -114,7 +114,7 @@ func (w *waitingPop) Retry(due bool) {
 			w.answer(l.pass.pop.Nothing(r, true))
 			return
 		}
-		w.pop.Paused = true
+		w.pop.Pause()
 		w.to.Conn.Later(w.pop.Resume)
 		return
 	}

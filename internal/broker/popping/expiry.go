@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -65,7 +66,7 @@ func (s *Service) untilPop() time.Duration {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	now := s.store.Now()
-	until := now + time.Second.Milliseconds()
+	until := now + period.Until(time.Second).Milliseconds() + 1 // idle shards wake together
 	if next, ok := s.pops.Next(); ok {
 		until = min(until, max(next, now+10))
 	}

@@ -36,9 +36,10 @@ type popper struct {
 	waiters waiters.List     // pops that wait
 	used    atomic.Bool      // since the last tidying
 
-	mu      sync.Mutex      // guards the following
-	waiting map[int32]int32 // so many wait for a queue (-1: for any); nil: nobody does
-	turn    uint32          // pops so far
+	mu      sync.Mutex           // guards the following
+	waiting map[int32]int32      // so many wait for a queue (-1: for any); nil: nobody does
+	lines   map[lineKey]*Waiting // the first pop of each
+	turn    uint32               // pops so far
 	cursors [popKinds][]cursor
 }
 

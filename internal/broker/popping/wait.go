@@ -1,6 +1,7 @@
 package popping
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/longpoll"
@@ -15,6 +16,10 @@ type Waiting struct {
 	by     *popper
 	queues []waiters.Waiter // one in the list of each queue
 	until  time.Time
+
+	line       lineKey
+	prev, next *Waiting    // in the line, which is a ring; nil: it is in none; guarded by the popper's lock
+	behind     atomic.Bool // it is in a line, and not the first
 }
 
 // Idle says that there is nothing for the group, so that it makes sense to wait.
@@ -31,6 +36,7 @@ func (g *Popped) Patience(wait time.Duration) time.Duration {
 // Park lets a pop wait whose answer was idle. REQUIRES: w was added to a list.
 func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	w.Request, w.by, w.until = *r.Clone(), got.by, time.Now().Add(r.Wait)
+	w.by.enterLine(w)
 	w.by.waits(max(r.QueueID, -1), 1)
 	w.by.waiters.Park(&w.Waiter)
 	d := p.tx.Find(r.Topic)
@@ -39,8 +45,9 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 		queues = queues[r.QueueID : r.QueueID+1]
 	}
 	w.queues = make([]waiters.Waiter, len(queues))
+	arrived := w.arrived
 	for i, q := range queues {
-		w.queues[i].Notify = w.Notify
+		w.queues[i].Notify = arrived
 		q.Waiters.Park(&w.queues[i])
 	}
 }
@@ -51,6 +58,7 @@ func (w *Waiting) Left() time.Duration { return time.Until(w.until) }
 // Unpark takes it out of the lists of its queues.
 func (w *Waiting) Unpark() {
 	w.by.waits(max(w.Request.QueueID, -1), -1)
+	w.by.leaveLine(w)
 	for i := range w.queues {
 		w.queues[i].Leave()
 	}
