@@ -326,7 +326,11 @@ func (p *replay) rewrite(request, want *protocol.Command) {
 			request.Ext.Set(name, v.(string))
 		}
 	case protocol.ReqConsumerSendMsgBack, protocol.ReqViewMessageById:
+		recorded, _ := strconv.ParseInt(get(request, "offset"), 10, 64)
 		request.Ext.SetInt("offset", int64(p.last.Position))
+		if _, at, err := message.ParseOffsetID(get(request, "originMsgId")); err == nil && int64(at) == recorded {
+			request.Ext.Set("originMsgId", string(message.AppendOffsetID(nil, storeHost, p.last.Position)))
+		}
 	}
 }
 

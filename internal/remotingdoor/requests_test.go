@@ -253,7 +253,7 @@ func quickLevels(c *broker.Config) {
 }
 
 func backFields(group string, at message.Position, level int, change ext) ext {
-	f := ext{"group": group, "offset": int64(at), "delayLevel": level, "originMsgId": "FROMCLIENT", "originTopic": "T", "unitMode": false}
+	f := ext{"group": group, "offset": int64(at), "delayLevel": level, "originMsgId": string(message.AppendOffsetID(nil, storeHost, at)), "originTopic": "T", "unitMode": false}
 	maps.Copy(f, change)
 	return f
 }

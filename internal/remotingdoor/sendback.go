@@ -14,7 +14,7 @@ func sendMessageBack(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	r := retries.Request{Group: h.Group, Position: message.Position(h.Offset), DelayLevel: h.DelayLevel, MaxReconsume: -1}
+	r := retries.Request{Group: h.Group, Position: message.Position(h.Offset), MessageID: h.OriginMsgId, DelayLevel: h.DelayLevel, MaxReconsume: -1}
 	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
 		r.MaxReconsume = h.MaxReconsumeTimes
 	}
@@ -32,5 +32,5 @@ func viewMessage(_ context.Context, r *request) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
-	return r.json(raw)
+	return r.json(r.forTools(raw))
 }

@@ -131,7 +131,7 @@ func (g *tries) try(c *client, r *message.Record) error {
 		g.due[name] = append(due, time.Now().UnixMilli()+1000)
 	}
 	back := request(protocol.ReqConsumerSendMsgBack, nil)
-	(&protocol.ConsumerSendMsgBackRequest{Offset: int64(r.Position), Group: triesGroup, DelayLevel: 1, OriginMsgId: name, OriginTopic: "tried", MaxReconsumeTimes: 2, HasMaxReconsumeTimes: true}).Encode(&back.Ext)
+	(&protocol.ConsumerSendMsgBackRequest{Offset: int64(r.Position), Group: triesGroup, DelayLevel: 1, OriginMsgId: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)), OriginTopic: "tried", MaxReconsumeTimes: 2, HasMaxReconsumeTimes: true}).Encode(&back.Ext)
 	a, err := g.ask(c, back)
 	if err == nil && a.Code != protocol.RespSuccess {
 		g.fault("send back %s: %d %s", name, a.Code, a.Remark)

@@ -34,6 +34,8 @@ func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sendin
 type Request struct {
 	Group    string
 	Position message.Position
+	// MessageID is the unique key or the offset ID of the message that the consumer had; empty: the consumer does not say.
+	MessageID string
 	// DelayLevel says when to try again: negative: never; 0: by the number of attempts.
 	DelayLevel int32
 	// MaxReconsume overrides the group's limit; negative: it does not.
@@ -75,6 +77,10 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if err != nil {
 		return refusal.New(refusal.Internal, "look message by offset failed, %d", r.Position)
 	}
+	if !r.names(&rec) {
+		return refusal.New(refusal.Internal, "look message by offset failed, %d: the message there is not %.64q, which the log may have lost; "+
+			"send a copy to %s instead", r.Position, r.MessageID, retry.Name)
+	}
 	limit := g.RetryMaxTimes
 	if r.MaxReconsume >= 0 {
 		limit = r.MaxReconsume
@@ -104,6 +110,16 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	}
 	s.store.Log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
 	return s.sendToDLQ(ctx, r, &rec, sending.NoRoom)
+}
+
+// names says whether the request's ID fits a record. After a loss, another message may lie at the position. Clients give the unique key, or the
+// offset ID if the message has no key. The host in an offset ID depends on the leader, so only its position is compared.
+func (r *Request) names(rec *message.Record) bool {
+	if key, _ := message.Property(rec.Properties, message.PropertyUniqueKey); r.MessageID == "" || r.MessageID == string(key) {
+		return true
+	}
+	_, at, err := message.ParseOffsetID(r.MessageID)
+	return err == nil && at == r.Position
 }
 
 func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record, reason string) error {
