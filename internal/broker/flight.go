@@ -52,6 +52,7 @@ func (l *Loop) newFlight() *flight {
 func (f *flight) done(batch *shard.Batch) {
 	l := f.loop
 	l.b.store.Landed(batch)
+	l.b.pulling.Landed(batch)
 	if len(f.popped)+len(f.receipts) > 0 {
 		l.b.popping.Landed(batch, f.popped, f.receipts)
 	}

@@ -73,3 +73,6 @@ func RemoveEnds(o Options) error {
 	}
 	return nil
 }
+
+// FirstStartAsReplica says that the shard's folder has never been opened with a network before. Its data, if any, are those of a single server.
+func (s *Shard) FirstStartAsReplica() bool { return !s.alone() && s.node.Fresh() }

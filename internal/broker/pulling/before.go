@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -21,9 +22,9 @@ import (
 // that, and what it commits counts up to the end. It is nil when nothing can have been lost.
 //
 // The broker may start again before a consumer is back. So the ends are kept on the disk for a while, and count after the next start too, as far as
-// the consumer's group has not committed more.
+// the consumer's group has not committed more. A replicated shard keeps the loss in its log: see takeover.go.
 type before struct {
-	ends    map[*queue.Queue]message.QueueOffset // at the start, those that are not 0; does not change
+	ends    map[*queue.Queue]message.QueueOffset // at the start, those that are not 0; does not change; nil on a replicated shard
 	earlier map[*queue.Queue]message.QueueOffset // the same of a start before; nil: that had lost nothing, or long ago
 
 	mu      sync.RWMutex // guards the following, not what they hold
@@ -79,11 +80,13 @@ func (s *Service) lookBefore() {
 	if !lost && kept == nil {
 		return
 	}
-	k := newBefore()
-	if s.store.Replicated() { // where queues end is known when it leads
-		s.before.Store(k)
+	if s.store.Replicated() { // elections decide whether a replica's unclean stop has lost anything
+		if sh := s.store.Shard; sh.FirstStartAsReplica() && sh.Log().Tail() > 0 {
+			s.unclean = &uncleanStop{tail: sh.Log().Tail(), ends: kept}
+		}
 		return
 	}
+	k := newBefore()
 	if kept != nil {
 		k.earlier = map[*queue.Queue]message.QueueOffset{}
 	}
@@ -115,10 +118,14 @@ func (s *Service) lookBefore() {
 }
 
 // comeBackTime is how long a broker has to run until the next start need not expect consumers that know of lost messages.
-const comeBackTime = 10 * time.Minute
+const comeBackTime = entry.LossMinutes * time.Minute
 
 // runBefore removes the ends from the disk when that time is over.
 func (s *Service) runBefore(ctx context.Context) error {
+	if s.store.Replicated() {
+		s.expireLosses(ctx)
+		return nil
+	}
 	for s.before.Load() != nil {
 		select {
 		case <-ctx.Done():
@@ -171,6 +178,9 @@ func (s *Service) Settle() {
 
 // end is the offset up to which everybody knows the same of a queue, in a group that has committed at.
 func (k *before) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset {
+	if k.ends == nil {
+		return max(k.earlier[q], at, q.Min())
+	}
 	end := k.ends[q]
 	if k.earlier != nil {
 		end = min(end, max(k.earlier[q], at))
@@ -230,6 +240,9 @@ func (r *reader) continues(off message.QueueOffset) bool {
 func (k *before) sendBack(r *Request, q *pull, at message.QueueOffset) (to message.QueueOffset, back bool) {
 	if k == nil {
 		return 0, false
+	}
+	if c := q.role.Consumer; c != nil && c.Model == clients.Broadcasting && q.member == "" {
+		at = offset.None // the group's offset is another member's progress
 	}
 	to = k.end(q.Queue, at)
 	if q.reader == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -107,7 +108,7 @@ func (p *Pass) commitMember(member string, topic []byte, queue int32, off messag
 		return false
 	}
 	p.admitMember(member)
-	p.tx.Forward(member, d.Config.Name, queue, off)
+	p.commitOffset(member, d.Config.Name, queue, off)
 	return true
 }
 
@@ -156,8 +157,6 @@ func (s *Service) membersIn(name, topic string) (members []string) {
 
 // runNotes puts what was noted into the log, every few seconds and at the end.
 func (s *Service) runNotes(ctx context.Context) error {
-	tick := time.NewTicker(notePeriod)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -165,7 +164,7 @@ func (s *Service) runNotes(ctx context.Context) error {
 				s.flushNotes(context.WithoutCancel(ctx))
 			}
 			return nil
-		case <-tick.C:
+		case <-period.After(notePeriod):
 			s.flushNotes(ctx)
 		}
 	}
@@ -188,9 +187,9 @@ func (s *Service) flushNotes(ctx context.Context) {
 }
 
 // commitOwn is Pass.Commit of a member whose progress the server keeps. It goes forth only: a reset takes it back.
-func (p *Pass) commitOwn(r *CommitRequest, member string) Committed {
+func (p *Pass) commitOwn(r *CommitRequest, member string, o committed) Committed {
 	r.Client.Commits.Store(true)
-	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) {
+	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) && !p.awaitAnnounced(member, o, r.Offset) {
 		return CommitKnown
 	}
 	p.tx.Durable = true

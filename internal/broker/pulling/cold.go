@@ -31,6 +31,7 @@ func (s *Service) Pull(ctx context.Context, r *Request) (*Pulled, error) {
 		return nil, err
 	}
 	p := s.begin()
+	p.cold = true
 	index, err := p.lookCold(r)
 	if err != nil || index == nil {
 		return &p.answer, err

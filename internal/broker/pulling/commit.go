@@ -69,7 +69,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	}
 	if m != "" {
 		r.Offset = p.before.Load().credible(o, q, r.Client, r.Offset, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
-		return p.commitOwn(r, m), nil
+		return p.commitOwn(r, m, o), nil
 	}
 	outcome := p.judge(r, o, q)
 	p.tx.Durable = p.tx.Durable || outcome == CommitPending
@@ -116,7 +116,7 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 		g.release(q)
 	}
 	switch {
-	case stored:
+	case stored, off == at && p.awaitAnnounced(role.Name, o, off):
 		return CommitPending
 	case off < at && early:
 		return CommitUnknown
@@ -124,6 +124,16 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 		return CommitLate
 	}
 	return CommitKnown
+}
+
+// awaitAnnounced says whether a commit repeats an offset that the replicas have not stored yet. It then puts the offset into the batch, so that
+// the answer waits for a majority.
+func (p *Pass) awaitAnnounced(name string, o committed, off message.QueueOffset) bool {
+	if t := p.tx.Offsets(name, o.topic); !p.store.Replicated() || !t.Announced(o.queue) || t.At(o.queue) != off {
+		return false
+	}
+	p.tx.Forward(name, o.topic, o.queue, off)
+	return true
 }
 
 // commitInside is the commit of a client that is a member, or was one.
@@ -216,7 +226,7 @@ func (s *Service) poppedBeyond(o committed, c *pullCursor, at message.QueueOffse
 
 // forward moves an offset on with the pass's batch.
 func (p *Pass) forward(name string, o committed, off message.QueueOffset) {
-	p.tx.Forward(name, o.topic, o.queue, off)
+	p.commitOffset(name, o.topic, o.queue, off)
 	p.gets.Committed(o.topic, o.group, o.queue, off)
 }
 

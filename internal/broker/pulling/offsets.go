@@ -22,11 +22,15 @@ func (p *Pass) table(name string, o committed) *offset.Table {
 // and the client decides where to begin. ErrCold: call [store.Store.FirstOffset].
 func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, client *clients.Client) (message.QueueOffset, error) {
 	o := committed{string(group), string(topic), queueID}
-	t := p.table(p.clients.Role(client, o.group).Name, o)
+	name := p.clients.Role(client, o.group).Name
+	t := p.table(name, o)
 	if m := p.clients.MemberOf(p.store.GroupOf(group), client); m != "" {
-		t = p.store.Offsets.Named(m, o.topic)
+		name, t = m, p.store.Offsets.Named(m, o.topic)
 	}
 	if at := t.At(queueID); at != offset.None {
+		return at, nil
+	}
+	if at := p.firsts.find(committed{name, o.topic, queueID}); at != offset.None {
 		return at, nil
 	}
 	q := p.tx.Find(topic).Queue(queueID)

@@ -61,7 +61,7 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	if at := t.At(o.queue); t.Pending(o.queue) { // what the pull commits is older than the reset, and void
 		followed := q.member != "" && q.Offset == at // such a member has its own file
 		if q.member == "" && q.role.Split == nil || followed {
-			p.settle(q.whose(), o.topic, o.queue, at)
+			p.settle(q.whose(), o, t, r)
 		}
 		if !followed && (q.role.Split == nil || q.Offset != at) {
 			if res = p.redirect(q, at); q.member != "" && p.toldBefore(q, t) {
@@ -100,7 +100,7 @@ func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, mo
 	p.arrange(g, o, q.role.Split)
 	c, h, at := g.join(q.client, q.role.Name), g.share(q.role.Name), t.At(o.queue)
 	q.reading, q.cursor = g, c
-	if t.Pending(o.queue) && !p.heardOfReset(q, t, r != nil) {
+	if t.Pending(o.queue) && !p.heardOfReset(q, t, r) {
 		return p.redirect(q, at), true
 	}
 	if c.misplaced {
@@ -146,9 +146,9 @@ func (p *Pass) pulls(q *pull, r *Request, t *offset.Table) {
 	}
 }
 
-// heardOfReset says whether a member knows of the reset that is pending, and ends it if the member has asked anew (anew). Else it is to be told.
+// heardOfReset says whether a member knows of the reset that is pending, and ends it if the member has asked anew (r is not nil). Else it is to be told.
 // REQUIRES: the lock of q.reading.
-func (p *Pass) heardOfReset(q *pull, t *offset.Table, anew bool) bool {
+func (p *Pass) heardOfReset(q *pull, t *offset.Table, r *Request) bool {
 	g, c, o := q.reading, q.cursor, q.key()
 	at, told := t.At(o.queue), false
 	for _, other := range g.cursors {
@@ -168,8 +168,8 @@ func (p *Pass) heardOfReset(q *pull, t *offset.Table, anew bool) bool {
 	}
 	heard := c.told == t.Reset() || told && q.Offset == at
 	c.told, c.misplaced = t.Reset(), false
-	if heard && anew {
-		p.settle(c.name, o.topic, o.queue, at)
+	if heard && r != nil {
+		p.settle(c.name, o, t, r)
 	}
 	return heard
 }
@@ -194,7 +194,15 @@ func (p *Pass) redirect(q *pull, to message.QueueOffset) Result {
 	return res
 }
 
-// settle notes that a reset has reached those whose offsets are kept under a name.
-func (p *Pass) settle(name, topic string, queue int32, at message.QueueOffset) {
-	p.tx.Batch.Command(&entry.ResetOffsets{Group: name, Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: at}}, Actor: entry.ActorTold})
+// settle notes that the pending reset in t has reached those whose offsets are kept under a name. That counts at once: on a replicated shard the
+// next pulls come before the entry is committed. r may be nil.
+func (p *Pass) settle(name string, o committed, t *offset.Table, r *Request) {
+	if p.cold {
+		return
+	}
+	if r != nil {
+		r.Commit = offset.None // it is older than the reset
+	}
+	p.tx.Batch.Command(&entry.ResetOffsets{Group: name, Topic: o.topic, Items: []entry.QueueAt{{Queue: o.queue, Offset: t.At(o.queue)}}, Actor: entry.ActorTold})
+	p.store.Offsets.Named(name, o.topic).AnnounceResetEnd(o.queue)
 }

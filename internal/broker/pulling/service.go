@@ -27,8 +27,10 @@ type Service struct {
 	folder   shard.Options // where the ends of queues are noted
 
 	before   atomic.Pointer[before] // nil: nobody knows more than the log has
+	unclean  *uncleanStop           // nil: there is none to record; belongs to TakeOver
 	readings readings
 	notes    notes
+	firsts   firstCommits
 }
 
 // Open makes the service for a store that was just opened, and corrects the offsets of messages that it has lost.
@@ -52,11 +54,13 @@ func (s *Service) Run(ctx context.Context) error {
 // Pass serves pulls and commits in a Tx. It never blocks.
 type Pass struct {
 	*Service
-	tx     *store.Tx
-	picker *match.Picker
-	gets   metrics.Gets
-	looked pull   // the request of the last Pull
-	answer Pulled // the last one
+	tx       *store.Tx
+	picker   *match.Picker
+	gets     metrics.Gets
+	looked   pull   // the request of the last Pull
+	answer   Pulled // the last one
+	blocking bool   // it is a goroutine's own, not a loop's
+	cold     bool   // the batch is never submitted
 }
 
 // In makes the pass that goes with a Tx.
@@ -67,7 +71,9 @@ func (s *Service) In(tx *store.Tx, picker *match.Picker) *Pass {
 // begin begins a pass of the calling goroutine's own.
 func (s *Service) begin() *Pass {
 	tx := s.store.Begin()
-	return s.In(tx, match.NewPicker(s.store, tx))
+	p := s.In(tx, match.NewPicker(s.store, tx))
+	p.blocking = true
+	return p
 }
 
 // Pulled is how far a group has been given a queue; 0 when that is not known.

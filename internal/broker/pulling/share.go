@@ -172,7 +172,7 @@ func (p *Pass) follow(r *reading, o committed) {
 		return
 	}
 	if whole.Pending(o.queue) {
-		p.settle(o.group, o.topic, o.queue, whole.At(o.queue))
+		p.settle(o.group, o, whole, nil)
 	} else if slowest > whole.At(o.queue) {
 		p.tx.Forward(o.group, o.topic, o.queue, slowest)
 	}
@@ -207,7 +207,7 @@ func (p *Pass) carry(r *reading, o committed) {
 			continue
 		}
 		if t := p.table(h.Name, o); t.Pending(o.queue) {
-			p.settle(h.Name, o.topic, o.queue, t.At(o.queue))
+			p.settle(h.Name, o, t, nil)
 		}
 		h.commit(holder.done)
 		p.tx.Forward(h.Name, o.topic, o.queue, holder.done)

@@ -52,13 +52,14 @@ func (tx *Tx) Committing() (names []string) {
 }
 
 // flushCommits puts the noted offsets into the batch. When it has nothing else, and nobody is told of them, it may come late.
+// Offsets are announced if later passes can run before the batch is folded, which is always so on a replicated shard.
 func (tx *Tx) flushCommits() {
 	tx.Batch.Lazy = !tx.Durable && len(tx.Batch.Msgs) == 0
 	tx.Batch.Late = tx.Batch.Lazy && !tx.Prompt && tx.Batch.Empty()
 	tx.Durable, tx.Prompt = false, false
 	for i := range tx.commits {
 		c := &tx.commits[i]
-		if tx.Batch.Late {
+		if tx.Batch.Late || tx.store.Replicated() && c.known.At(c.at.Queue) != offset.None {
 			c.known.Announce(c.at.Queue, c.at.Offset)
 		}
 		tx.items[0] = c.at

@@ -36,7 +36,7 @@ func (v *View) Load(s *kv.Store) error {
 		for ; len(b) > 0; b = b[itemBytes:] {
 			t.offsets = append(t.offsets, message.QueueOffset(binary.BigEndian.Uint64(b)))
 			t.pending = append(t.pending, b[8] != 0)
-			t.coming = append(t.coming, 0)
+			t.coming, t.ending = append(t.coming, 0), append(t.ending, 0)
 		}
 		return true
 	})

@@ -18,6 +18,7 @@ type Table struct {
 	offsets []message.QueueOffset // None where nothing was committed
 	pending []bool                // a reset binds
 	coming  []int64               // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
+	ending  []uint32              // atomic: not 0 if the end of the pending reset was announced
 	reset   uint64                // see Reset
 	dirty   bool
 }
@@ -65,6 +66,16 @@ func (t *Table) AnnounceReset(queue int32, off message.QueueOffset) {
 	}
 }
 
+// AnnounceResetEnd says that the command that ends a queue's pending reset is on its way to the log. It is done with the state lock held shared.
+func (t *Table) AnnounceResetEnd(queue int32) {
+	if t.Pending(queue) {
+		atomic.StoreUint32(&t.ending[queue], 1)
+	}
+}
+
+// Announced says whether At gives an offset that is not in the log yet.
+func (t *Table) Announced(queue int32) bool { return t.At(queue) != t.folded(queue) }
+
 // Reset tells the table's newest reset that binds from all others of this process. It is never 0.
 func (t *Table) Reset() uint64 { return t.reset + 1 }
 
@@ -74,14 +85,15 @@ func (v *View) Forget() {
 		for _, t := range topics {
 			for i := range t.coming {
 				atomic.StoreInt64(&t.coming[i], 0)
+				atomic.StoreUint32(&t.ending[i], 0)
 			}
 		}
 	}
 }
 
-// Pending says whether a reset of the queue has not reached the group yet.
+// Pending says whether a reset of the queue has not reached the group yet. It knows of ends that were announced.
 func (t *Table) Pending(queue int32) bool {
-	return t != nil && queue >= 0 && int(queue) < len(t.pending) && t.pending[queue]
+	return t != nil && queue >= 0 && int(queue) < len(t.pending) && t.pending[queue] && atomic.LoadUint32(&t.ending[queue]) == 0
 }
 
 // Queues is one more than the largest queue that has an offset.
@@ -154,7 +166,7 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 			case c.Kind == entry.KindResetOffsets && !o.Pending && t.pending[it.Queue] && t.offsets[it.Queue] != it.Offset:
 				// A pull was told of a reset, or a client took its offset back, before it knew of this newer one.
 			case c.Kind == entry.KindResetOffsets:
-				t.offsets[it.Queue], t.pending[it.Queue], t.coming[it.Queue] = it.Offset, o.Pending, 0
+				t.offsets[it.Queue], t.pending[it.Queue], t.coming[it.Queue], t.ending[it.Queue] = it.Offset, o.Pending, 0, 0
 			case !t.pending[it.Queue]:
 				t.offsets[it.Queue] = max(t.offsets[it.Queue], it.Offset)
 			}
@@ -194,7 +206,7 @@ func (v *View) Advance(group, topic []byte, queue int32, from, to message.QueueO
 	if t.folded(queue) != from || queue < 0 || queue >= maxQueues {
 		return false
 	}
-	if from != to || t.Pending(queue) {
+	if from != to || t != nil && int(queue) < len(t.pending) && t.pending[queue] {
 		t = v.changing(group, topic)
 		t.reach(queue)
 		t.offsets[queue], t.pending[queue] = to, false
@@ -211,7 +223,7 @@ func (t *Table) reach(queue int32) bool {
 		return false
 	}
 	for int(queue) >= len(t.offsets) {
-		t.offsets, t.pending, t.coming = append(t.offsets, None), append(t.pending, false), append(t.coming, 0)
+		t.offsets, t.pending, t.coming, t.ending = append(t.offsets, None), append(t.pending, false), append(t.coming, 0), append(t.ending, 0)
 	}
 	return true
 }
