@@ -37,6 +37,9 @@ func (s suite) TestC038ProgressOfBroadcastMembers(t *testing.T) {
 	two.requireCommitted("G", "T", 0, 5)
 	requirePulled(t, two.pullBroadcast("G", "T", 8), pulling.Found, 9, 0, 9)
 
+	if s.replicated { // a leader that stops may have no majority, so it stores its notes only every few seconds
+		c.commit("G", "T", 0, 9)
+	}
 	r.restart() // what was noted is put into the log at the latest
 	tool := r.client()
 	tool.requireCommitted("G@c1", "T", 0, 9)

@@ -20,7 +20,7 @@ import (
 
 // What the broker does by itself about its clock and its disk. Clients only fill it, so these tests run once, without a door.
 
-var alone = suite{direct}
+var alone = suite{door: direct, durability: shard.Async}
 
 // steppedClock is the machine's clock, which somebody sets while the server runs.
 type steppedClock struct{ by atomic.Int64 }

@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -67,22 +68,35 @@ type Client interface {
 }
 
 // suite has the scenarios as its methods.
-type suite struct{ door Door }
+type suite struct {
+	door       Door
+	replicated bool
+	durability shard.Durability // unless a scenario needs one
+}
 
 // Run runs each scenario as a parallel subtest, with a broker of its own behind the door. A door that has only some operations names
 // the scenarios that apply by their beginnings, without "Test".
 func Run(t *testing.T, door Door, only ...string) {
-	s := reflect.ValueOf(suite{door})
+	suite{door: door, durability: shard.Async}.run(t, only)
+}
+
+// RunReplicated is [Run] on a shard with three replicas. The door serves the leader.
+func RunReplicated(t *testing.T, door Door, durability shard.Durability, only ...string) {
+	suite{door: door, replicated: true, durability: durability}.run(t, only)
+}
+
+func (s suite) run(t *testing.T, only []string) {
+	scenarios := reflect.ValueOf(s)
 	unused := slices.Clone(only)
-	for i := range s.NumMethod() {
-		name := s.Type().Method(i).Name
+	for i := range scenarios.NumMethod() {
+		name := scenarios.Type().Method(i).Name
 		begins := func(prefix string) bool { return strings.HasPrefix(name, "Test"+prefix) }
 		if unused = slices.DeleteFunc(unused, begins); len(only) > 0 && !slices.ContainsFunc(only, begins) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s.Method(i).Interface().(func(*testing.T))(t)
+			scenarios.Method(i).Interface().(func(*testing.T))(t)
 		})
 	}
 	require.Empty(t, unused, "no such scenarios")

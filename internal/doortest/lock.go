@@ -240,5 +240,5 @@ func (s suite) TestTheFirstLockRaisesTheFormat(t *testing.T) {
 	require.Equal(t, int64(1), asked.Load())
 	before = r.b.Shard().Applied()
 	require.Equal(t, []int32{0, 1}, c.lock("G", "c1", "T", 0, 1))
-	require.Equal(t, before, r.b.Shard().Applied())
+	require.Equal(t, s.replicated, r.b.Shard().Applied() > before, "only a replicated shard writes renewals")
 }

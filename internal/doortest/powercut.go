@@ -3,6 +3,7 @@ package doortest
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
 )
 
 // The power is cut while offsets, timers and messages are newer than what is synced. Progress is never beyond the end, new
@@ -32,7 +35,7 @@ func (s suite) TestC076C206PowerCutsTakeOffsetsAndTimersWithTheLog(t *testing.T)
 				c.mustSend("Later", 0, fmt.Sprint(i), props("TIMER_DELAY_MS", "1200"))
 			}
 		}
-		c = r.restartOn(r.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng}))
+		c = r.powerCut(vfs.CrashCloneCfg{UnsyncedDataPercent: rng.IntN(101), RNG: rng})()
 		if _, ok := r.b.Topic("T"); !ok {
 			r.stop()
 			continue // all is gone, consistently
@@ -59,7 +62,7 @@ func (s suite) TestC076C206PowerCutsTakeOffsetsAndTimersWithTheLog(t *testing.T)
 }
 
 // cut starts a broker whose power is cut when its queue has 4 messages on the disk and 10 in all. known does what its clients do before that. Afterwards
-// the queue has n new messages behind the 4.
+// the queue has n new messages behind the 4. A power cut loses nothing with durability sync: such a shard is recovered from a replica that has only the 4.
 func (s suite) cut(t *testing.T, n int, known func(r *rig)) *rig {
 	t.Helper()
 	r, c := s.start(t, options{queues: 1, crashable: true})
@@ -68,12 +71,16 @@ func (s suite) cut(t *testing.T, n int, known func(r *rig)) *rig {
 		c.mustSend("T", 0, fmt.Sprint("old ", i), "")
 	}
 	require.NoError(t, r.b.Shard().Log().Sync())
-	disk := r.fs.CrashClone(vfs.CrashCloneCfg{})
+	restart := r.powerCut(vfs.CrashCloneCfg{})
+	if s.durability == shard.Sync {
+		disk := r.fs.CrashClone(vfs.CrashCloneCfg{})
+		restart = func() *client { return r.recoverFrom(disk) }
+	}
 	for i := range 6 {
 		c.mustSend("T", 0, fmt.Sprint("lost ", i), "")
 	}
 	apply(r, known)
-	c = r.restartOn(disk)
+	c = restart()
 	for i := range n {
 		require.Equal(t, int64(4+i), c.mustSend("T", 0, fmt.Sprint("new ", i), ""), "offsets are given a second time")
 	}
@@ -151,7 +158,8 @@ func (s suite) TestWhoHasNotHeardIsSentBackAgain(t *testing.T) {
 // Without a loss nobody is sent anywhere: not after a stop in order, nor when everything was synced.
 func (s suite) TestNobodyIsSentBackWithoutALoss(t *testing.T) {
 	r := s.cut(t, 15, nil)
-	require.NoError(t, shard.RemoveEnds(shard.Options{FS: r.fs, Dir: "shard"})) // as after some minutes
+	require.NoError(t, shard.RemoveEnds(shard.Options{FS: r.fs, Dir: "shard"}))      // as after some minutes
+	require.NoError(t, r.b.ChangeSettings(t.Context(), "test", r.b.Settings(), nil)) // a replicated shard has the loss there
 	c := r.restart()
 	c.join("c1", "G", "T")
 	require.Len(t, c.pull("G", "T", 0, 10, asMember(1)).records, 9)
@@ -210,7 +218,7 @@ func (s suite) TestMembersMissNothingAfterASecondRestart(t *testing.T) {
 	quick.pull("Quick", "T", 0, 4, asMember(1))
 	quick.commit("Quick", "T", 0, 12)
 	r.restart()
-	r.restart()
+	r.changeLeader()
 	quick, slow, all := r.client(), r.client(), r.client()
 	quick.join("c1", "Quick", "T")
 	require.Len(t, quick.pull("Quick", "T", 0, 12, asMember(1)).records, 7)
@@ -218,7 +226,60 @@ func (s suite) TestMembersMissNothingAfterASecondRestart(t *testing.T) {
 	slow.commit("Slow", "T", 0, 10)
 	slow.requireCommitted("Slow", "T", 0, 4)
 	requirePulled(t, slow.pull("Slow", "T", 0, 10, asMember(1)), pulling.OffsetReset, 4, 0, 19)
+	other := r.client()
+	other.joinBroadcast("c4", "All", "T")
+	other.pullBroadcast("All", "T", 4)
+	other.commit("All", "T", 0, 19)
 	all.version = java49
 	all.joinBroadcast("c3", "All", "T")
 	requirePulled(t, all.pullBroadcast("All", "T", 10), pulling.NoMatchedMessage, 4, 0, 19)
+}
+
+// Consumers that know their own offset come anew, to the first leader and to the next one. Nothing was lost.
+func (s suite) TestConsumersGoOnWhereTheyAsk(t *testing.T) {
+	r, c := s.start(t, options{queues: 1})
+	c.fill("T", 0, 20, "x")
+	for i, group := range []string{"First", "Next"} {
+		if i > 0 {
+			r.changeLeader()
+		}
+		all, job, tool := r.client(), r.client(), r.client()
+		all.joinBroadcast("c1", "All"+group, "T")
+		requirePulled(t, all.pullBroadcast("All"+group, "T", 19), pulling.Found, 20, 0, 20)
+		job.join("c2", group, "T")
+		require.Len(t, job.pull(group, "T", 0, 15, asMember(1)).records, 5)
+		tool.commit("Tool"+group, "T", 0, 12)
+		tool.requireCommitted("Tool"+group, "T", 0, 12)
+	}
+}
+
+// Offsets before the loss, and those that the group has committed since, are the same for everybody.
+func (s suite) TestOnlyOffsetsBehindALossAreChecked(t *testing.T) {
+	r := s.cut(t, 15, nil)
+	c := r.changeLeader()
+	c.join("c1", "G", "T")
+	require.Len(t, c.pull("G", "T", 0, 3, asMember(1)).records, 16)
+	c.commit("G", "T", 0, 12)
+	next := r.client()
+	next.join("c2", "G", "T")
+	require.Len(t, next.pull("G", "T", 0, 12, asMember(1)).records, 7)
+}
+
+// Another message may lie where the log had the one that a consumer sends back.
+func (s suite) TestASendBackRetriesOnlyTheMessageThatItNames(t *testing.T) {
+	r, c := s.start(t, options{queues: 1})
+	c.mustSend("T", 0, "x", props("UNIQ_KEY", "0A0000010001"))
+	at := c.read("T", 0, 0)[0].Position
+	giveUp := func(id string) error {
+		return c.SendBack(c.ctx, &retries.Request{Group: "G", Position: at, MessageID: id, DelayLevel: -1, MaxReconsume: -1})
+	}
+	for _, id := range []string{"0A0000010002", message.NewUniqueKey(), string(message.AppendOffsetID(nil, StoreHost, at+1))} {
+		requireRefused(t, giveUp(id), refusal.Internal, id, "send a copy to %RETRY%G")
+	}
+	require.False(t, r.hasTopic("%DLQ%G"))
+	formerLeader := netip.MustParseAddrPort("192.0.2.8:10911")
+	for _, id := range []string{"0A0000010001", string(message.AppendOffsetID(nil, formerLeader, at)), ""} {
+		require.NoError(t, giveUp(id))
+	}
+	require.Equal(t, int64(3), r.high("%DLQ%G", 0))
 }

@@ -34,24 +34,33 @@ type options struct {
 	broker    func(*broker.Options)
 }
 
-// rig is a broker in memory behind a door.
+// rig is a broker in memory behind a door. On a replicated shard that broker leads two others.
 type rig struct {
 	t     *testing.T
-	door  Door
+	suite suite
 	opts  options
-	fs    *vfs.MemFS
+	fs    *vfs.MemFS   // of the first broker
 	clock atomic.Int64 // ms, if it is stopped
 	log   logged
 	b     *broker.Broker
 	dial  func(Peer) Client
 	stop  func() // may be called again
+
+	followers []*vfs.MemFS // the disks of the other brokers
+	brokers   []*broker.Broker
+	net       *network
+	closeDoor func()
 }
 
 // start opens a broker and connects a client.
 func (s suite) start(t *testing.T, o options) (*rig, *client) {
-	r := &rig{t: t, door: s.door, opts: o, fs: vfs.NewMem()}
+	newDisk := vfs.NewMem
 	if o.crashable {
-		r.fs = vfs.NewCrashableMem()
+		newDisk = vfs.NewCrashableMem
+	}
+	r := &rig{t: t, suite: s, opts: o, fs: newDisk()}
+	if s.replicated {
+		r.followers = []*vfs.MemFS{newDisk(), newDisk()}
 	}
 	r.clock.Store(epoch)
 	r.open()
@@ -62,29 +71,63 @@ func (s suite) start(t *testing.T, o options) (*rig, *client) {
 	return r, r.client()
 }
 
-func (r *rig) open() {
+// openBroker opens the broker with an index. Only the first one gets options.broker, which may change its disk.
+func (r *rig) openBroker(i int, disk *vfs.MemFS) *broker.Broker {
 	o := broker.Options{
-		Shard:  shard.Options{FS: r.fs, Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: shard.Async},
+		Shard:  shard.Options{FS: disk, Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: r.suite.durability},
 		Config: broker.Defaults(), Log: slog.New(slog.NewTextHandler(&r.log, nil)),
 	}
 	o.Config.StoreHost = func(netip.AddrPort) netip.AddrPort { return StoreHost }
 	if r.opts.stopped {
 		o.Shard.Now = r.clock.Load
 	}
+	if r.suite.replicated {
+		r.replicate(&o.Shard, i)
+	}
 	apply(&o.Config, r.opts.config)
 	apply(&o.Shard, r.opts.shard)
-	b, _, err := broker.Open(*apply(&o, r.opts.broker))
+	if i == 0 {
+		apply(&o, r.opts.broker)
+	}
+	b, _, err := broker.Open(o)
 	require.NoError(r.t, err)
+	return b
+}
+
+func (r *rig) open() {
+	r.net, r.brokers, r.closeDoor = newNetwork(r.t), nil, func() {}
+	for i, disk := range append([]*vfs.MemFS{r.fs}, r.followers...) {
+		r.brokers = append(r.brokers, r.openBroker(i, disk))
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { _ = b.Run(ctx) })
-	dial, stop := r.door(r.t, b)
-	r.b, r.dial, r.stop = b, dial, sync.OnceFunc(func() {
+	r.stop = sync.OnceFunc(func() {
 		cancel()
 		running.Wait()
-		stop()
-		require.NoError(r.t, b.Close())
+		r.closeDoor()
+		r.net.close()
+		for _, b := range r.brokers {
+			require.NoError(r.t, b.Close())
+		}
 	})
+	leader := 0
+	if r.suite.replicated {
+		r.net.connect(r.brokers)
+		leader = r.elect()
+	}
+	for _, b := range r.brokers {
+		running.Go(func() { _ = b.Run(ctx) })
+	}
+	if r.suite.replicated {
+		r.moveLead(r.brokers[leader], r.brokers[0], 1)
+	}
+	r.serve(r.brokers[0])
+}
+
+// serve puts the door before a broker.
+func (r *rig) serve(b *broker.Broker) {
+	dial, stop := r.suite.door(r.t, b)
+	r.b, r.dial, r.closeDoor = b, dial, sync.OnceFunc(stop)
 }
 
 // restart closes the broker in order, opens it again, and connects a client.

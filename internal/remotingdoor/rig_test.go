@@ -48,6 +48,7 @@ type rigOptions struct {
 	shard    func(*shard.Options)
 	broker   func(*broker.Options)
 	noLoop   bool
+	leader   bool // the broker leads a replicated shard
 	settings map[string]string
 	set      func(ctx context.Context, changes map[string]string, by *broker.Caller) error
 }
@@ -128,9 +129,13 @@ func (r *rig) open() {
 // serve puts a door before the broker.
 func (r *rig) serve() (stop func()) {
 	var err error
+	var dial func(context.Context, uint64) (net.Conn, error)
+	if r.opts.leader {
+		dial = func(context.Context, uint64) (net.Conn, error) { return nil, net.ErrClosed }
+	}
 	r.door = remotingdoor.New(remotingdoor.Options{
 		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost }, Started: time.Now(),
-		Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set,
+		Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set, Dial: dial,
 	})
 	r.server, err = remoting.New(remoting.Options{NewWorker: r.door.NewWorker, Loops: 2, NoLoop: r.opts.noLoop})
 	require.NoError(r.t, err)

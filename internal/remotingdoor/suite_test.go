@@ -24,6 +24,7 @@ import (
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -31,14 +32,27 @@ import (
 func TestScenarios(t *testing.T) {
 	for first, driver := range []string{"event loop", "goroutines"} {
 		t.Run(driver, func(t *testing.T) {
-			doortest.Run(t, func(t *testing.T, b *broker.Broker) (func(doortest.Peer) doortest.Client, func()) {
-				r, turn := &rig{t: t, b: b, opts: rigOptions{noLoop: first == 1}}, first
-				return func(p doortest.Peer) doortest.Client {
-					turn++
-					return dialClassic(t, r.addr, []protocol.Encoding{protocol.Binary, protocol.JSON}[turn%2], p)
-				}, r.serve()
-			})
+			doortest.Run(t, classicDoor(rigOptions{noLoop: first == 1}, first))
 		})
+	}
+}
+
+func TestScenariosOnAReplicatedShard(t *testing.T) {
+	for name, durability := range map[string]shard.Durability{"sync": shard.Sync, "async": shard.Async} {
+		t.Run(name, func(t *testing.T) {
+			doortest.RunReplicated(t, classicDoor(rigOptions{leader: true}, int(durability)), durability)
+		})
+	}
+}
+
+// classicDoor serves a broker on loopback. first chooses the encoding of the first connection.
+func classicDoor(opts rigOptions, first int) doortest.Door {
+	return func(t *testing.T, b *broker.Broker) (func(doortest.Peer) doortest.Client, func()) {
+		r, turn := &rig{t: t, b: b, opts: opts}, first
+		return func(p doortest.Peer) doortest.Client {
+			turn++
+			return dialClassic(t, r.addr, []protocol.Encoding{protocol.Binary, protocol.JSON}[turn%2], p)
+		}, r.serve()
 	}
 }
 
@@ -227,7 +241,11 @@ func (c classic) Offset(ctx context.Context, r *broker.OffsetRequest) (message.Q
 }
 
 func (c classic) SendBack(ctx context.Context, r *retries.Request) error {
-	return c.tell(ctx, protocol.ReqConsumerSendMsgBack, backFields(r.Group, r.Position, int(r.DelayLevel), ownLimit(r.MaxReconsume)), nil)
+	f := backFields(r.Group, r.Position, int(r.DelayLevel), ownLimit(r.MaxReconsume))
+	if r.MessageID != "" {
+		f["originMsgId"] = r.MessageID
+	}
+	return c.tell(ctx, protocol.ReqConsumerSendMsgBack, f, nil)
 }
 
 func (c classic) Receive(ctx context.Context, r *popping.Request) (got broker.Received, _ error) {
