@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -114,6 +115,71 @@ func TestDamageOfAnyFileIsNeverAPanic(t *testing.T) {
 		}
 	}
 	require.Greater(t, damaged, 40)
+}
+
+// resize gives a file another length; added bytes are zeros.
+func resize(t *testing.T, fs vfs.FS, path string, size int64) {
+	t.Helper()
+	f, err := fs.Open(path)
+	require.NoError(t, err)
+	b := make([]byte, size)
+	_, _ = f.ReadAt(b, 0) // it may be shorter
+	require.NoError(t, f.Close())
+	f, err = fs.Create(path, vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	_, err = f.Write(b)
+	require.NoError(t, errors.Join(err, f.Close()))
+}
+
+func TestFileOfAnotherLengthIsDamageOrHarmless(t *testing.T) {
+	whole := vfs.NewMem()
+	two(t, whole)
+	names, err := whole.List("views")
+	require.NoError(t, err)
+	for _, n := range names {
+		info, err := whole.Stat("views/" + n)
+		require.NoError(t, err)
+		if info.IsDir() || info.Size() == 0 {
+			continue
+		}
+		for _, size := range []int64{0, 1, 20, info.Size() / 3, info.Size() / 2, info.Size() - 1, info.Size() + 100} {
+			mem := vfs.NewMem()
+			_, err := vfs.Clone(whole, mem, "views", "views")
+			require.NoError(t, err)
+			resize(t, mem, "views/"+n, size)
+			verified := Verify(mem, "views")
+			s, err := Open(mem, "views", nil)
+			if err == nil {
+				require.NoError(t, s.Close())
+			}
+			for _, err := range []error{verified, err} {
+				if err != nil || strings.HasSuffix(n, ".sst") {
+					require.ErrorIs(t, err, ErrDamaged, "%s with %d bytes", n, size)
+				}
+			}
+		}
+	}
+}
+
+func TestStoreThatIsInUseOrUnreadableIsNotDamaged(t *testing.T) {
+	dir := t.TempDir()
+	s, err := Open(vfs.Default, dir, nil)
+	require.NoError(t, err)
+	_, err = Open(vfs.Default, dir, nil)
+	require.Error(t, err)
+	require.NotErrorIs(t, err, ErrDamaged)
+	require.NoError(t, s.Close())
+
+	mem := vfs.NewMem()
+	two(t, mem)
+	_, err = Open(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpStat && strings.HasSuffix(op.Path, ".sst") {
+			return syscall.EACCES
+		}
+		return nil
+	})), "views", nil)
+	require.ErrorIs(t, err, syscall.EACCES)
+	require.NotErrorIs(t, err, ErrDamaged)
 }
 
 func TestReadThatFailsForAMomentIsTriedAgain(t *testing.T) {

@@ -27,6 +27,7 @@ func (d *disk) Lock(name string) (io.Closer, error) {
 	if err == nil {
 		d.state.unlock = sync.OnceValue(lock.Close)
 	} else if !isReadOnly(err) && !isFull(err) {
+		d.state.lockRefused = true
 		return nil, err
 	}
 	return d.state.unlock, nil

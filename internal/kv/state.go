@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	iofs "io/fs"
 	"log/slog"
 	"sync/atomic"
 	"syscall"
@@ -30,6 +31,8 @@ type state struct {
 	reserve reserve
 	unlock  closeFunc // may be called twice
 	existed bool      // opening the store writes nothing: what is written meanwhile is the background's, and may wait
+
+	lockRefused bool // somebody else has the store open
 
 	open    atomic.Bool   // the store is open: before that, every error is the opener's
 	hurry   chan struct{} // closed when nobody has time any more to wait for room
@@ -187,6 +190,17 @@ func damage(err error) error {
 		return fmt.Errorf("%w: %s: %w", ErrDamaged, info.Path, err)
 	}
 	return fmt.Errorf("%w: %w", ErrDamaged, err)
+}
+
+// openError classifies an error of the engine's Open. The engine does not mark all damage as corruption, for example a table of the wrong size.
+// So every error is damage unless the operating system or the lock caused it.
+func (s *state) openError(err error) error {
+	_, system := errors.AsType[syscall.Errno](err)
+	_, path := errors.AsType[*iofs.PathError](err)
+	if s.lockRefused || (system || path) && !errors.Is(err, iofs.ErrNotExist) && !pebble.IsCorruptionError(err) {
+		return err
+	}
+	return damage(err)
 }
 
 // background is called when the engine failed at something that it will try again at once: reads may succeed then; a failed write is the end.

@@ -3,7 +3,6 @@ package kv
 import (
 	"errors"
 	"fmt"
-	iofs "io/fs"
 	"log/slog"
 	"sync/atomic"
 
@@ -73,11 +72,8 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 		return nil, err
 	}
 	db, err := pebble.Open(dir, o)
-	if errors.Is(err, iofs.ErrNotExist) || errors.Is(err, pebble.ErrDBNotPristine) || pebble.IsCorruptionError(err) {
-		err = damage(err)
-	}
 	if err != nil {
-		return nil, err
+		return nil, state.openError(err)
 	}
 	s := &Store{Reader: Reader{db}, db: db, state: state, fs: o.FS, dir: dir}
 	err = o.FS.MkdirAll(s.path(""), 0o755)

@@ -3,7 +3,6 @@ package kv
 import (
 	"errors"
 	"fmt"
-	iofs "io/fs"
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -38,11 +37,8 @@ func Verify(fs vfs.FS, dir string) (err error) {
 		return err
 	}
 	db, err := pebble.Open(dir, o)
-	if errors.Is(err, iofs.ErrNotExist) || pebble.IsCorruptionError(err) {
-		return damage(err)
-	}
 	if err != nil {
-		return err
+		return state.openError(err)
 	}
 	it, err := db.NewIter(nil)
 	if err == nil {

@@ -140,6 +140,11 @@ func (s *Shard) writeCheckpoint(at kv.Applied, writes []func(*kv.Batch)) error {
 			return fmt.Errorf("%w: the log is not surely on the disk", kv.ErrFull)
 		}
 	}
+	return s.storeCheckpoint(at, writes)
+}
+
+// storeCheckpoint writes a checkpoint. REQUIRES: the log is synced up to its position.
+func (s *Shard) storeCheckpoint(at kv.Applied, writes []func(*kv.Batch)) error {
 	b := s.store.NewBatch()
 	for _, w := range writes {
 		w(b)

@@ -40,14 +40,14 @@ type refold struct {
 // foldAgain makes the store anew and recovers the log. The messages are not affected, whatever the reason is.
 func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	from := s.log.Start()
-	if !s.alone() && from > 0 {
-		return rec, fmt.Errorf("%w. The log of this replica has lost its beginning: remove its folder, so that it gets all from the others", why)
-	}
 	s.opts.Log.Warn("the views are folded again from the log: messages are safe, and the start takes longer", "reason", why, "log_begins_at", int64(from),
 		"segments", len(s.log.Segments()))
 	r := &refold{s: s, from: from, begun: time.Now(), told: time.Now(), deleted: map[string]bool{}, found: map[string]int32{}}
 	if err := r.setAside(errors.Is(why, errUnfit) && s.store != nil && s.store.Applied().Index == 0); err != nil {
 		return rec, err
+	}
+	if !s.alone() && from > 0 {
+		return r.restoreReplica(why)
 	}
 	if !s.alone() { // entries are folded as the others say that they count
 		if s.store, err = kv.Open(s.opts.FS, s.viewsDir(), s.opts.Log); err == nil {
@@ -374,8 +374,11 @@ func (r *refold) end() error {
 				return fmt.Errorf("renew the second copy of settings and offsets: %w", err)
 			}
 		}
-		err := s.writeCheckpoint(at, []func(*kv.Batch){func(b *kv.Batch) { b.SetUnfinished(false) }})
-		if err != nil {
+		write := s.writeCheckpoint
+		if !s.alone() { // the log is not recovered yet, but an earlier checkpoint has synced it up to this position
+			write = s.storeCheckpoint
+		}
+		if err := write(at, []func(*kv.Batch){func(b *kv.Batch) { b.SetUnfinished(false) }}); err != nil {
 			return err
 		}
 		s.checkpoint.at.Store(int64(at.Position))
