@@ -73,7 +73,7 @@ var (
 )
 
 // Refusing says whether the disk is fuller than disk-stop-use allows.
-func (b *Broker) Refusing() bool { return b.store.Refusing.Load() != nil }
+func (b *Broker) Refusing() bool { return b.retention.DiskFull() }
 
 // Ready is nil while sends are accepted, or can be passed on to a leader; else why they are not.
 func (b *Broker) Ready() error {

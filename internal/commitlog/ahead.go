@@ -354,5 +354,6 @@ func (l *Log) makeSegment(start message.Position) (*segment, error) {
 		_ = s.fs.Remove(s.path) // a later start must not take the name for one that is on the disk
 		return nil, err
 	}
+	l.lastMade.Store(s)
 	return s, nil
 }

@@ -125,3 +125,17 @@ func (p *preparer) allocateStep(s *segment, to message.Position) {
 		p.retryStep = p.claimed + allocationUnit
 	}
 }
+
+// DiskBytes is the disk space that the log takes, including what is preallocated. Any goroutine.
+func (l *Log) DiskBytes() int64 {
+	segs := l.segments()
+	if len(segs) == 0 {
+		return 0
+	}
+	last := segs[len(segs)-1]
+	n := int64(last.start-segs[0].start) + max(last.allocated.Load(), int64(l.Written()-last.start))
+	if next := l.lastMade.Load(); next != nil && next.start == last.end() {
+		n += next.allocated.Load()
+	}
+	return n
+}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/kv"
 	"github.com/metaqio/metaq/message"
@@ -116,7 +117,14 @@ func (s *Shard) awaitRoom() error {
 }
 
 // reserveBytes is how much of the disk is kept for the checkpoints that are written when it is full.
-func (s *Shard) reserveBytes() int64 { return min(s.opts.SegmentBytes/8, 64<<20) }
+func (s *Shard) reserveBytes() int64 { return checkpointReserve(s.opts.SegmentBytes) }
+
+func checkpointReserve(segmentBytes int64) int64 { return min(segmentBytes/8, 64<<20) }
+
+// Overhead is the disk space that a replica takes at least besides its messages and views: preallocated log, and the reserve for checkpoints.
+func Overhead(segmentBytes int64) int64 {
+	return min(segmentBytes, commitlog.InitialBytes) + checkpointReserve(segmentBytes)
+}
 
 // checkpointFailed judges an error of a checkpoint. Only at the end a full disk is one; what the checkpoint would have
 // saved is folding at the next start.

@@ -142,6 +142,8 @@ type Shard struct {
 	node  *raftlog.Node
 	Stats Stats
 
+	reports *DiskReports
+
 	folders   map[entry.Kind][]CommandView
 	records   []Watcher   // among the views
 	batched   []BatchView // among records
@@ -187,6 +189,7 @@ type Shard struct {
 func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	o.ensureDefaults()
 	s := &Shard{opts: o, folders: map[entry.Kind][]CommandView{}, tailWake: make(chan struct{}, 1), wrote: make(chan struct{}, 1), closed: make(chan struct{})}
+	s.reports = newDiskReports()
 	s.checkpoint.needed = make([]atomic.Int64, len(o.Views))
 	s.tail.admission = Admission{Now: o.Now, Log: o.Log, shard: s}
 	s.sortViews()

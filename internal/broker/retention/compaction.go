@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -35,15 +36,13 @@ const (
 
 // runCompaction compacts the topics that ask for it, until ctx ends.
 func (s *Service) runCompaction(ctx context.Context) error {
-	tick := time.NewTicker(s.store.Config().RetentionPeriod)
-	defer tick.Stop()
 	var topics []string
 	changes, last := int64(-1), int64(0)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-period.After(s.store.Config().RetentionPeriod):
 		}
 		if now := s.store.Topics.Changes(); now != changes {
 			topics, changes = s.compactedTopics(), now

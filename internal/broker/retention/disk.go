@@ -3,22 +3,20 @@ package retention
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/period"
 )
 
 // runDiskWatch watches the disk until ctx ends, whatever holds up retention meanwhile:
 // giving up segments may take long just when the disk is full and slow.
 func (s *Service) runDiskWatch(ctx context.Context) error {
-	tick := time.NewTicker(s.store.Config().RetentionPeriod)
-	defer tick.Stop()
 	unmade := s.store.Shard.Full() // see EnsureSystem
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-period.After(s.store.Config().RetentionPeriod):
 			s.WatchDisk()
 			unmade = unmade && s.registry.MakeSystem(ctx) != nil
 		}
@@ -51,15 +49,19 @@ func (u diskUse) above(share float64) int64 {
 func (s *Service) WatchDisk() (u diskUse) {
 	u.used, u.free, u.known = s.store.Shard.Room()
 	c, use := s.store.Config(), u.share()
-	if use <= c.DiskStopUse {
-		if s.store.Refusing.Swap(nil) != nil {
-			s.store.Log.Info("sends are accepted again", "disk_use", use)
-		}
-		return u
+	s.diskFull.Store(use > c.DiskStopUse)
+	why := s.followersFull()
+	if use > c.DiskStopUse {
+		why = &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
 	}
-	why := &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
-	if s.store.Refusing.Swap(why) == nil {
-		s.store.Log.Warn("sends are refused: the disk is full", "disk_use", use, "limit", c.DiskStopUse)
+	switch before := s.store.Refusing.Swap(why); {
+	case why == nil && before != nil:
+		s.store.Log.Info("sends are accepted again", "disk_use", use)
+	case why != nil && before == nil:
+		s.store.Log.Warn("sends are refused: the disk is full", "disk_use", use, "limit", c.DiskStopUse, "reason", why.Text)
 	}
 	return u
 }
+
+// DiskFull says whether this node's own disk is above disk-stop-use.
+func (s *Service) DiskFull() bool { return s.diskFull.Load() }

@@ -1,33 +1,87 @@
 package retention
 
-import "math"
+import (
+	"slices"
 
-// neighbour is the log of another shard on the same disk: see sizes.
-type neighbour struct{ total, most int64 }
+	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/message"
+)
 
-func (s *Service) neighbours() (list []neighbour) {
-	if logs := s.store.Config().Logs; logs != nil {
-		for _, l := range logs() {
-			if l != s.store.Shard.Log() {
-				total, most := sizes(l.Segments())
-				list = append(list, neighbour{total, most})
-			}
-		}
+// logs returns the logs of all shards on this disk, and the index of this shard's.
+func (s *Service) logs() (logs []*commitlog.Log, own int) {
+	if all := s.store.Config().Logs; all != nil {
+		logs = all()
 	}
-	return list
+	if own = slices.Index(logs, s.store.Shard.Log()); own < 0 {
+		return append(logs, s.store.Shard.Log()), len(logs)
+	}
+	return logs, own
 }
 
-// shareOf is how many of the bytes that the disk needs are given up by a log that can spare most. It is none if all logs together cannot spare
-// enough. Only the largest gives, and no more than its part: the next look finds who is largest then.
-func shareOf(needed, most int64, others []neighbour) int64 {
-	all := most
-	for _, other := range others {
-		if all += other.most; other.most > most {
-			return 0
-		}
-	}
-	if needed <= 0 || needed > all {
+// dropForDisk is the position before which this shard's log has to be deleted for this node's disk to meet disk-max-use; 0 if nothing has to.
+func (s *Service) dropForDisk(use diskUse) message.Position {
+	needed := use.above(s.store.Config().DiskMaxUse)
+	if needed <= 0 {
 		return 0
 	}
-	return int64(math.Ceil(float64(needed) * (float64(most) / float64(all))))
+	logs, own := s.logs()
+	segments := make([][]commitlog.SegmentInfo, len(logs))
+	for i, l := range logs {
+		segments[i] = l.Segments()
+	}
+	if n := planDrops(needed, segments)[own]; n > 0 {
+		return segments[own][n].Start
+	}
+	return 0
+}
+
+// planDrops says how many segments of each log to delete in order to free some bytes: always the oldest one of the log that is then largest,
+// and never the newest. It deletes nothing if all logs together cannot free enough. All shards of a node compute the same plan.
+func planDrops(needed int64, logs [][]commitlog.SegmentInfo) []int {
+	drops, spare, all := make([]int, len(logs)), make([]int64, len(logs)), int64(0)
+	for i, segments := range logs {
+		_, spare[i] = sizes(segments)
+		all += spare[i]
+	}
+	for needed > 0 && needed <= all {
+		i := slices.Index(spare, slices.Max(spare))
+		size := logs[i][drops[i]].Size
+		needed, all, spare[i] = needed-size, all-size, spare[i]-size
+		drops[i]++
+	}
+	return drops
+}
+
+// diskSample divides the use of the disk at one moment.
+type diskSample struct {
+	others int64            // bytes that are not in logs
+	starts message.Position // the sum of the logs' starts, which changes when a segment is deleted
+}
+
+// diskHistory is the last restTicks samples.
+type diskHistory []diskSample
+
+// correct takes recently deleted segments out of the use of a disk. A file system may count them for some seconds, and more would be deleted.
+func (h *diskHistory) correct(use diskUse, logBytes int64, starts message.Position) diskUse {
+	now := diskSample{use.used - logBytes, starts}
+	pending := int64(0)
+	for _, earlier := range *h {
+		if earlier.starts != now.starts {
+			pending = max(pending, now.others-earlier.others)
+		}
+	}
+	if use.known {
+		*h = append((*h)[max(len(*h)-restTicks+1, 0):], now)
+	}
+	use.used, use.free = use.used-pending, use.free+pending
+	return use
+}
+
+// logTotals sums up the disk space and the start positions of the logs on this disk.
+func (s *Service) logTotals() (bytes int64, starts message.Position) {
+	logs, _ := s.logs()
+	for _, l := range logs {
+		bytes, starts = bytes+l.DiskBytes(), starts+l.Start()
+	}
+	return bytes, starts
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/commitlog"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/message"
 )
 
 // whyFull is why messages are given up before their time.
 const whyFull = "disk fuller than disk-max-use"
 
-// restTicks is how many looks at the disk retention waits when segments are gone: who reads them keeps their room for a while.
+// restTicks is for how many looks at the disk deleted segments may still be counted as used.
 const restTicks = 10
 
 // fullAgain is how often the operator is told that the disk is full of what is not ours.
@@ -25,7 +26,9 @@ type retention struct {
 	s       *Service
 	trimmed bool             // the smallest offsets are known
 	dropped message.Position // segments may stay for a while after they were given up, because a view needs them
-	rest    int              // looks at the disk until its use says what was given up
+
+	history  diskHistory
+	reported bool // the last report to the leader asked for something
 
 	laggards laggards
 	holds    bool // for one of them
@@ -39,13 +42,11 @@ type retention struct {
 func (s *Service) runRetention(ctx context.Context) error {
 	s.WatchDisk()
 	r := retention{s: s, trimmed: s.Trim(), laggards: laggards{}} // what was found before the last stop may not have been kept
-	tick := time.NewTicker(s.store.Config().RetentionPeriod)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-period.After(s.store.Config().RetentionPeriod):
 			r.tend(ctx)
 		}
 	}
@@ -59,16 +60,19 @@ func (r *retention) tend(ctx context.Context) {
 	if !r.trimmed {
 		r.trimmed = s.Trim()
 	}
-	before, why := s.expired(use)
+	logBytes, starts := s.logTotals()
+	use = r.history.correct(use, logBytes, starts)
+	own := s.dropForDisk(use)
+	forDisk := s.largestDrop(use, own)
+	before, why := s.expired(forDisk.before)
 	if s.store.Replicated() {
 		if r.follow(); s.store.Term() == 0 {
 			clear(r.laggards)
+			r.report(use, own)
+			r.tellFull(use)
 			return
 		}
-		before = r.awaitFollowers(before, use)
-	}
-	if why == whyFull && r.resting() {
-		return
+		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
 	}
 	if before <= r.dropped {
 		r.tellFull(use)
@@ -78,7 +82,7 @@ func (r *retention) tend(ctx context.Context) {
 		s.store.Log.Warn("old segments cannot be given up", "error", err)
 		return
 	}
-	s.logDrop(before, why, use)
+	s.logDrop(before, why, forDisk)
 	r.free(before)
 }
 
@@ -94,18 +98,10 @@ func (r *retention) follow() {
 
 // free has the queues trimmed and the segments deleted, after the log was given up before a position.
 func (r *retention) free(before message.Position) {
-	r.dropped, r.rest = before, restTicks
+	r.dropped = before
 	r.s.givenUp.Store(int64(before))
 	r.trimmed = r.s.Trim()
 	r.s.store.Shard.CheckpointNow()
-}
-
-// resting says whether what was given up last may not be free yet.
-func (r *retention) resting() bool {
-	if r.s.store.Shard.Log().Start() >= r.dropped {
-		r.rest--
-	}
-	return r.rest >= 0 && r.dropped > 0
 }
 
 // tellClock tells the operator when a jump of the clock, or a start, holds up what is given up by age.
@@ -129,27 +125,25 @@ func (r *retention) tellClock() {
 	}
 }
 
-// expired says up to where retention gives the log up, and why. For the disk it gives up as much as is needed, or nothing when that is more than there is.
-func (s *Service) expired(use diskUse) (before message.Position, why string) {
+// expired says up to where retention gives the log up, and why. A disk needs the space before forDisk.
+func (s *Service) expired(forDisk message.Position) (before message.Position, why string) {
 	c := s.store.Config()
 	segments := s.store.Shard.Log().Segments()
-	total, most := sizes(segments)
-	needed := shareOf(use.above(c.DiskMaxUse), most, s.neighbours())
+	total, _ := sizes(segments)
 	now := s.store.Ages.Look()
 	ages := now.OfSegments(segments)
 	for i := range max(len(segments)-1, 0) { // the newest stays
-		size := segments[i].Size
 		switch {
 		case c.RetentionTime > 0 && ages[i] > c.RetentionTime.Milliseconds():
 			why = "older than retention-time"
 		case c.RetentionBytes > 0 && total > c.RetentionBytes:
 			why = "more than retention-bytes"
-		case needed > 0:
+		case segments[i+1].Start <= forDisk:
 			why = whyFull
 		default:
 			return before, why
 		}
-		total, needed = total-size, needed-size
+		total -= segments[i].Size
 		before = segments[i+1].Start
 	}
 	return before, why
@@ -169,25 +163,39 @@ func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
 func (r *retention) tellFull(use diskUse) {
 	limit := r.s.store.Config().DiskMaxUse
 	needed := use.above(limit)
-	total, most := sizes(r.s.store.Shard.Log().Segments())
-	for _, other := range r.s.neighbours() {
-		total, most = total+other.total, most+other.most
+	if needed <= 0 || time.Since(r.full) < fullAgain {
+		return
 	}
-	if needed <= most || time.Since(r.full) < fullAgain {
+	var total, most int64
+	logs, _ := r.s.logs()
+	for _, l := range logs {
+		_, spare := sizes(l.Segments())
+		total, most = total+l.DiskBytes(), most+spare
+	}
+	if needed <= most {
 		return
 	}
 	r.full = time.Now()
+	if use.used-total < total-most { // the newest segments take more than all other files
+		r.s.store.Log.Warn("the disk is fuller than disk-max-use, and too small for segment-bytes: the newest segment of a log is never deleted. Enlarge the disk, or sends are refused above disk-stop-use",
+			"disk_use", use.share(), "limit", limit, "log_bytes", total, "segment_bytes", r.s.store.Shard.Log().SegmentBytes())
+		return
+	}
 	r.s.store.Log.Warn("the disk is fuller than disk-max-use, and others fill it: no message is given up, for that would not be enough. Make room, or sends are refused above disk-stop-use",
 		"disk_use", use.share(), "limit", limit, "too_much_bytes", needed, "log_bytes", total, "others_bytes", use.used-total)
 }
 
 // logDrop tells the operator what retention gave up: before its time, loudly, since nobody may have consumed it.
-func (s *Service) logDrop(before message.Position, why string, use diskUse) {
+func (s *Service) logDrop(before message.Position, why string, forDisk diskDrop) {
 	level := slog.LevelInfo
 	if why == whyFull {
 		level = slog.LevelWarn
 	}
-	s.store.Log.Log(context.Background(), level, "old messages are given up", "why", why, "log_begins_at", int64(before), "disk_use", use.share())
+	log := s.store.Log
+	if forDisk.node != "" {
+		log = log.With("disk_of", forDisk.node)
+	}
+	log.Log(context.Background(), level, "old messages are given up", "why", why, "log_begins_at", int64(before), "disk_use", forDisk.use)
 }
 
 // Trim finds the smallest offsets of all queues again, and says whether that is done.
@@ -219,14 +227,15 @@ func (s *Service) TrimQueues() {
 // DropExpired gives up at once what retention would give up next, by order of actor, and says whether there was anything.
 func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
 	use := s.WatchDisk()
-	before, why := s.expired(use)
+	forDisk := s.largestDrop(use, s.dropForDisk(use))
+	before, why := s.expired(forDisk.before)
 	if int64(before) <= s.givenUp.Load() || before == 0 {
 		return false, nil
 	}
 	if err := s.store.Do(ctx, &entry.DropLog{Before: before, Reason: why + ", by order of " + actor}); err != nil {
 		return false, err
 	}
-	s.logDrop(before, why, use)
+	s.logDrop(before, why, forDisk)
 	s.givenUp.Store(int64(before))
 	s.Trim()
 	s.store.Shard.CheckpointNow()

@@ -18,6 +18,7 @@ type Service struct {
 	registry *registry.Registry
 	meters   *metrics.Meters
 
+	diskFull atomic.Bool  // this node's disk is above disk-stop-use
 	givenUp  atomic.Int64 // the log is to be dropped up to here
 	trimming sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
 }

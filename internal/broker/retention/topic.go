@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -79,15 +80,13 @@ const exactness = 64
 
 // runTopicRetention gives up what topics do not keep as long as the log does, until ctx ends.
 func (s *Service) runTopicRetention(ctx context.Context) error {
-	tick := time.NewTicker(s.store.Config().RetentionPeriod)
-	defer tick.Stop()
 	var topics []*keptTopic
 	changes := int64(-1)
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
+		case <-period.After(s.store.Config().RetentionPeriod):
 		}
 		if !s.store.Shard.Leads() {
 			changes = -1 // another one has looked after them meanwhile
