@@ -82,10 +82,16 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
-	case r.DryRun:
-		return outcome(l.Changes(n.without(l, r.Node)), "%s would be removed. Then %s", r.Node, summary), nil
 	}
-	if err := n.drain(ctx, r.Node); err != nil {
+	next := n.without(l, r.Node)
+	lines, err := n.checkSpace(ctx, l, next)
+	if err != nil {
+		return "", fmt.Errorf("%s cannot be removed yet: %w", r.Node, err)
+	}
+	if r.DryRun {
+		return outcome(lines, "%s would be removed. Then %s", r.Node, summary), nil
+	}
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
 		return "", err
 	}
 	if r.Node == n.Self().Address {

@@ -41,13 +41,27 @@ func checkAddress(address string) error {
 	return nil
 }
 
+// checkJoin is [Node.checkSpace] for a node that gets its share of the shards, in place of another one unless that is "".
+func (n *Node) checkJoin(ctx context.Context, address, replaced string) (lines []string, err error) {
+	l := n.explicit(n.opts.Layout())
+	hosts, next := append(n.hosts(l), address), l
+	if _, up := n.view.Load().peers[n.voterAt(replaced)]; up {
+		next = l.Balance(hosts)
+	}
+	return n.checkSpace(ctx, l, next.Balance(slices.DeleteFunc(hosts, func(a string) bool { return a == replaced })))
+}
+
 // add waits for a node, which joins by itself, and for its share of the shards. It calls off its removal.
 func (n *Node) add(ctx context.Context, r request) (string, error) {
 	if err := checkAddress(r.Node); err != nil {
 		return "", err
 	}
-	if l := n.opts.Layout(); r.DryRun {
-		return outcome(l.Changes(l.Balance(append(n.hosts(l), r.Node))), "%s would be a member", r.Node), nil
+	lines, err := n.checkJoin(ctx, r.Node, "")
+	if err != nil {
+		return "", err
+	}
+	if r.DryRun {
+		return outcome(lines, "%s would be a member", r.Node), nil
 	}
 	m, err := n.joined(ctx, r.Node)
 	if err != nil {
@@ -56,6 +70,11 @@ func (n *Node) add(ctx context.Context, r request) (string, error) {
 	l := n.opts.Layout()
 	next := l.Clone()
 	next.Leaving = slices.DeleteFunc(next.Leaving, func(id uint64) bool { return id == m.ID })
+	if len(l.Shards) > 0 && n.fits(l) && slices.Contains(l.Shards[0].Nodes, r.Node) { // automatic placement may have left it out for lack of space
+		if planned := n.planWithinSpace(ctx, next); gainsReplicas(l, planned) {
+			next = planned
+		}
+	}
 	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
 		return "", err
 	}
@@ -67,19 +86,19 @@ func (n *Node) replace(ctx context.Context, r request) (string, error) {
 	if err := checkAddress(r.By); err != nil {
 		return "", err
 	}
-	switch l := n.opts.Layout(); {
+	switch {
 	case !r.Again && !slices.ContainsFunc(n.Members(), func(m Member) bool { return m.Address == r.Node }):
 		return "", noMember(r.Node)
 	case r.By == r.Node:
 		return n.add(ctx, r)
-	case r.DryRun:
-		both := append(n.hosts(l), r.By)
-		next := l
-		if _, up := n.view.Load().peers[n.voterAt(r.Node)]; up {
-			next = l.Balance(both)
+	case r.DryRun || n.voterAt(r.By) == 0: // later, remove does the check
+		lines, err := n.checkJoin(ctx, r.By, r.Node)
+		if err != nil {
+			return "", err
 		}
-		next = next.Balance(slices.DeleteFunc(both, func(a string) bool { return a == r.Node }))
-		return outcome(l.Changes(next), "%s would be added, and then %s removed", r.By, r.Node), nil
+		if r.DryRun {
+			return outcome(lines, "%s would be added, and then %s removed", r.By, r.Node), nil
+		}
 	}
 	if _, err := n.joined(ctx, r.By); err != nil {
 		return "", err
@@ -95,12 +114,6 @@ func (n *Node) without(l placement.Layout, address string) placement.Layout {
 	}
 	l.Leaving = append(slices.Clone(l.Leaving), id)
 	return n.plan(l, 0)
-}
-
-// drain returns nil when no shard but the control shard needs the node at an address.
-func (n *Node) drain(ctx context.Context, address string) error {
-	l := n.opts.Layout()
-	return cmp.Or(n.replaceLayout(ctx, l, n.without(l, address)), n.settled())
 }
 
 // rebalance adds shards, and spreads replicas and leads evenly.
@@ -121,11 +134,15 @@ func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
 	}
 	changes := l.Changes(next)
 	unready := slices.IndexFunc(status.Nodes, func(s NodeStatus) bool { return !s.Learner && !s.InSync() })
-	switch {
-	case len(changes) > 0 && unready >= 0:
+	if len(changes) > 0 && unready >= 0 {
 		return "", fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", status.Nodes[unready].Address)
-	case r.DryRun:
-		return outcome(changes, "%d of %d shards would change", len(changes), r.Shards), nil
+	}
+	lines, err := n.checkSpace(ctx, l, next)
+	if err != nil {
+		return "", err
+	}
+	if r.DryRun {
+		return outcome(lines, "%d of %d shards would change", len(changes), r.Shards), nil
 	}
 	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
 		return "", err
@@ -156,7 +173,7 @@ func (n *Node) prefer(ctx context.Context, r request) (string, error) {
 	if err := n.replaceLayout(ctx, l, next); err != nil {
 		return "", err
 	}
-	for again := true; again; again = pause(ctx, publishTime) {
+	for again := true; again; again = pause(ctx, retryPause) {
 		if id, _, _ := n.Leader(s.Name); id == n.voterAt(s.Preferred) {
 			return done, nil
 		}
