@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster"
@@ -22,6 +23,7 @@ import (
 type member struct {
 	*Server
 	data string
+	disk vfs.FS   // nil: the machine's
 	port *os.File // stays open, so that the address is ours over restarts
 	addr string
 	stop func()
@@ -53,7 +55,7 @@ func startMembers(t *testing.T, all ...*member) {
 		}
 		s, err := Settings(values)
 		require.NoError(t, err)
-		o := Options{Settings: s}
+		o := Options{Settings: s, Disk: m.disk}
 		o.Listener, err = net.FileListener(m.port)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
