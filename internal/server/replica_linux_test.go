@@ -28,6 +28,8 @@ type member struct {
 	addr string
 	stop func()
 	join []*member // besides those that it is started with
+
+	change func(*Options) // may be nil
 }
 
 func newMember(t *testing.T) *member {
@@ -56,6 +58,9 @@ func startMembers(t *testing.T, all ...*member) {
 		s, err := Settings(values)
 		require.NoError(t, err)
 		o := Options{Settings: s, Disk: m.disk}
+		if m.change != nil {
+			m.change(&o)
+		}
 		o.Listener, err = net.FileListener(m.port)
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(t.Context())
