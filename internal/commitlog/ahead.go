@@ -176,8 +176,7 @@ func (p *preparer) run() {
 // step does one piece of work and says whether there may be more.
 func (p *preparer) step() (more bool) {
 	p.mu.Lock()
-	if s := p.dueForStep(); s != nil {
-		to := p.claimed + p.allocatedAhead()
+	if s, to := p.dueForStep(), p.claimed+p.allocatedAhead(); s != nil {
 		p.mu.Unlock()
 		p.allocateStep(s, to)
 		return true

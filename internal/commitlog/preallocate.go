@@ -64,19 +64,11 @@ func preallocate(f vfs.File, off, n int64) (err error) {
 	return err
 }
 
-// allocatedTo reports whether the part of the segment before a position has its blocks.
-func (s *segment) allocatedTo(pos message.Position) bool {
-	return min(int64(pos-s.start), s.size) <= s.allocated.Load()
-}
-
 // extend allocates the part of a segment before a position. It may run in two goroutines at once. REQUIRES: open for writing.
 func (l *Log) extend(s *segment, pos message.Position) error {
-	if s.allocatedTo(pos) || !s.acquire() {
-		return nil
-	}
 	from, to := s.allocated.Load(), min((int64(pos-s.start)+allocationUnit-1)/allocationUnit*allocationUnit, s.size)
-	if from >= to {
-		return s.release()
+	if from >= to || !s.acquire() {
+		return nil
 	}
 	if err := l.checkRoom(s.path, to-from); err != nil {
 		return errors.Join(err, s.release())
@@ -106,12 +98,10 @@ func (p *preparer) allocatedAhead() message.Position {
 
 // dueForStep returns the segment to extend, once half of the last step is used; otherwise nil. REQUIRES: mu held.
 func (p *preparer) dueForStep() *segment {
-	switch half := p.claimed + p.allocatedAhead()/2; {
-	case p.paused || p.claimed < p.retryStep:
-	case !p.active.allocatedTo(half):
-		return p.active
-	case p.next != nil && !p.next.allocatedTo(half):
-		return p.next
+	for _, s := range [...]*segment{p.active, p.next} {
+		if s != nil && !p.paused && p.claimed >= p.retryStep && s.allocated.Load() < min(int64(p.claimed+p.allocatedAhead()/2-s.start), s.size) {
+			return s
+		}
 	}
 	return nil
 }

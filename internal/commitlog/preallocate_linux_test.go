@@ -45,11 +45,11 @@ func TestLogStartsSmallAndGrows(t *testing.T) {
 		add(t, l, 1, i, 1<<20)
 		require.NoError(t, l.Write())
 		awaitSteps(l)
-		ahead := l.Segments()[0].Allocated - int64(l.Tail())
+		ahead := l.DiskBytes() - int64(l.Tail())
 		require.GreaterOrEqual(t, ahead, min(int64(l.Tail()), prewriteAhead), "writes do not wait for an allocation")
 		require.LessOrEqual(t, ahead, int64(maxAllocatedAhead+allocationUnit))
 	}
-	allocated := l.Segments()[0].Allocated
+	allocated := l.DiskBytes()
 	require.NoError(t, l.Close())
 	require.Less(t, usage(t, o.Dir), allocated+allocationUnit)
 

@@ -29,9 +29,6 @@ func (l *Log) EnsureRoom(n int64) error {
 			err = l.extend(next, next.start+message.Position(n)) // a frame is not split, so all n bytes may go there
 		}
 	}
-	if err == nil {
-		return nil
-	}
 	if f, ok := errors.AsType[*FailedError](err); ok && (f.Op == "sync" || isPassing(f)) {
 		return l.judge(f)
 	}

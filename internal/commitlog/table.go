@@ -16,7 +16,6 @@ type SegmentInfo struct {
 	Start      message.Position // first position
 	Size       int64            // bytes of the file
 	Used       int64            // bytes up to the tail; Size but for the last segment
-	Allocated  int64            // bytes of disk space; Size but for the last segment
 	FirstIndex uint64           // raft index of the first entry; 0 when there is none
 	FirstTime  int64            // ms; time of the first entry
 	// LastTime is the time of the last entry in ms, 0 when there is none. Of a segment that neither recovery nor a write of this run has passed
@@ -71,7 +70,6 @@ func (l *Log) Segments() []SegmentInfo {
 			Path: s.path, Start: s.start, Size: s.size, Used: min(s.size, max(0, l.tail.Load()-int64(s.start))),
 			FirstIndex: s.firstIndex.Load(), FirstTime: s.firstTime.Load(), LastTime: s.lastTime.Load(),
 		}
-		infos[i].Allocated = max(infos[i].Used, s.allocated.Load())
 		if i > 0 && infos[i-1].LastTime == 0 {
 			infos[i-1].LastTime = infos[i].FirstTime
 		}
