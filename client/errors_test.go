@@ -79,7 +79,7 @@ func TestWhatIsTooLargeIsNotRetriedAndCostsNoOtherMessage(t *testing.T) {
 		err := <-bad
 		require.ErrorIs(t, err, client.ErrTooLarge)
 		require.ErrorIs(t, err, client.ErrInvalid)
-		require.ErrorContains(t, err, "31744")
+		require.ErrorContains(t, err, "32767")
 	}
 	require.Equal(t, client.Stats{Sent: 2, Unsent: 1}, c.Stats())
 	require.Equal(t, []string{"good", "good"}, bodiesIn(srv, "T"))

@@ -166,7 +166,7 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel
 	}
 	pc.watch(ctx, p)
 	if len(pc.props) > message.MaxProperties {
-		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; MetaQ takes 31744, Apache RocketMQ %d", len(pc.props), message.MaxProperties)
+		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(pc.props), message.MaxProperties)
 		pc.tell()
 		return nil, pc.err
 	}

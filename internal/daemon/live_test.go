@@ -42,7 +42,7 @@ func TestOnlyWhatTakesEffectAtOnceIsChangedLive(t *testing.T) {
 // What getBrokerConfig shows and what updateBrokerConfig takes are the same names.
 func TestSettingsAreShownByTheNamesThatSetThem(t *testing.T) {
 	shown := Defaults().RocketMQ()
-	always := map[string]bool{"namesrvAddr": true, "brokerIP1": true, "listenPort (namesrv.conf)": true} // only when they are set, or of another file
+	always := map[string]bool{"brokerIP1": true, "listenPort (namesrv.conf)": true} // only when they are set, or of another file
 	for _, row := range Table {
 		for _, key := range row.RocketMQ {
 			if !always[key] {

@@ -78,9 +78,8 @@ func (s Settings) RocketMQ() map[string]string {
 		"enableMultiDispatch":  "true",
 		"useTLS":               "false",
 	}
-	if list, _ := Lookup("nameservers"); len(s.Nameservers) > 0 {
-		m["namesrvAddr"] = list.Value(s)
-	}
+	list, _ := Lookup("nameservers")
+	m["namesrvAddr"] = list.Value(s)
 	if addr, ok := s.Advertise.Address(ListenerBroker, s.BrokerPort); ok {
 		if host, _, err := net.SplitHostPort(addr); err == nil {
 			m["brokerIP1"] = host

@@ -65,7 +65,7 @@ func (s suite) TestPairsWithoutOffsetsHaveALimitToo(t *testing.T) {
 // The limits of a rig, whose ring has 4 MiB.
 const (
 	largestBody       = 4<<20/8 - 64<<10
-	largestProperties = 31 << 10
+	largestProperties = 31 << 10 // that leave space for all that the broker adds
 )
 
 // filled are properties of so many bytes.
@@ -93,7 +93,6 @@ func (s suite) TestTheLargestMessageGoesEveryWay(t *testing.T) {
 					return c.send(topic, 0, batch(batchMember{0, body, filled(base, size)}), "", asBatch)
 				}
 			}
-			require.ErrorContains(t, send(largestProperties+1).err, "31745 bytes, the limit is 31744")
 			a := send(largestProperties)
 			require.NoError(t, a.err)
 			big, _ := message.Property([]byte(filled(base, largestProperties)), "big")
@@ -132,6 +131,68 @@ func (s suite) TestTheLargestMessageGoesEveryWay(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, want, found.Count)
 			}
+		})
+	}
+}
+
+// With full properties a retry does not fit. The message is delivered whole, and a failure makes it a dead letter.
+func (s suite) TestFullPropertiesAreStoredWholeAndDelivered(t *testing.T) {
+	for name, base := range map[string]string{"with a key": props("UNIQ_KEY", "K1", "CLUSTER", "mine"), "without a key": "", "batch": props("KEYS", "k")} {
+		t.Run(name, func(t *testing.T) {
+			r, c := s.start(t, options{queues: 1, stopped: true})
+			r.makeGroup("G", nil)
+			r.makeGroup("P", func(g *entry.Group) { g.RetryMaxTimes = 1 })
+			send := func(size int) sent {
+				if name == "batch" {
+					return c.send("T", 0, batch(batchMember{0, "x", filled(base, size)}), "", asBatch)
+				}
+				return c.send("T", 0, "x", filled(base, size))
+			}
+			if name != "batch" { // the length of a member's properties has 15 bits
+				require.ErrorContains(t, send(message.MaxProperties+1).err, "32768 bytes, the limit is 32767")
+			}
+			require.NoError(t, send(message.MaxProperties).err)
+			full := filled(base, message.MaxProperties)
+			rec := c.await("T", 0, 0)
+			require.Equal(t, full, string(rec.Properties))
+
+			require.NoError(t, c.sendBack("G", rec.Position, 0))
+			require.Equal(t, full, string(c.await(message.DLQTopic("G"), 0, 0).Properties))
+
+			for range 2 {
+				require.Equal(t, properties(rec)["big"], properties(c.popSoon("P", "T", invisible(time.Second))[0].Record)["big"])
+				r.pass(time.Minute)
+			}
+			require.Equal(t, properties(rec)["big"], properties(c.await(message.DLQTopic("P"), 0, 0))["big"])
+		})
+	}
+}
+
+// A message that waits needs some broker properties. The largest one that is accepted must also arrive.
+func (s suite) TestTheLargestWaitingMessageIsDelivered(t *testing.T) {
+	for name, base := range map[string]string{
+		"level": props("DELAY", "1"), "timer": props("TIMER_DELAY_SEC", "60"), "transaction": halfProps("K"), "delayed transaction": halfProps("K", "TIMER_DELAY_SEC", "60"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, c := s.start(t, options{queues: 1, stopped: true})
+			c.produce("p", "PG")
+			var a sent
+			size := message.MaxProperties
+			for ; ; size-- {
+				if a = c.send("T", 0, "x", filled(base, size)); a.err == nil {
+					break
+				}
+				requireRefused(t, a.err, refusal.MessageIllegal, "shorten them by")
+				require.Greater(t, size, message.MaxProperties-128)
+			}
+			if strings.HasSuffix(name, "transaction") {
+				r.pass(time.Minute)
+				wait(t, c.checks)
+				c.mustEnd(a, entry.Commit)
+			}
+			r.pass(2 * time.Minute)
+			big, _ := message.Property([]byte(filled(base, size)), "big")
+			require.Equal(t, string(big), properties(c.await("T", 0, 0))["big"])
 		})
 	}
 }

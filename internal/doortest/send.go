@@ -120,7 +120,7 @@ func (s suite) TestBodyAndPropertiesHaveLimits(t *testing.T) {
 	c.mustSend("T", 0, strings.Repeat("x", 1000), "")
 	requireRefused(t, c.send("T", 0, strings.Repeat("x", 1001), "").err, refusal.MessageIllegal, "1001", "1000")
 	base := props("UNIQ_KEY", "K")
-	fits := largestProperties - len(base) - len(props("a", "b")) + 1
+	fits := message.MaxProperties - len(base) - len(props("a", "b")) + 1
 	c.mustSend("T", 0, "x", base+props("a", strings.Repeat("v", fits)))
 	for _, n := range []int{fits + 1, 32768, 65536, 100_000} {
 		requireRefused(t, c.send("T", 0, "x", base+props("a", strings.Repeat("v", n))).err, refusal.MessageIllegal, "32767")

@@ -287,7 +287,7 @@ func TestC033ARefusalTouchesNoNeighbour(t *testing.T) {
 			good = append(good, c.later(protocol.ReqSendMessage, sendFields("T", 0, "", nil), []byte(fmt.Sprint(i))))
 			bad = append(bad,
 				c.later(protocol.ReqSendMessage, sendFields("T", 5, "", nil), []byte("no queue")),
-				c.later(protocol.ReqSendMessage, sendFields("T", 0, strings.Repeat("x", 32767), nil), []byte("too many properties")),
+				c.later(protocol.ReqSendMessage, sendFields("T", 0, strings.Repeat("x", 32768), nil), []byte("too many properties")),
 				c.later(protocol.ReqSendBatchMessage, batchFields("T", 0, ""), append(batch(batchMember{0, "part", ""}), 1, 2, 3)),
 			)
 		}

@@ -61,10 +61,14 @@ func poppedOf(t testing.TB, a *protocol.Command) (out []popped) {
 		if ck, ok := message.Property(r.Properties, message.PropertyPopReceipt); ok {
 			p.receipt = string(ck)
 		} else {
-			key := fmt.Sprint("0@", r.QueueID)
+			kind := "0"
+			if message.IsRetryTopic(string(r.Topic)) && strings.Contains(string(r.Topic), "+") { // its properties have no space for the receipt
+				kind = "2"
+			}
+			key := fmt.Sprint(kind, "@", r.QueueID)
 			require.Equal(t, fmt.Sprint(r.QueueOffset), offsets[key][0])
 			offsets[key] = offsets[key][1:]
-			p.receipt = fmt.Sprintf("%s %s %s %s 0 %s %d %d", starts[key], value(a, "popTime"), value(a, "invisibleTime"), value(a, "reviveQid"), "broker-a", r.QueueID, r.QueueOffset)
+			p.receipt = fmt.Sprintf("%s %s %s %s %s %s %d %d", starts[key], value(a, "popTime"), value(a, "invisibleTime"), value(a, "reviveQid"), kind, "broker-a", r.QueueID, r.QueueOffset)
 		}
 		out = append(out, p)
 	}

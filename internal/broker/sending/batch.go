@@ -71,7 +71,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		if err != nil {
 			return err
 		}
-		if err := checkProperties(props, &info, len(lights)); err != nil {
+		if err := checkProperties(props); err != nil {
 			return badMember(members.Len(), err)
 		}
 		start := len(b.Records)
@@ -79,7 +79,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		at := len(dst)
 		dst = append(dst, props...)
 		keyAt, keyLen := at+info.keyAt, info.keyLen
-		if keyLen == 0 {
+		if keyLen == 0 && keyFits(props, len(lights)) {
 			if len(props) > 0 && dst[len(dst)-1] != 2 {
 				dst = append(dst, 2)
 			}
@@ -92,6 +92,9 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		if len(lights) > 0 {
 			var lightsAt int
 			dst, lightsAt = appendOffsets(dst, at, lights)
+			if excess := len(dst) - at - message.MaxProperties; excess > 0 {
+				return badMember(members.Len(), additionsTooLarge(excess))
+			}
 			p.also(lights, lightsAt)
 		}
 		if dst, err = message.EndRecord(dst, start, at); err != nil {
@@ -106,11 +109,23 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {
 			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-			p.once(d, dst, unique, d.keys.Bare(b.Keys[keys].Hash), at, traits, false)
+			p.once(d, dst, unique, uniqueHash(d.keys, b.Keys[keys:]), at, traits, false)
 		}
 	}
 	return badMember(members.Len()+1, members.Err())
 }
+
+// keyFits says whether a generated unique key fits beside the properties of a batch member and its offsets in light queues.
+func keyFits(props []byte, lights int) bool {
+	size := len(props) + len("\x02"+message.PropertyUniqueKey+"\x01\x02") + generatedKeyLen
+	if lights > 0 {
+		size += len(message.PropertyMultiQueueOffset+"\x01") + lights*(message.LightOffset+1)
+	}
+	return size <= message.MaxProperties
+}
+
+// generatedKeyLen is the length in bytes of a key from [message.AppendUniqueKey].
+const generatedKeyLen = 32
 
 // badMember says what is wrong with a member of a batch. The length of its
 // properties has 16 bits, so one that is too large is known by not agreeing with its size.

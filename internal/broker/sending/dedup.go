@@ -24,6 +24,8 @@ func (p *Pass) once(d *destination, record, unique []byte, hash uint64, props in
 			return
 		}
 		hash = dedup.Hash(key)
+	} else if len(key) == 0 {
+		return
 	}
 	if unchecked {
 		key = key[:0]

@@ -30,7 +30,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	}
 	var lights []*queue.Queue
 	var err error
-	if r.internal || info.half || info.lightsLen > 0 || len(r.Properties) > maxSentProperties { // most have nothing to check
+	if r.internal || info.lightsLen > 0 || len(r.Properties) > message.MaxProperties { // most have nothing to check
 		if lights, err = p.checkRoom(r, d, info); err != nil {
 			return Ticket{}, err
 		}
@@ -44,14 +44,17 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	if len(lights) > 0 {
 		dst, lightsAt = appendOffsets(dst, props, lights)
 	}
-	tag := info.tagHash(dst[props:])
+	tag, limit := info.tagHash(dst[props:]), message.MaxProperties
 	if park.on() {
 		dst = message.AppendPropertyAt(dst, props, message.PropertyRealTopic, d.topic.Name)
 		dst = message.AppendPropertyAt(dst, props, message.PropertyRealQueueID, strconv.Itoa(int(queueID)))
 		dst = park.appendProperty(dst, props, dst[keyAt:keyAt+keyLen])
+		if park.half && info.timed() {
+			limit -= commitReserve
+		}
 	}
-	if len(dst)-props > message.MaxProperties {
-		return p.addLean(r, d, queueID, info, park)
+	if excess := len(dst) - props - limit; excess > 0 {
+		return p.addLean(r, d, queueID, info, park, excess)
 	}
 	if dst, err = message.EndRecord(dst, start, props); err != nil {
 		return Ticket{}, err
@@ -69,7 +72,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	b.Keys = index(b.Keys, len(b.Msgs)-1, target.keys, unique, dst[props+info.keysAt:props+info.keysAt+info.keysLen])
 	if d.window != nil && !park.half {
 		traits := dedup.Traits{Parked: park.on(), Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-		p.once(d, dst, unique, target.keys.Bare(b.Keys[keys].Hash), props, traits, r.Arrived)
+		p.once(d, dst, unique, uniqueHash(target.keys, b.Keys[keys:]), props, traits, r.Arrived)
 	}
 	sent := Ticket{extent: extent{first: int32(len(b.Msgs) - 1), count: 1, keyAt: int32(keyAt), keyLen: uint16(keyLen)}, queue: queueID, to: d}
 	if info.delay == 0 { // levels are not recalled, and half messages are due at no time
@@ -84,7 +87,7 @@ func (p *Pass) checkRoom(r *Request, d *destination, info *scanned) ([]*queue.Qu
 	if err == nil && r.internal {
 		err = p.checkCopy(r)
 	} else if err == nil && !r.isCopy(d) {
-		err = checkProperties(r.Properties, info, len(lights))
+		err = checkProperties(r.Properties)
 	}
 	return lights, err
 }
@@ -98,7 +101,9 @@ func addMsg(b *shard.Batch, to shard.Target, start int, tag int32, watched bool)
 
 // index appends the keys by which message number n is to be found.
 func index(dst []shard.Key, n int, topic key.Hash, unique, keys []byte) []shard.Key {
-	dst = append(dst, shard.Key{Hash: uint64(topic.Of(unique)), Msg: int32(n)})
+	if len(unique) > 0 {
+		dst = append(dst, shard.Key{Hash: uint64(topic.Of(unique)), Msg: int32(n)})
+	}
 	if len(keys) == 0 {
 		return dst
 	}
@@ -108,6 +113,14 @@ func index(dst []shard.Key, n int, topic key.Hash, unique, keys []byte) []shard.
 		}
 	}
 	return dst
+}
+
+// uniqueHash is the hash of the unique key, the first of the keys that index has appended. It is meaningless for a message without one.
+func uniqueHash(topic key.Hash, indexed []shard.Key) uint64 {
+	if len(indexed) == 0 {
+		return 0
+	}
+	return topic.Bare(indexed[0].Hash)
 }
 
 // sysFlag keeps what the producer may say and adds what the broker knows.
@@ -142,7 +155,7 @@ func (p *Pass) appendProperties(dst []byte, r *Request, info *scanned) (out []by
 		dst = append(dst, props...)
 	}
 	keyAt, keyLen = at+info.keyAt, info.keyLen
-	if keyLen == 0 {
+	if keyLen == 0 && !r.keyless {
 		if len(dst) > at && dst[len(dst)-1] != 2 {
 			dst = append(dst, 2)
 		}

@@ -5,16 +5,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A message gains properties on its way through transactions, delays, retries and pops to the dead letters. So producers may not
-// use all that a record takes. A copy that is too large all the same, of a message that an older version took, goes without the
-// properties that only inform; if that is not enough, it is a dead letter as it is.
+// A producer may use all the property bytes of a record, and the broker adds its own on the way through transactions, delays, retries and pops.
+// If they do not fit, it omits the informative ones, then the unique key that it would generate. A retry that still does not fit becomes a dead
+// letter with the original properties.
 
 // Sizes in bytes.
 const (
-	// maxSentProperties is the limit for producers. The rest holds what is added, with the longest names.
-	maxSentProperties = 31 << 10
-	// keyRoom is how long a unique key may be that a half message repeats within that rest.
-	keyRoom = 64
+	// commitReserve is the most by which the commit of a delayed half message is larger: TIMER_OUT_MS replaces the transaction ID.
+	commitReserve = 8
 	// CopyRoom is more than a copy takes besides body and properties, with the command that goes with it.
 	CopyRoom = 1 << 10
 )
@@ -41,21 +39,22 @@ func Fitting(props []byte, rec *message.Record) []byte {
 // ErrNoRoom says that the properties of a copy do not fit into a record.
 var ErrNoRoom = refusal.New(refusal.MessageIllegal, "the properties have more than %d bytes with those that the broker has to add", message.MaxProperties)
 
-// checkProperties refuses the properties of a new message that would leave no room. Its offsets in so many light queues count too.
-func checkProperties(props []byte, info *scanned, lights int) error {
-	size := len(props) + lights*(message.LightOffset+1)
-	if info.half {
-		size += max(info.keyLen-keyRoom, 0)
-	}
-	if size <= maxSentProperties {
+// checkProperties refuses properties that no record holds.
+func checkProperties(props []byte) error {
+	if len(props) <= message.MaxProperties {
 		return nil
 	}
-	return propertiesTooLarge(size)
+	return propertiesTooLarge(len(props))
 }
 
 func propertiesTooLarge(size int) error {
-	return refusal.New(refusal.MessageIllegal, "the properties have %d bytes, the limit is %d: the rest of the %d of a message is kept for retries, delays and transactions",
-		size, maxSentProperties, message.MaxProperties)
+	return refusal.New(refusal.MessageIllegal, "the properties have %d bytes, the limit is %d", size, message.MaxProperties)
+}
+
+// additionsTooLarge refuses a new message whose required broker properties exceed the limit by excess bytes.
+func additionsTooLarge(excess int) error {
+	return refusal.New(refusal.MessageIllegal, "the properties leave no space for those that a delay, a transaction or light queues need: "+
+		"the limit is %d bytes in all; shorten them by %d bytes", message.MaxProperties, excess)
 }
 
 // isCopy says whether a message was accepted before: the broker passes it on, or a consumer gives it back.
@@ -72,13 +71,22 @@ func (p *Pass) checkCopy(r *Request) error {
 	return nil
 }
 
-// addLean is add for a message whose properties are too full, without the informative ones; it may be ErrNoRoom.
-func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned, park *parking) (Ticket, error) {
-	if r.lean {
-		return Ticket{}, ErrNoRoom
+// addLean repeats add with fewer broker properties, after they exceeded the limit by excess bytes. For a copy it may return ErrNoRoom.
+func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned, park *parking, excess int) (Ticket, error) {
+	switch {
+	case !r.lean:
+		r.lean = true
+	case !r.keyless && info.keyLen == 0 && !park.on(): // recalls and transaction decisions need the key
+		r.keyless = true
+	case r.isCopy(d):
+		fewer := lean(r.Properties)
+		if len(fewer) >= len(r.Properties) {
+			return Ticket{}, ErrNoRoom
+		}
+		r.Properties, *info = fewer, scan(fewer)
+	default:
+		return Ticket{}, additionsTooLarge(excess)
 	}
-	r.Properties, r.lean = lean(r.Properties), true
-	*info = scan(r.Properties)
 	return p.add(r, d, queueID, info, park)
 }
 

@@ -37,6 +37,7 @@ type Request struct {
 	Sender   txn.Sender       // of one that is resumed
 	Prepared message.Position // of the half message that is committed; 0: none is
 	lean     bool             // there is no room for informative properties
+	keyless  bool             // there is no space for a generated unique key
 	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 
