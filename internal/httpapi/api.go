@@ -88,6 +88,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // serve answers a request at this node.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+	if a.dropAbandoned(w, r) {
+		return
+	}
 	if a.HasConsole() && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
 		a.opts.Console.ServeHTTP(w, r)
 		return

@@ -28,6 +28,9 @@ func answeredByAnyNode(path string) bool {
 func (a *API) forward(w http.ResponseWriter, r *http.Request) bool {
 	m := a.opts.Manage
 	here, err := m.Reach(r.Context(), m.Control(), func(ctx context.Context, host string) (failed error) {
+		if a.dropAbandoned(w, r) {
+			return nil
+		}
 		proxy := httputil.ReverseProxy{
 			Rewrite: func(p *httputil.ProxyRequest) {
 				p.Out.URL.Scheme, p.Out.URL.Host = "http", host
@@ -62,5 +65,7 @@ func (a *API) ServeNode(w http.ResponseWriter, r *http.Request) {
 		a.serve(w, r)
 		return
 	}
-	a.opts.Manage.ServeCall(w, r)
+	if !a.dropAbandoned(w, r) {
+		a.opts.Manage.ServeCall(w, r)
+	}
 }

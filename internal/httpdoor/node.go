@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+
+	"github.com/metaqio/metaq/internal/remoting"
 )
 
 // nodeConn is a connection from another node of the cluster.
@@ -16,10 +18,10 @@ type nodeKey struct{}
 func (d *Door) ServeNode(c net.Conn) { d.conns.put(nodeConn{c}) }
 
 func markNodes(ctx context.Context, c net.Conn) context.Context {
-	if _, ok := c.(nodeConn); ok {
-		return context.WithValue(ctx, nodeKey{}, true)
+	if node, ok := c.(nodeConn); ok {
+		return context.WithValue(remoting.WithConn(ctx, node.Conn), nodeKey{}, true)
 	}
-	return ctx
+	return remoting.WithConn(ctx, c)
 }
 
 // apartFromNodes keeps the requests of nodes from those of clients.

@@ -24,6 +24,7 @@ func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
 	}
 	h, unknown := beatOf(data, conn)
 	h.ClientID, h.Language, h.Version = data.ClientID, c.Language.String(), c.Version
+	h.Replayed = replayTime(c)
 	a := c.Reply(protocol.RespSuccess, "")
 	a.Ext.SetBool("IS_SUPPORT_HEART_BEAT_V2", true)
 	a.Ext.SetBool("IS_SUB_CHANGE", unknown || data.HeartbeatFingerprint == 0)
@@ -47,6 +48,9 @@ func beatOf(data *protocol.HeartbeatData, conn *conn) (h *clients.Heartbeat, unk
 			n.Subscriptions = append(n.Subscriptions, subscriptionOf(&d.SubscriptionDataSet[j]))
 		}
 		h.Consumers = append(h.Consumers, n)
+	}
+	if client := conn.caller.Client(); client != nil && client.Gone.Load() { // the broker has dropped its subscriptions
+		conn.fingerprint = 0
 	}
 	unknown = conn.fingerprint != data.HeartbeatFingerprint
 	if !h.KeepSubscriptions {

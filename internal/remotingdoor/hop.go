@@ -46,6 +46,7 @@ type greeting struct {
 	// Older releases ignore these, and answer helloReady.
 	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
 	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
+	Revokes bool `json:"revokes,omitempty"` // the follower takes unregistrations: see hop.revoke
 }
 
 // The leader's answers.
@@ -85,11 +86,12 @@ func (d *Door) Accept(conn net.Conn, srv *remoting.Server) {
 	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
 		return
 	}
+	client := &guest{term: g.Term, entry: g.Local, revokes: g.Revokes, inDoubt: g.InDoubt, earlier: earlier}
 	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
 	}
-	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: &guest{term: g.Term, inDoubt: g.InDoubt, earlier: earlier}})
+	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: client})
 }
 
 // settle searches the log if a greeting has sends in doubt.
@@ -182,7 +184,7 @@ func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry) error {
 	d, s := h.p.w.d, h.p.s
 	slow := time.AfterFunc(d.replica.hold, h.cancel)
 	defer slow.Stop()
-	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local()}
+	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true}
 	if in != nil {
 		g.InDoubt = in.sends
 	}
@@ -285,6 +287,8 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		case err != nil:
 		case c.IsResponse():
 			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
+		case c.Code == protocol.ReqUnregisterClient:
+			h.revoke(&c)
 		case c.IsOneway():
 			h.p.s.Notify(&c)
 		default:

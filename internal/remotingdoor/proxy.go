@@ -93,6 +93,9 @@ func (p *proxy) serve(c *protocol.Command) {
 	case registers(c.Code):
 		w.dispatch(w.newConn(p.s), c)
 		return
+	case abandoned(p.s, c.Code, c.IsOneway()):
+		w.newConn(p.s).refuse(c, refusal.ErrAbandoned)
+		return
 	case editsRoutes(c.Code) && w.loop.Term() == 0:
 		silent := *c
 		silent.Flag |= protocol.FlagOneway
@@ -271,6 +274,7 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 		return
 	}
 	p.local = p.w.newConn(p.s)
+	p.local.caller.Relay = p.localRelay(p.local)
 	if p.local.proxy = p; beat != nil {
 		p.w.dispatch(p.local, beat)
 	}
@@ -278,6 +282,10 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 
 // pass gives a request of the queue to the leader.
 func (p *proxy) pass(r *pending) {
+	if abandoned(p.s, r.code, r.oneWay) {
+		p.refuse(r, refusal.ErrAbandoned)
+		return
+	}
 	p.beat.note(r.code, r.frame)
 	free := r.size()
 	if !r.inDoubt {
@@ -367,7 +375,7 @@ func (p *proxy) expire() {
 			return
 		}
 		r := p.dequeue()
-		p.refuse(r)
+		p.refuse(r, refusal.ErrNoLeader)
 		lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
 	}
 	if lost && p.sent.empty() { // official clients keep to a name server as long as its connection lasts
@@ -375,8 +383,8 @@ func (p *proxy) expire() {
 	}
 }
 
-func (p *proxy) refuse(r *pending) {
-	p.w.newConn(p.s).refuse(decoded(r.frame), refusal.ErrNoLeader)
+func (p *proxy) refuse(r *pending, why error) {
+	p.w.newConn(p.s).refuse(decoded(r.frame), why)
 	p.account(-r.size())
 }
 
@@ -384,7 +392,7 @@ func (p *proxy) refuse(r *pending) {
 func (p *proxy) giveUp(why error) {
 	for len(p.queue) > 0 {
 		if r := p.dequeue(); !r.inDoubt {
-			p.refuse(r)
+			p.refuse(r, refusal.ErrNoLeader)
 		}
 	}
 	p.s.Close(why)
@@ -395,7 +403,9 @@ func (p *proxy) giveUp(why error) {
 func (p *proxy) close() {
 	if h := p.hop; h != nil && p.leaving.IsZero() {
 		for _, r := range p.queue {
-			h.send(r.frame, 0)
+			if r.oneWay || !needsClient(r.code) {
+				h.send(r.frame, 0)
+			}
 		}
 		h.finish()
 		p.hop = nil

@@ -1,6 +1,7 @@
 package remotingdoor
 
 import (
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,6 +58,9 @@ type guest struct {
 	term uint64
 	conn *conn
 
+	entry   netip.AddrPort // by which the client has reached the other node
+	revokes bool           // see greeting
+
 	inDoubt int              // so many of its next sends
 	earlier *sending.Earlier // for them
 }
@@ -75,10 +79,13 @@ func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
 	case *guest:
 		if a.conn == nil {
 			a.conn = w.newConn(s)
+			a.conn.caller.Relay = a.relay(s)
 		}
 		switch {
 		case a.term != w.loop.Term():
 			a.conn.Refused(a.conn.reply(c, 0), refusal.ErrFollower)
+		case abandoned(s, c.Code, c.IsOneway()):
+			a.conn.refuse(c, refusal.ErrAbandoned)
 		case a.inDoubt > 0 && sends(c.Code) && !c.IsOneway():
 			w.sendAgain(a.conn, c, a.earlier)
 			if a.inDoubt--; a.inDoubt == 0 {

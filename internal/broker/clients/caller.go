@@ -18,6 +18,7 @@ type Caller struct {
 	Addr     netip.AddrPort // where it is
 	Host     netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
 	Peer     Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
+	Relay    *Relay         // how it reaches the leader of a cluster; nil on a single server
 
 	Calls sync.Map // the broker's: blocking calls of this caller that may wait for messages
 

@@ -35,6 +35,9 @@ type Client struct {
 
 	// What follows belongs to the table.
 	seen      time.Time
+	relay     *Relay // nil on a single server
+	replaced  bool   // a connection to another node has taken over its memberships
+	distinct  bool   // it sent a heartbeat after that, so it is another process with the same ID
 	consumers map[string]*Consumer
 	producers map[string]struct{}
 }
@@ -48,7 +51,8 @@ type Consumer struct {
 	UnitMode      bool
 	Subscriptions []Subscription
 
-	subgroup string // see subgroupName
+	subgroup string         // see subgroupName
+	byTopic  map[string]int // index of Subscriptions; nil if they are few
 }
 
 // Subscription is what a consumer wants of a topic. Immutable.
@@ -71,12 +75,32 @@ func (s *Subscription) Same(o *Subscription) bool {
 
 // Of is the consumer's subscription of a topic.
 func (c *Consumer) Of(topic []byte) *Subscription {
+	if c.byTopic != nil {
+		if i, ok := c.byTopic[string(topic)]; ok {
+			return &c.Subscriptions[i]
+		}
+		return nil
+	}
 	for i := range c.Subscriptions {
 		if c.Subscriptions[i].Topic == string(topic) {
 			return &c.Subscriptions[i]
 		}
 	}
 	return nil
+}
+
+// maxUnindexed is the number of subscriptions up to which a linear search is faster than a map.
+const maxUnindexed = 8
+
+// index makes Of take constant time. It is called before the consumer is shared.
+func (c *Consumer) index() {
+	if len(c.Subscriptions) <= maxUnindexed {
+		return
+	}
+	c.byTopic = make(map[string]int, len(c.Subscriptions))
+	for i := range slices.Backward(c.Subscriptions) { // the first of duplicates counts
+		c.byTopic[c.Subscriptions[i].Topic] = i
+	}
 }
 
 // newer keeps those of the old subscriptions whose version is the higher one.

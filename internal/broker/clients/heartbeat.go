@@ -18,13 +18,23 @@ type Heartbeat struct {
 	Consumers          []*Consumer
 	// KeepSubscriptions says that the subscriptions are left out because they are the same as before (heartbeat v2).
 	KeepSubscriptions bool
+	// Replayed is set if a node repeats the heartbeat to a new leader: it is when the client sent it.
+	Replayed time.Time
 }
 
 // beat takes a heartbeat in and returns the groups whose members or subscriptions changed.
 func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c.seen = time.Now()
+	if c.seen = h.Replayed; c.seen.IsZero() {
+		c.seen = time.Now()
+	}
+	if c.relay != nil {
+		var current bool
+		if changed, current = t.replaceConnections(c, h); !current {
+			return nil
+		}
+	}
 	c.Gone.Store(false)
 	t.all[c] = struct{}{}
 	for _, p := range h.Producers {
@@ -53,6 +63,8 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 		c.consumers[n.Group] = n
 		link(t.groups, n.Group, c)
 	}
+	slices.Sort(changed)
+	changed = slices.Compact(changed)
 	for _, g := range changed {
 		t.regroup(g)
 	}
@@ -64,6 +76,7 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err error) {
 	err = t.admit(h)
 	for _, n := range h.Consumers {
+		n.index()
 		t.understand(n, t.Consumer(c, n.Group))
 	}
 	changed = t.beat(c, h)

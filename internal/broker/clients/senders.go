@@ -73,7 +73,7 @@ func (s *Senders) Identify(c *Caller, h *Heartbeat) (client, old *Client) {
 	if old = c.Client(); old != nil && old.ID == h.ClientID {
 		return old, nil
 	}
-	client = &Client{ID: h.ClientID, Language: h.Language, Version: h.Version, Peer: c.Peer}
+	client = &Client{ID: h.ClientID, Language: h.Language, Version: h.Version, Peer: c.Peer, relay: c.Relay}
 	c.client.Store(client)
 	if c.sender.Swap(int64(txn.SenderOf(client.ID))) == 0 && c.listed.Load() {
 		s.mu.Lock()

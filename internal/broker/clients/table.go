@@ -24,8 +24,10 @@ type Table struct {
 	producers map[string]map[*Client]struct{}
 	asking    map[string]map[*Client]struct{} // those with a producer, by client id
 	all       map[*Client]struct{}
-	splits    map[string]*Split   // of groups whose members differ
-	retired   map[string]struct{} // subgroups whose offsets are still to be deleted
+	byID      map[string]map[*Client]struct{} // all, by client ID; only in a cluster
+	departed  map[departure]time.Time         // recent unregistrations; only in a cluster
+	splits    map[string]*Split               // of groups whose members differ
+	retired   map[string]struct{}             // subgroups whose offsets are still to be deleted
 
 	changes changes
 
@@ -50,8 +52,9 @@ func Open(st *store.Store, l *Locks) *Table {
 func newTable() *Table {
 	return &Table{
 		groups: map[string]map[*Client]struct{}{}, producers: map[string]map[*Client]struct{}{}, asking: map[string]map[*Client]struct{}{},
-		all: map[*Client]struct{}{}, changes: changes{groups: map[string]bool{}},
-		splits: map[string]*Split{}, retired: map[string]struct{}{}, conflicts: map[string][]Conflict{},
+		all: map[*Client]struct{}{}, byID: map[string]map[*Client]struct{}{}, departed: map[departure]time.Time{},
+		changes: changes{groups: map[string]bool{}},
+		splits:  map[string]*Split{}, retired: map[string]struct{}{}, conflicts: map[string][]Conflict{},
 	}
 }
 
@@ -128,6 +131,11 @@ func unlink(m map[string]map[*Client]struct{}, k string, c *Client) {
 func (t *Table) leave(c *Client, producer, consumer string, everything bool) (changed []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.leaveLocked(c, producer, consumer, everything)
+}
+
+// leaveLocked is leave. REQUIRES: mu.
+func (t *Table) leaveLocked(c *Client, producer, consumer string, everything bool) (changed []string) {
 	for p := range c.producers {
 		if everything || p == producer {
 			delete(c.producers, p)
@@ -147,6 +155,7 @@ func (t *Table) leave(c *Client, producer, consumer string, everything bool) (ch
 	}
 	if everything {
 		delete(t.all, c)
+		unlink(t.byID, c.ID, c)
 		c.Gone.Store(true)
 	}
 	return changed
@@ -170,6 +179,7 @@ func (t *Table) ExpireClients(before time.Time) {
 	for _, c := range t.expired(before) {
 		t.Gone(c)
 	}
+	t.expireDepartures(before)
 }
 
 // Consumer is what a client has said of its membership in a group; nil when it has not.
@@ -188,7 +198,9 @@ func (t *Table) Unregister(c *Client, id, producer, consumer string) {
 		}
 	}
 	if t.store.Replicated() {
-		t.leaveEverywhere(id, consumer)
+		for _, g := range t.leaveEverywhere(c, id, producer, consumer) {
+			t.changed(g)
+		}
 	}
 	if t.Locks.release(consumer, id) {
 		t.Locks.storeOwnersSoon()

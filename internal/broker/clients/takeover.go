@@ -47,14 +47,3 @@ func (s *Senders) TakeOver() {
 	clear(s.lost)
 	s.started, s.inherited = s.store.Now(), s.store.Shard.Applied()
 }
-
-// leaveEverywhere takes a client out of a consumer group over all its connections. After a change of leaders it has one to each node that has led, and
-// unregisters over the newest only.
-func (t *Table) leaveEverywhere(id, group string) {
-	for _, m := range t.Members(group) {
-		if m.Client.ID == id {
-			t.leave(m.Client, "", group, false)
-			t.changed(group)
-		}
-	}
-}
