@@ -14,7 +14,7 @@ import (
 // Of the replicas of a shard only the leader serves. For its features, taking over is what a start is for a single node: they forget what they had in
 // memory and read the views anew, and clients say again who they are.
 
-// watchPeriod is how often a replica looks at who leads.
+// watchPeriod bounds the pause of a wait for the control shard.
 const watchPeriod = 25 * time.Millisecond
 
 // Leader is who leads the shard, as far as a replica knows.
@@ -80,10 +80,9 @@ func (r *replica) announce(id, term uint64) {
 // follow begins and ends the leaderships of this node, and announces those of others, until ctx ends.
 func (b *Broker) follow(ctx context.Context) error {
 	r, sh := b.replica, b.store.Shard
-	tick := time.NewTicker(watchPeriod)
-	defer tick.Stop()
 	var own *leadership
 	for {
+		changed := sh.StatusChanged()
 		status := sh.Status() // it knows of a lost election also while the disk hangs
 
 		// Asked once: a stop that came between two looks would wait for duties that nobody has ended.
@@ -113,7 +112,7 @@ func (b *Broker) follow(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 		case <-r.wake:
-		case <-tick.C:
+		case <-changed:
 		}
 	}
 }

@@ -13,6 +13,8 @@ func TestTimersOfAPeriodExpireTogether(t *testing.T) {
 		require.Equal(t, time.Second, Until(time.Second))
 		early := After(time.Second)
 		<-time.After(300 * time.Millisecond)
+		require.Equal(t, 700*time.Millisecond, Align(time.Second, time.Second))
+		require.Equal(t, 900*time.Millisecond, Align(900*time.Millisecond, time.Second))
 		require.Equal(t, <-After(time.Second), <-early)
 	})
 }

@@ -10,20 +10,21 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/message"
 )
 
 // A mark is a position up to which the log is committed: what is sent afterwards lies behind it. It bounds the search for sends in doubt. The leader tells
 // marks over one stream for each door, so they are fresh for idle connections too, and on a node whose replica is behind or missing.
 
-// markPeriod is how often there is a new mark.
+// markPeriod is how often there is a new mark while the log grows.
 const markPeriod = 100 * time.Millisecond
 
 // keepMark keeps the door's mark fresh, until it is closed. own says that its broker is a replica of its shard.
 func (d *Door) keepMark(own bool) {
 	r := d.replica
 	for older := uint64(0); ; {
-		leader := d.opts.Leader()
+		leader, moved := d.opts.Leader(), d.b.Shard().Progressed()
 		if own && (leader.Here || int64(d.b.Shard().Applied()) > r.mark.Load()) {
 			r.mark.Store(int64(d.b.Shard().Applied()))
 		}
@@ -37,9 +38,18 @@ func (d *Door) keepMark(own bool) {
 		}
 		select {
 		case <-leader.Changed:
+			continue
 		case <-time.After(markPeriod):
 		case <-d.ctx.Done():
 			return
+		}
+		if leader.Here && own {
+			select {
+			case <-leader.Changed:
+			case <-moved:
+			case <-d.ctx.Done():
+				return
+			}
 		}
 	}
 }
@@ -75,16 +85,22 @@ func (d *Door) hearMarks(leader broker.Leader) error {
 func (d *Door) tellMarks(conn net.Conn, term uint64) {
 	defer conn.Close()
 	defer context.AfterFunc(d.ctx, func() { conn.Close() })()
-	tick := time.NewTicker(markPeriod)
-	defer tick.Stop()
 	for mark := make([]byte, 8); d.b.Leader().Term == term; {
+		moved, changed := d.b.Shard().Progressed(), d.b.Leader().Changed
 		binary.BigEndian.PutUint64(mark, uint64(d.b.Shard().Applied()))
 		conn.SetWriteDeadline(time.Now().Add(d.replica.hold))
 		if _, err := conn.Write(mark); err != nil {
 			return
 		}
 		select {
-		case <-tick.C:
+		case <-moved:
+			select {
+			case <-time.After(markPeriod):
+			case <-d.ctx.Done():
+				return
+			}
+		case <-period.After(d.replica.hold / 2): // the other node gives a silent leader up after hold
+		case <-changed:
 		case <-d.ctx.Done():
 			return
 		}

@@ -49,3 +49,41 @@ func (s *signal) raise() {
 		close(*c)
 	}
 }
+
+// StatusChanged is closed when Status, Trailing, LeadingTerm or Full of a replica changes, one tick later at most. Call it before reading those.
+func (s *Shard) StatusChanged() <-chan struct{} { return s.events.status.wait() }
+
+// StatusChanges counts those changes.
+func (s *Shard) StatusChanges() uint64 { return s.events.changes.Load() }
+
+// Progressed is closed when a replica has applied more of the log. Call it before reading Applied.
+func (s *Shard) Progressed() <-chan struct{} { return s.events.progress.wait() }
+
+// Running says that Run runs.
+func (s *Shard) Running() bool { return s.events.running.Load() }
+
+// announceStatus raises the signal if the status differs from the one announced last. Any goroutine.
+func (s *Shard) announceStatus() {
+	e := &s.events
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if now := (replicaSummary{s.node.Summary(), s.LeadingTerm(), s.Full()}); now != e.last {
+		e.last = now
+		e.leaderless.Store(now.Leader == 0)
+		e.changes.Add(1)
+		e.status.raise()
+	}
+}
+
+// announceRound tells of progress and elections at once; other changes wait for the next tick. Tail's holder only.
+func (s *Shard) announceRound(leadChanged bool) {
+	e := &s.events
+	if applied := s.applied.Load(); applied != e.applied {
+		e.applied = applied
+		e.progress.raise()
+	}
+	if term := s.node.Term(); leadChanged || term != e.term || e.leaderless.Load() {
+		e.term = term
+		s.announceStatus()
+	}
+}

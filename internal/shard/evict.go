@@ -12,15 +12,19 @@ const evictTime = 200 * time.Millisecond
 
 // runEvictions keeps a follower's log out of the page cache until ctx ends. Nobody reads a follower, and should it come to lead, the ring has the newest part.
 func (s *Shard) runEvictions(ctx context.Context) {
-	tick := time.NewTicker(evictTime)
-	defer tick.Stop()
-	for from := message.Position(s.applied.Load()); ; {
+	for from := s.Applied(); ; {
+		var due <-chan time.Time
+		progressed := s.Progressed()
+		if from < s.Applied() {
+			due, progressed = time.After(evictTime), nil
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.closed:
 			return
-		case <-tick.C:
+		case <-progressed:
+		case <-due:
 			from = s.evict(from)
 		}
 	}

@@ -13,13 +13,17 @@ import (
 // tickTime is the period of raft's clock: a silent leader is replaced after 0.5 to 1 s, one whose disk hangs after 1 s.
 const tickTime = 50 * time.Millisecond
 
+// TickTime is how often Tick is to be called with Options.ExternalClock.
+const TickTime = tickTime
+
 // alone says that the shard has no other replica, and can get none before it is opened again.
 func (s *Shard) alone() bool { return s.opts.Send == nil }
 
 // pump has the tail's holder handle what raft has ready, soon.
 func (s *Shard) pump() { s.do(func() {}) }
 
-// Tick advances raft's clock by one step, without waiting for the tail. Run calls it; so does who drives a shard by hand (Options.Manual).
+// Tick advances raft's clock by one step, without waiting for the tail. Run calls it; so does who drives a shard by hand (Options.Manual)
+// or has a clock for all shards (Options.ExternalClock).
 func (s *Shard) Tick() {
 	switch {
 	case s.alone() && !s.Leads():
@@ -27,7 +31,22 @@ func (s *Shard) Tick() {
 	case s.Failure() == nil && s.node.Tick():
 		s.pump()
 	}
+	if !s.alone() {
+		s.announceStatus()
+	}
 }
+
+// Beat is this shard's part of the heartbeat for another node: see [raftlog.Node.Beat].
+func (s *Shard) Beat(to uint64) (raftlog.Beat, bool) {
+	b, ok := s.node.Beat(to)
+	return b, ok && s.Failure() == nil
+}
+
+// HearBeat takes this shard's part of another node's heartbeat.
+func (s *Shard) HearBeat(from uint64, b raftlog.Beat) { s.node.HearBeat(from, b) }
+
+// Trailing lists the members that this leader does not know to be in sync.
+func (s *Shard) Trailing() []uint64 { return s.node.Trailing() }
 
 // Campaign makes the replica stand for election now.
 func (s *Shard) Campaign() {

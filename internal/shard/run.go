@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/period"
 )
 
 // Run drives the shard's clock until ctx ends: raft ticks, interval syncs, evictions and checkpoints by time.
@@ -14,13 +16,16 @@ func (s *Shard) Run(ctx context.Context) error {
 	defer stop()
 	syncing := make(chan error, 1)
 	go func() { syncing <- s.runSyncs(ctx) }() // which may take long: ticks do not wait for it
-	period := tickTime
-	if s.alone() {
-		period = time.Second // nobody else is to be heard
-	} else {
+	s.events.running.Store(true)
+	defer s.events.running.Store(false)
+	interval := tickTime
+	if s.alone() || s.opts.ExternalClock {
+		interval = time.Second // no election depends on it
+	}
+	if !s.alone() {
 		evicting.Go(func() { s.runEvictions(ctx) })
 	}
-	tick := time.NewTicker(period)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	last := s.opts.Now()
 	hung := false
@@ -29,6 +34,9 @@ func (s *Shard) Run(ctx context.Context) error {
 		case err := <-syncing:
 			return err
 		case <-tick.C:
+			if interval != tickTime { // raft's clocks must not be aligned: replicas would campaign at the same moment
+				tick.Reset(period.Until(interval))
+			}
 			if err := s.Hangs(); err != nil != hung {
 				hung = err != nil
 				s.noteHang(err)
@@ -39,7 +47,9 @@ func (s *Shard) Run(ctx context.Context) error {
 			if s.Full() {
 				s.do(s.lookForRoom)
 			}
-			s.Tick()
+			if !s.opts.ExternalClock {
+				s.Tick()
+			}
 			last = min(last, s.opts.Now()) // the clock may be set back
 			if s.opts.Now()-last < s.opts.CheckpointInterval.Milliseconds() {
 				continue

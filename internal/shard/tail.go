@@ -321,8 +321,12 @@ func (s *Shard) noteLeading() {
 	if s.node.Leading() {
 		term = s.node.Term()
 	}
-	if term != s.leads.Load() {
+	changed := term != s.leads.Load()
+	if changed {
 		s.leads.Store(term)
+	}
+	if !s.alone() {
+		s.announceRound(changed)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/internal/view/timer"
@@ -82,7 +83,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.store.Log.Warn("delayed messages wait", "error", err)
 			pause = timerTroubled
 		}
-		wait.Reset(pause)
+		wait.Reset(period.Align(pause, timerSleep))
 	}
 }
 

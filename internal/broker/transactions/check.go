@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/shard"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/internal/view/txn"
@@ -62,7 +63,7 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 		}
 		done.Done()
-		wait.Reset(pause)
+		wait.Reset(period.Align(pause, time.Second))
 	}
 }
 
