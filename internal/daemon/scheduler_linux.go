@@ -2,31 +2,59 @@ package daemon
 
 import (
 	"runtime"
-	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/metaqio/metaq/internal/period"
 )
 
-// nap bounds how long the garbage collector waits for the spare processor if its signal does not arrive.
-const nap = 10 * time.Millisecond
+const (
+	// nap bounds how long the garbage collector waits for the spare processor if its signal does not arrive.
+	nap = 10 * time.Millisecond
+	// A process is busy while its threads go to sleep more often than busySwitches in a busyPeriod. Keeping the spare processor causes about 100 of them.
+	busyPeriod, busySwitches = 250 * time.Millisecond, 500
+)
 
 // QuietScheduler keeps the monitor thread of Go's scheduler from waking every 20 µs, until stop is called. The monitor falls back to that pace whenever all
 // processors were idle, which happens thousands of times a second in a node of a cluster. So the runtime gets one processor more, on which a goroutine sleeps
-// without telling it. GOMAXPROCS no longer follows changes of a container's limit then.
+// without telling it while the process is busy. GOMAXPROCS no longer follows changes of a container's limit then.
 func QuietScheduler() (stop func()) {
 	procs := runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1)
-	var stopped atomic.Bool
-	done := make(chan struct{})
+	stopped, done := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(done)
-		for pause := syscall.NsecToTimespec(int64(nap)); !stopped.Load(); runtime.Gosched() {
-			_, _, _ = syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&pause)), 0, 0) // a signal may end it early
+		for before := contextSwitches(); ; {
+			now, rest := contextSwitches(), period.Until(busyPeriod)
+			if now-before > busySwitches {
+				occupyProcessor(busyPeriod)
+				rest = 0
+			}
+			select {
+			case <-stopped:
+				return
+			case <-time.After(rest):
+				before = now
+			}
 		}
 	}()
 	return func() {
-		stopped.Store(true)
+		close(stopped)
 		<-done
 		runtime.GOMAXPROCS(procs)
+	}
+}
+
+// contextSwitches counts how often threads of the process have gone to sleep.
+func contextSwitches() int64 {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it fails only for a bad argument
+	return int64(usage.Nvcsw)
+}
+
+func occupyProcessor(d time.Duration) {
+	pause := syscall.NsecToTimespec(int64(nap))
+	for end := time.Now().Add(d); time.Now().Before(end); runtime.Gosched() {
+		_, _, _ = syscall.RawSyscall(syscall.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&pause)), 0, 0) // a signal may end it early
 	}
 }
