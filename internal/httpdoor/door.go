@@ -40,6 +40,8 @@ type Options struct {
 	BrokerAt func(port int) (b *broker.Broker, release func())
 	// Ready says why the node's other shards are not ready; may be nil.
 	Ready func() error
+	// Failures says why replicas of the node's other shards are closed, by shard; may be nil.
+	Failures func() map[string]string
 	// Version is that of the program.
 	Version string
 	// Started is when the process began.
@@ -75,6 +77,9 @@ type Door struct {
 func New(o Options) *Door {
 	if o.Brokers == nil {
 		o.Brokers = slices.Values([]*broker.Broker{o.Broker})
+	}
+	if o.Failures == nil {
+		o.Failures = func() map[string]string { return nil }
 	}
 	d := &Door{opts: o, log: o.Log, conns: newConnListener(o.Address)}
 	d.collector = &collector{door: d}

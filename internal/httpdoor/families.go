@@ -420,5 +420,18 @@ func processFamilies() []family {
 			heading: aboutProcess, name: "metaq_start_timestamp_seconds", kind: gauge, help: "Start time of the server.",
 			value: func(s *scrape) float64 { return seconds(s.door.opts.Started.UnixMilli()) },
 		},
+		{
+			heading: aboutProcess, name: "metaq_ready", kind: gauge, help: "1 while /readyz answers 200, else 0.",
+			value: func(s *scrape) float64 {
+				if s.door.readiness() != nil {
+					return 0
+				}
+				return 1
+			},
+		},
+		{
+			heading: aboutProcess, name: "metaq_failed_replicas", kind: gauge, help: "Shards whose replica on this node cannot be opened or has failed.",
+			value: func(s *scrape) float64 { return float64(len(s.door.opts.Failures())) },
+		},
 	}
 }

@@ -26,8 +26,8 @@ const scrapes = 8
 // pages are what there is, as / names it.
 var pages = []struct{ Path, Help string }{
 	{"/metrics", "metrics for Prometheus"},
-	{"/healthz", "200 while the process lives and its shard has not failed"},
-	{"/readyz", "200 while sends are accepted"},
+	{"/healthz", "200 while the process lives and its first shard has not failed"},
+	{"/readyz", "200 while sends are accepted and the node has caught up"},
 	{transactionsPath, "transactions that nobody has decided yet, as JSON"},
 	{timersPath, "messages that wait for their time, as JSON"},
 	{profilePath, "profiles, for clients on this machine, when the setting profiling is on"},
@@ -86,12 +86,17 @@ func (d *Door) health(w http.ResponseWriter, _ *http.Request) {
 	writeState(w, d.opts.Broker.Shard().Failure())
 }
 
-func (d *Door) ready(w http.ResponseWriter, _ *http.Request) {
-	err := d.opts.Broker.Ready()
+func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.readiness()) }
+
+// readiness says why the server is not ready, or nil.
+func (d *Door) readiness() (err error) {
+	if d.opts.Broker != nil {
+		err = d.opts.Broker.Ready()
+	}
 	if err == nil && d.opts.Ready != nil {
 		err = d.opts.Ready()
 	}
-	writeState(w, err)
+	return err
 }
 
 func (d *Door) unknown(w http.ResponseWriter, r *http.Request) {

@@ -226,13 +226,13 @@ func (srv *Server) accept(l *listener) {
 
 // take gives an accepted connection to a driver.
 func (srv *Server) take(conn net.Conn, l *listener) {
-	if limit := srv.limit.Load(); srv.open.Add(1) > int64(limit.max) {
-		srv.open.Add(-1)
-		l.refused.Add(1)
-		srv.counters.closed[reasonIndex(ErrTooMany)].Add(1)
-		srv.warn(&srv.throttles.tooMany, "closing connection: too many", "listener", l.name,
-			"remote", conn.RemoteAddr(), "max", limit.max, "limited_by", limit.by)
-		conn.Close()
+	switch over := srv.open.Add(1) - int64(srv.limit.Load().max); {
+	case over <= 0:
+	case over <= peerReserve && srv.opts.Peer != nil:
+		srv.wg.Go(func() { srv.takeReserved(conn, l) })
+		return
+	default:
+		srv.refuse(conn, l)
 		return
 	}
 	l.open.Add(1)
