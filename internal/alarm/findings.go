@@ -158,6 +158,10 @@ func (fs *findings) shard(r *sample.Replica) {
 }
 
 func (fs *findings) node(r *sample.Replica) {
+	if r.Failure != "" {
+		fs.check(ReplicaFailed, r.Node, 1).say("Shard %s on node %s has failed: %s", r.Shard, r.Node, r.Failure)
+		return
+	}
 	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
 	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("On node %s, %s", r.Node, r.DiskFull)
 	fs.check(SlowSync, r.Node, r.Sync.Seconds()).

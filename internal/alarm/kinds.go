@@ -30,6 +30,7 @@ const (
 	ClockStep            Kind = "clock-step"
 	NodeDown             Kind = "node-down"
 	ReplicaBehind        Kind = "replica-behind"
+	ReplicaFailed        Kind = "replica-failed"
 	Expiry               Kind = "expiry"
 	ReceiverFailing      Kind = "receiver-failing"
 )
@@ -93,6 +94,8 @@ var kinds = []KindInfo{
 		"Start the node or repair its network; `metaq cluster status` says what is at risk.", 0, 30, Critical},
 	{ReplicaBehind, ofNode, "bytes", "A replica lacks what its leader had a sample ago, and cannot take over.",
 		"Run `metaq cluster status`, and check the node's disk and network.", 0, 120, Warning},
+	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
+		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, start the node with an empty data folder.", 0, 0, Critical},
 	{Expiry, ofApplication, "", "An application, or a topic or group on trial, is about to end.",
 		"Keep it with `metaq application renew KIND NAME` or, if it has no owner, `metaq apply KIND NAME --adopt`.", 0, 0, Warning},
 	{ReceiverFailing, ofReceiver, "", "A receiver accepts no notifications; they wait in the outbox.",

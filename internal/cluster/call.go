@@ -24,6 +24,8 @@ const (
 	opAdd        = "add"
 	opReplace    = "replace"
 	opRebalance  = "rebalance"
+
+	opRecoverShard = "recover-shard"
 )
 
 var errNoLeader = errors.New("the cluster has no leader, or that is changing: try again, or see `metaq cluster status`")
@@ -57,7 +59,7 @@ func (p pending) Error() string { return string(p) }
 type Operator struct {
 	Address, Secret string
 	Dial            DialFunc     // default a net.Dialer's
-	Shard           string       // whose lead MoveLeader moves; default the control shard
+	Shard           string       // of MoveLeader and RecoverShard; default the control shard
 	Progress        func(string) // is told what a change waits for; may be nil
 
 	audited bool // by its user, who knows the person
@@ -121,7 +123,7 @@ func (o Operator) await(ctx context.Context, r request) (outcome string, err err
 			return outcome, err
 		}
 	}
-	return "", fmt.Errorf("it is not finished, so repeat the command: %w", last)
+	return "", fmt.Errorf("the time is up, and the change goes on: %w. After that, repeat the command to complete it", last)
 }
 
 // call sends a request on a connection of its own.
@@ -200,6 +202,8 @@ func (n *Node) command(ctx context.Context, r request) (outcome string, err erro
 		return n.replace(ctx, r)
 	case opRebalance:
 		return n.rebalance(ctx, r)
+	case opRecoverShard:
+		return n.recoverShard(ctx, r)
 	}
 	return "", fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
 }

@@ -64,7 +64,7 @@ func (n *Node) serveDiskReport(from uint64, c net.Conn) {
 		return
 	}
 	var start message.Position
-	for _, r := range append(n.others(), n.control) {
+	for _, r := range n.attached() {
 		if r.name != request.Shard {
 			continue
 		}

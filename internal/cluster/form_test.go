@@ -69,7 +69,8 @@ func (s *site) form() error {
 		return err
 	}
 	sh, _, err := shard.Open(shard.Options{
-		FS: vfs.NewMem(), Dir: "shard", ID: r.Self.ID, Voters: r.Founders, Send: s.Send, Queues: queue.New(1 << 20), SegmentBytes: 1 << 20, RingBytes: 1 << 20,
+		FS: vfs.NewMem(), Dir: "shard", ID: r.Self.ID, Voters: r.Founders, Send: s.Send, ExternalClock: true,
+		Queues: queue.New(1 << 20), SegmentBytes: 1 << 20, RingBytes: 1 << 20,
 	})
 	require.NoError(s.t, err)
 	s.t.Cleanup(func() { sh.Close() })

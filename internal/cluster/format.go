@@ -52,6 +52,14 @@ func (n *Node) checkFormats(m Member, theirs Shared) error {
 
 // Require is Raise for a leader that is about to write. It fails with [shard.ErrOlderMember] while a member, as last seen, does not read the format.
 func (n *Node) Require(format int) error {
+	if err := n.CheckFormat(format); err != nil {
+		return err
+	}
+	return n.Raise(format)
+}
+
+// CheckFormat is the error that Require would have, and changes nothing.
+func (n *Node) CheckFormat(format int) error {
 	if int64(format) <= n.needs.Load() {
 		return nil
 	}
@@ -61,7 +69,7 @@ func (n *Node) Require(format int) error {
 				shard.ErrOlderMember, format, cmp.Or(m.Address, "a new node"), m.reads())
 		}
 	}
-	return n.Raise(format)
+	return nil
 }
 
 // Raise notes that the data need a format: older releases can neither open the folder nor be members from then on.

@@ -24,7 +24,7 @@ const (
 var (
 	errSecret   = errors.New("the cluster secrets differ: give every node and command the same one, with --cluster-secret-file or METAQ_CLUSTER_SECRET")
 	errNoSecret = errors.New("other machines are reached only with a cluster secret: make one with `metaq cluster secret`")
-	errNoNode   = errors.New("it does not answer as a node of a cluster: start it with --join")
+	errNoNode   = errors.New("it does not answer as a node of a cluster: start it with --join, or raise its max-connections")
 )
 
 // NewSecret makes a cluster secret.

@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/metaqio/metaq/internal/placement"
@@ -54,15 +52,23 @@ func (n *Node) plan(l placement.Layout, shards int) placement.Layout {
 
 func (n *Node) foundShard(s *placement.Shard) { s.Founders, s.Epoch = n.votersOf(s), s.Epoch+1 }
 
-// spread balances the shards whenever a node has come or gone, until ctx ends.
+// spread balances the shards whenever a node has come or gone, and founds those again that cannot begin, until ctx ends.
 func (n *Node) spread(ctx context.Context) {
-	for pause(ctx, urgentSurvey) {
-		l := n.opts.Layout()
-		if !n.control.state().Leading || n.fits(l) {
-			continue
+	suspects := map[string]time.Time{}
+	for v := n.view.Load(); v.awaitNews(ctx); {
+		v = n.view.Load()
+		l, err := n.opts.Layout(), error(nil)
+		switch {
+		case !n.control.state().Leading:
+			clear(suspects)
+		case n.fits(l):
+			err = n.refound(ctx, l, v, suspects)
+		default:
+			err = n.replaceLayout(ctx, l, n.planWithinSpace(ctx, l))
 		}
-		if err := n.replaceLayout(ctx, l, n.plan(l, 0)); err != nil {
+		if err != nil {
 			n.opts.Throttled.Warn("the shards are not spread over the nodes yet; it is tried again", "error", err)
+			pause(ctx, urgentSurvey)
 		}
 	}
 }
@@ -95,7 +101,7 @@ func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) er
 	return nil
 }
 
-// settled returns nil when replicas and leads are where the layout wants them, else what is [pending].
+// settled returns nil when replicas and leads are where the layout wants them, else what is [pending], or what no waiting can change.
 func (n *Node) settled() error {
 	l, v := n.opts.Layout(), n.view.Load()
 	if !n.fits(l) {
@@ -103,8 +109,12 @@ func (n *Node) settled() error {
 	}
 	var moving []string
 	for i := range l.Shards {
-		if what := n.lacks(v, &l.Shards[i]); what != "" {
-			moving = append(moving, l.Shards[i].Name+" "+what)
+		s := &l.Shards[i]
+		if why := n.stuck(v, s); why != "" {
+			return fmt.Errorf("the shards cannot get into place, because %s %s", s.Name, why)
+		}
+		if what := n.lacks(v, s); what != "" {
+			moving = append(moving, s.Name+" "+what)
 		}
 	}
 	if len(moving) > 0 {
@@ -113,8 +123,57 @@ func (n *Node) settled() error {
 	return nil
 }
 
+// electionObstacle says why the replicas of a shard that run can elect no leader, or "".
+func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
+	known := replicaState{Voters: s.Founders}
+	for _, p := range v.peers {
+		if r := p.replica(s.Name); len(r.Voters) > 0 && (r.Term > known.Term || r.Term == known.Term && r.Applied >= known.Applied) {
+			known = r
+		}
+	}
+	running, certain := 0, 0
+	for _, id := range known.Voters {
+		p, up := v.peers[id]
+		if !up || p.Failed[s.Name] != "" {
+			continue
+		}
+		if h := p.Shards[s.Name]; h.Held || h.Epoch < s.Epoch && slices.Contains(s.Founders, id) {
+			if running++; !p.replica(s.Name).InDoubt {
+				certain++
+			}
+		}
+	}
+	if all := len(known.Voters); running < all && certain <= all/2 {
+		return fmt.Sprintf("has no leader, and only %d of its %d voters have a replica that runs: start or repair the others; "+
+			"if they are gone for good, run `metaq cluster recover --shard %s`", running, all, s.Name)
+	}
+	return ""
+}
+
+// stuck says why a shard stays out of place until an operator acts, or "".
+func (n *Node) stuck(v *view, s *placement.Shard) string {
+	id, _ := v.namedLeader(s.Name)
+	if s.Name == n.control.name {
+		return ""
+	}
+	if id == 0 {
+		return n.electionObstacle(v, s)
+	}
+	leader, heard := v.peers[id]
+	for _, address := range s.Nodes {
+		voter := n.voterAt(address)
+		if p, up := v.peers[voter]; heard && up && p.Failed[s.Name] != "" && !slices.Contains(leader.replica(s.Name).Voters, voter) {
+			return fmt.Sprintf("has failed on %s: %s", address, p.Failed[s.Name])
+		}
+	}
+	return ""
+}
+
 // lacks says what a shard is waiting for, or "".
 func (n *Node) lacks(v *view, s *placement.Shard) string {
+	if why := n.stuck(v, s); why != "" {
+		return why
+	}
 	id, _ := v.leader(s.Name)
 	if id == 0 || !v.peers[id].replica(s.Name).Leading {
 		return "has no leader"
@@ -124,7 +183,7 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 		switch p, up := v.peers[n.voterAt(address)]; {
 		case slices.Contains(leader.Voters, n.voterAt(address)):
 		case !up:
-			return "waits for " + address + ", which is down"
+			return "waits for " + address + ", which is down: start it, or remove it"
 		default:
 			return fmt.Sprintf("is copied to %s (%d %%)", address, p.percentOf(s.Name, leader))
 		}
@@ -138,57 +197,15 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 	return ""
 }
 
-// awaitsLead says that a shard's preferred node does not lead it, and is going to. One that is down or full is not waited for.
+// awaitsLead says that a shard's preferred node does not lead it, and is going to. One that is down, full, failed or cut off is not waited for.
 func (v *view) awaitsLead(preferred uint64, shard string) bool {
 	p, up := v.peers[preferred]
 	leader, _ := v.leader(shard)
-	return up && preferred != leader && p.replica(shard).hasRoom()
+	return up && preferred != leader && p.replica(shard).hasRoom() && p.Failed[shard] == "" && !v.worseConnected(preferred, leader)
 }
 
 // percentOf is how much of a leader's log a node has.
 func (s *state) percentOf(shard string, leader replicaState) int64 {
 	has := max(s.Copied[shard], s.replica(shard).Applied-leader.LogStart)
 	return min(100, 100*has/max(leader.Applied-leader.LogStart, 1))
-}
-
-// inPlace says whether the replicas that this node should have serve; and whether all shards have leaders, this node where it is preferred.
-func (n *Node) inPlace() (replicas, leads bool) {
-	l, v, own := n.opts.Layout(), n.view.Load(), n.state()
-	replicas, leads = (len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || len(own.Shards) == len(l.Shards)-1 && n.fits(l)), true
-	for i, s := range l.Shards {
-		id, _ := v.leader(s.Name)
-		replicas = replicas && (i == 0 || !n.Wants(s.Name) || own.of(s.Name).serves())
-		leads = leads && id != 0 && (s.Preferred != own.Self.Address || id == own.Self.ID)
-	}
-	return replicas, leads
-}
-
-// leadTime is how long a node that is otherwise ready waits for the leads to be in place.
-const leadTime = 5 * time.Second
-
-// watchReadiness closes ready when the node does its part, unless ctx ends first.
-func (n *Node) watchReadiness(ctx context.Context) {
-	for since := time.Now(); pause(ctx, retryPause); {
-		own := n.state()
-		if replicas, leads := n.inPlace(); !own.serves() || !own.Admitted || !replicas {
-			since = time.Now()
-		} else if leads || time.Since(since) > leadTime {
-			close(n.ready)
-			return
-		}
-	}
-}
-
-// AwaitReady returns when [Node.Ready] is closed or ctx ends. It gives up if a node of Options.Join does not run: who waits may be about to start that.
-func (n *Node) AwaitReady(ctx context.Context) {
-	down := func(s sighting) bool { return errors.Is(s.err, syscall.ECONNREFUSED) }
-	for !slices.ContainsFunc(n.survey(ctx, n.named()...), down) {
-		select {
-		case <-n.ready:
-			return
-		case <-ctx.Done():
-			return
-		case <-time.After(urgentSurvey):
-		}
-	}
 }

@@ -69,6 +69,11 @@ type Node struct {
 	throttle *rate.Limiter // of feeds
 	ready    chan struct{}
 
+	replicas   atomic.Pointer[[]*Replica]    // that are attached, the control shard's first; replaced under mu
+	outdated   chan struct{}                 // has the state published
+	published  atomic.Pointer[chan struct{}] // closed when that was done
+	publishing sync.Mutex                    // before mu
+
 	saving sync.Mutex // guards saved; before mu
 	saved  Record     // as on the disk
 
@@ -76,8 +81,8 @@ type Node struct {
 
 	mu       sync.Mutex // guards the following
 	handlers map[string]func(uint64, net.Conn)
-	replicas map[string]*Replica // that are attached, without control
-	copied   map[string]int64    // bytes of the copies that are under way, by shard
+	failed   map[string]string // see NoteFailure
+	copied   map[string]int64  // bytes of the copies that are under way, by shard
 	feeds    map[*feed]SnapshotStatus
 	problems map[string]string // that were logged last, by address
 }
@@ -95,10 +100,12 @@ func New(o Options) *Node {
 	}
 	n := &Node{
 		tasks: newTasks(context.Background()), opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record,
-		replicas: map[string]*Replica{}, copied: map[string]int64{}, problems: map[string]string{},
+		outdated: make(chan struct{}, 1), failed: map[string]string{}, copied: map[string]int64{}, problems: map[string]string{},
 		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes),
 	}
-	n.control, n.handlers = n.NewReplica(o.Shard), map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch}
+	n.handlers = map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch, purposeBeat: n.receiveBeats}
+	n.replicas.Store(new([]*Replica))
+	n.published.Store(new(make(chan struct{})))
 	if n.join.Store(new([]string)); !n.discovers() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
 	}
@@ -109,22 +116,25 @@ func New(o Options) *Node {
 		o.Record.Self.Learner = o.Learner
 	}
 	n.record.Store(&o.Record)
+	n.control = n.NewReplica(o.Shard)
 	return n
 }
 
-// Attach gives the node its control shard, opened as [Node.Form] said.
+// Attach gives the node its control shard, opened as [Node.Form] said. From now on the node ticks every shard that runs, and streams its state.
 func (n *Node) Attach(s *shard.Shard) error {
 	if err := n.commit(func(r *Record) { r.Opened, r.SegmentBytes = true, s.Log().SegmentBytes() }); err != nil {
 		return err
 	}
 	n.control.Attach(s)
+	n.spawn(func() { n.runClock(n.life) })
+	n.spawn(func() { n.gossip(n.life) })
 	return nil
 }
 
 // Send is that of the control shard's [Replica].
 func (n *Node) Send(m raftlog.Message) { n.control.Send(m) }
 
-// Ready is closed when the node first knows a leader and has a vote that counts, in each shard that it should keep.
+// Ready is closed when the node first has a vote that counts and is in sync, in each of its shards that has a leader. See also [Node.CaughtUp].
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Close ends all connections but those of Dial, and waits for their goroutines. It may be called twice.

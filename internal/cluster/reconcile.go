@@ -14,39 +14,64 @@ import (
 const (
 	minReturnPause, maxReturnPause = 500 * time.Millisecond, time.Minute
 	// maxLag is about how far the preferred node may be behind: sends wait while it catches up.
-	maxLag = 2 * pulseTime
+	maxLag = 2 * publishTime
 )
 
-// Run follows the layout until ctx ends, or returns [ErrMoved] or [ErrStranded].
+// Run follows the layout until ctx ends, or returns [ErrMoved], [ErrForked] or [ErrStranded].
 func (r *Replica) Run(ctx context.Context) error {
 	var back handBack
 	var still standstill
+	var cutOff time.Time
 	defer r.reportLoss()
-	for n := r.node; pause(ctx, retryPause); {
+	for n := r.node; ; {
 		r.reportLoss()
-		own, v, l := r.state(), n.view.Load(), n.opts.Layout()
+		v := n.view.Load()
+		own, l, busy := r.state(), n.opts.Layout(), false
 		if own.Leading && !own.hasRoom() {
 			r.leaveFullDisk(ctx, own)
 			own = r.state()
 		}
+		if own.Leading {
+			r.leaveBrokenLink(own, v, &cutOff)
+		} else {
+			cutOff = time.Time{}
+		}
 		switch s := l.Find(r.name); {
-		case still.stranded(own, func() *state { return r.stateAt(ctx, own.Leader) }):
+		case s != nil && s.Fork > r.fork:
+			return ErrForked
+		case still.stranded(own, func() *state { return r.leaderState(ctx, v, own) }):
 			n.opts.Log.Warn("this replica cannot catch up by the log", "shard", r.name, "reason", ErrStranded)
 			return ErrStranded
 		case s == nil:
 		case own.Leading:
-			if r != n.control {
-				r.reconcile(own, v, s)
-			}
-			if p, ok := v.peers[n.voterAt(s.Preferred)]; ok && back.due(own, p.of(r.name), l.Version, time.Now()) && r.shard.Load().MoveLead(p.Self.ID) == nil {
-				back.offered(time.Now())
-				n.opts.Log.Info("the lead goes to the preferred node", "shard", r.name, "node", s.Preferred)
-			}
-		case r != n.control && !n.Wants(r.name) && r.dismissed(v):
+			busy = r != n.control && r.reconcile(own, v, s)
+			busy = r.returnLead(own, v, s.Preferred, l.Version, &back) || busy
+		case r != n.control && !n.wants(s) && r.dismissed(v):
 			return ErrMoved
 		}
+		if busy || !cutOff.IsZero() {
+			pause(ctx, retryPause)
+		} else {
+			v.awaitNews(ctx)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
 	}
-	return nil
+}
+
+// returnLead offers the lead to the preferred node when that is due. It says whether the lead is still to go there.
+func (r *Replica) returnLead(own replicaState, v *view, address string, layout uint64, back *handBack) bool {
+	id := r.node.voterAt(address)
+	p, up := v.peers[id]
+	if !up || id == own.Leader || p.Failed[r.name] != "" || v.worseConnected(id, own.Leader) {
+		return false
+	}
+	if back.due(own, p.of(r.name), layout, time.Now()) && r.shard.Load().MoveLead(id) == nil {
+		back.offered(time.Now())
+		r.node.opts.Log.Info("the lead goes to the preferred node", "shard", r.name, "node", address)
+	}
+	return true
 }
 
 // dismissed says that the shard's leader does without this replica.
@@ -78,8 +103,9 @@ func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
 	return ids
 }
 
-// reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once.
-func (r *Replica) reconcile(own replicaState, v *view, s *placement.Shard) {
+// reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once. It says whether
+// there was a step to take.
+func (r *Replica) reconcile(own replicaState, v *view, s *placement.Shard) bool {
 	voters := r.node.votersOf(s)
 	var learners, permanent []uint64
 	for _, id := range r.node.control.state().members() {
@@ -99,10 +125,13 @@ func (r *Replica) reconcile(own replicaState, v *view, s *placement.Shard) {
 		err = r.shard.Load().ChangeMembers(own.Voters, learners)
 	case !slices.Equal(voters, own.Voters):
 		err = r.shard.Load().ChangeMembers(voters, permanent)
+	default:
+		return false
 	}
 	if err != nil {
 		r.node.opts.Throttled.Info("a shard waits to move", "shard", r.name, "reason", err)
 	}
+	return true
 }
 
 // handBack decides when a leader offers the lead to the preferred node.

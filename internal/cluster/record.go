@@ -43,6 +43,7 @@ type Holding struct {
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Held      bool   `json:"held,omitempty"`      // it has a replica, in the folder of the shard's name
 	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one, or began to copy it
+	Fork      int    `json:"fork,omitempty"`      // of the shard, to which the replica belongs
 }
 
 func (r *Record) find(id uint64) (Member, bool) {

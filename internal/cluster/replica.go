@@ -3,18 +3,23 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/placement"
 	"github.com/metaqio/metaq/internal/raftlog"
 	"github.com/metaqio/metaq/internal/shard"
 )
 
 // ErrMoved ends the Run of a replica that other nodes have taken over.
 var ErrMoved = errors.New("the shard has moved to other nodes")
+
+// ErrForked ends the Run of a replica whose shard was recovered by `metaq cluster recover`.
+var ErrForked = errors.New("the shard was recovered")
 
 // Replica connects one shard of this node with its other replicas.
 //
@@ -23,9 +28,11 @@ type Replica struct {
 	*tasks
 	node  *Node
 	name  string
+	fork  int // see [placement.Shard]
 	shard atomic.Pointer[shard.Shard]
 
 	reported raftlog.Loss // belongs to Run
+	verdict  verdict      // guarded by Node.mu
 
 	mu       sync.Mutex // guards outboxes
 	outboxes map[route]*outbox
@@ -33,28 +40,32 @@ type Replica struct {
 
 // NewReplica makes the replica of a shard. That of the control shard is part of the node.
 func (n *Node) NewReplica(name string) *Replica {
-	return &Replica{tasks: newTasks(n.life), node: n, name: name, outboxes: map[route]*outbox{}}
+	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.Holding(name).Fork, outboxes: map[route]*outbox{}}
 }
 
 // purpose is that of this shard's streams of a kind.
 func (r *Replica) purpose(kind string) string {
-	if r == r.node.control {
+	switch {
+	case r == r.node.control:
 		return kind
+	case r.fork == 0:
+		return kind + "/" + r.name
 	}
-	return kind + "/" + r.name
+	return fmt.Sprintf("%s/%s/%d", kind, r.name, r.fork)
 }
 
 // Attach gives the replica its shard, and lets other nodes reach it.
 func (r *Replica) Attach(s *shard.Shard) {
 	r.shard.Store(s)
+	r.startDiskReports(s)
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeSnapshot, r.serveSnapshot)
 	r.handle(purposeResume, r.serveResume)
-	if n := r.node; r != n.control {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		n.replicas[r.name] = r
-	}
+	n := r.node
+	defer n.Refresh()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.replicas.Store(new(append(slices.Clone(n.attached()), r)))
 }
 
 // handle serves streams that end with the replica.
@@ -69,11 +80,12 @@ func (r *Replica) handle(kind string, serve func(from uint64, c net.Conn)) {
 func (r *Replica) Close() {
 	n := r.node
 	n.mu.Lock()
-	delete(n.replicas, r.name)
+	n.replicas.Store(new(slices.DeleteFunc(slices.Clone(n.attached()), func(other *Replica) bool { return other == r })))
 	delete(n.handlers, r.purpose(purposeRaft))
 	delete(n.handlers, r.purpose(purposeSnapshot))
 	delete(n.handlers, r.purpose(purposeResume))
 	n.mu.Unlock()
+	n.Refresh()
 	r.halt()
 }
 
@@ -85,11 +97,17 @@ func (r *Replica) halt() {
 	r.stop()
 }
 
-// others are the replicas besides that of the control shard.
-func (n *Node) others() []*Replica {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Collect(maps.Values(n.replicas))
+// attached are the replicas that are open, that of the control shard first.
+func (n *Node) attached() []*Replica { return *n.replicas.Load() }
+
+// attachedReplica is nil if the shard is not open.
+func (n *Node) attachedReplica(name string) *Replica {
+	for _, r := range n.attached() {
+		if r.name == name {
+			return r
+		}
+	}
+	return nil
 }
 
 // Holding is what this node has noted of a shard besides the control shard.
@@ -97,6 +115,7 @@ func (n *Node) Holding(name string) Holding { return n.record.Load().Shards[name
 
 // Hold replaces that, durably.
 func (n *Node) Hold(name string, h Holding) error {
+	defer n.Refresh()
 	return n.commit(func(r *Record) {
 		shards := map[string]Holding{}
 		maps.Copy(shards, r.Shards)
@@ -106,15 +125,18 @@ func (n *Node) Hold(name string, h Holding) error {
 }
 
 // Founds says whether this node is to begin the log of a shard. It does so once at most: an empty log has forgotten votes.
-func (n *Node) Founds(name string) bool {
-	s := n.opts.Layout().Find(name)
-	return s != nil && slices.Contains(s.Founders, n.Self().ID) && n.Holding(name).Epoch < s.Epoch
+func (n *Node) Founds(s *placement.Shard) bool {
+	return slices.Contains(s.Founders, n.Self().ID) && n.Holding(s.Name).Epoch < s.Epoch
 }
 
 // Wants says whether this node should have a replica of a shard.
 func (n *Node) Wants(name string) bool {
-	s, self := n.opts.Layout().Find(name), n.Self()
-	return s != nil && (self.Learner || slices.Contains(s.Nodes, self.Address))
+	s := n.opts.Layout().Find(name)
+	return s != nil && n.wants(s)
+}
+
+func (n *Node) wants(s *placement.Shard) bool {
+	return n.Self().Learner || slices.Contains(s.Nodes, n.Self().Address)
 }
 
 // Resign returns when other nodes lead the shards that this one led, and keeps them from giving a lead back. It is for a node that stops.
@@ -122,7 +144,7 @@ func (n *Node) Resign(ctx context.Context) {
 	n.stopping.Store(true)
 	n.publish()
 	var all sync.WaitGroup
-	for _, r := range append(n.others(), n.control) {
+	for _, r := range n.attached() {
 		if s := r.shard.Load(); s.Status().Leader == n.Self().ID {
 			all.Go(func() {
 				if err := s.Resign(ctx); err != nil {

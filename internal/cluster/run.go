@@ -23,10 +23,10 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stop()
 	watching.Go(func() { n.watchLeader(ctx) })
 	watching.Go(func() { n.watchReadiness(ctx) })
-	watching.Go(func() { n.gossip(ctx) })
 	watching.Go(func() { n.spread(ctx) })
 	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves
 	for surveyed := (time.Time{}); pause(ctx, urgentSurvey); {
+		v := n.view.Load()
 		if n.Stranded() {
 			return ErrStranded
 		}
@@ -35,6 +35,7 @@ func (n *Node) Run(ctx context.Context) error {
 			n.opts.Throttled.Warn("the list of nodes cannot be saved; it is tried again", "error", err)
 		}
 		if own.serves() && len(n.Members()) == len(own.members()) && time.Since(surveyed) < routineSurvey {
+			v.awaitNews(ctx)
 			continue
 		}
 		if err := n.tend(ctx); err != nil {
@@ -51,7 +52,8 @@ func (s *state) serves() bool {
 
 // watchLeader logs who leads.
 func (n *Node) watchLeader(ctx context.Context) {
-	for leader := uint64(0); pause(ctx, retryPause); {
+	for leader, v := uint64(0), n.view.Load(); v.awaitNews(ctx); {
+		v = n.view.Load()
 		own := n.control.state()
 		if own.Leader == leader {
 			continue

@@ -41,7 +41,9 @@ type NodeStatus struct {
 	Member
 	Role        string `json:"role"`
 	Up          bool   `json:"up"`
-	CatchingUp  bool   `json:"catchingUp"`        // its vote does not count yet
+	CatchingUp  bool   `json:"catchingUp"`        // its vote does not count yet, or it trails the leader
+	Failed      bool   `json:"failed,omitempty"`  // the node runs, but its replica is closed
+	CutOff      bool   `json:"cutOff,omitempty"`  // its link to another member is broken
 	BehindBytes int64  `json:"behindBytes"`       // of applied log, compared with the node that is furthest
 	Port        int    `json:"port,omitempty"`    // of the shard, unless that is the control shard
 	Leaving     bool   `json:"leaving,omitempty"` // its removal has begun
@@ -52,23 +54,12 @@ type NodeStatus struct {
 // InSync says that the node has a vote, and that it counts.
 func (s *NodeStatus) InSync() bool { return s.counts() && s.Role != roleLearner }
 
-func (s *NodeStatus) counts() bool { return s.Up && !s.CatchingUp }
+func (s *NodeStatus) counts() bool { return s.Up && !s.CatchingUp && !s.CutOff }
 
 // Status asks all nodes how they are.
 func (n *Node) Status(ctx context.Context) Status {
 	own, l := n.state(), n.opts.Layout()
-	ids, found := own.members(), map[uint64]sighting{}
-	var addresses []string
-	for _, id := range ids {
-		m, _ := own.find(id)
-		addresses = append(addresses, m.Address)
-	}
-	for i, s := range n.survey(ctx, addresses...) {
-		if s.err = n.obstacle(&s); s.err == nil && s.Self.ID != ids[i] {
-			s.err = errReplaced
-		}
-		found[ids[i]] = s
-	}
+	found := n.surveyMembers(ctx, own)
 	control := n.shardStatus(n.control.name, own.replicaState, found)
 	for i, node := range control.Nodes {
 		control.Nodes[i].Leaving = slices.Contains(l.Leaving, node.ID)
@@ -85,7 +76,7 @@ func (n *Node) Status(ctx context.Context) Status {
 			st.Survives, weakest = spare, ", because of shard "+s.Name
 		}
 	}
-	if len(l.Shards) == 0 && own.FirstShards > 1 && st.Survives > 0 { // their first election needs all founders
+	if len(l.Shards) == 0 && own.FirstShards > 1 && st.Survives > 0 {
 		st.Survives, weakest = 0, ", because its shards are not founded yet"
 	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
@@ -137,11 +128,13 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 		case !member:
 			s.err = errReplaced
 		case s.err != nil:
+		case s.Failed[name] != "":
+			node.Failed, s.err = true, fmt.Errorf("its replica has failed, and is opened again from time to time: %s", s.Failed[name])
 		case len(r.Voters) == 0:
 			s.err = errNoReplica
 		default:
-			gap := r.checkGap(leader)
-			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || r.Full || gap != nil, s.Version, furthest-r.Applied
+			gap, trails := r.checkGap(leader), slices.Contains(leader.Trailing, id)
+			node.Up, node.CatchingUp, node.Version, node.BehindBytes = true, r.InDoubt || r.Full || gap != nil || trails, s.Version, furthest-r.Applied
 			s.err = cmp.Or(gap, r.checkDisk(), s.checkClock())
 		}
 		if s.err != nil {
@@ -150,8 +143,29 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 		st.Nodes = append(st.Nodes, node)
 	}
 	slices.SortStableFunc(st.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
+	markBrokenLinks(st.Nodes, found)
 	st.Survives, _ = tolerance(st.Nodes)
+	if st.Leader == "" {
+		st.Survives = min(st.Survives, 0)
+	}
 	return st
+}
+
+// markBrokenLinks counts one end of each broken link between two voters as cut off: if a third voter fails, those two cannot form a majority.
+func markBrokenLinks(nodes []NodeStatus, found map[uint64]sighting) {
+	for i := range nodes {
+		for j := range i {
+			kept, cut := &nodes[j], &nodes[i]
+			a, b := found[kept.ID], found[cut.ID]
+			if !kept.Up || !cut.Up || kept.Role == roleLearner || cut.Role == roleLearner || !a.deafTo(cut.ID) && !b.deafTo(kept.ID) {
+				continue
+			}
+			if cut.Role == roleLeader || !kept.counts() {
+				kept, cut = cut, kept
+			}
+			cut.CutOff, cut.Problem = true, cmp.Or(cut.Problem, fmt.Sprintf("its link to %s is broken: check the network between the two", kept.Address))
+		}
+	}
 }
 
 func countVoters(nodes []NodeStatus) (ready, all int) {

@@ -57,6 +57,14 @@ func (w *standstill) stranded(own replicaState, leader func() *state) bool {
 	return l.overtaken(own.LogEnd) || time.Since(w.suspect) >= stuckTime // its tail has diverged, or it is in doubt
 }
 
+// leaderState is that of a follower's leader. The leader is asked only if the view does not show that it has the entries that the follower needs.
+func (r *Replica) leaderState(ctx context.Context, v *view, own replicaState) *state {
+	if p, heard := v.peers[own.Leader]; heard && !p.of(r.name).overtaken(own.Applied) {
+		return p.of(r.name)
+	}
+	return r.stateAt(ctx, own.Leader)
+}
+
 // stateAt asks another node about its replica of the shard; zero if it does not tell.
 func (r *Replica) stateAt(ctx context.Context, id uint64) *state {
 	m, known := r.node.Member(id)

@@ -19,6 +19,7 @@ const (
 	purposeSnapshot = "snapshot"
 	purposeResume   = "resume" // a snapshot of what the dialer lacks
 	purposeWatch    = "watch"
+	purposeBeat     = "beat"
 	purposeCall     = "call" // the only one that needs no more than the secret
 )
 

@@ -44,6 +44,11 @@ type state struct {
 	Copied       map[string]int64        `json:"copied,omitempty"`
 	Snapshots    []SnapshotStatus        `json:"snapshots,omitempty"` // that it sends
 	Stopping     bool                    `json:"stopping,omitempty"`
+
+	Failed  map[string]string         `json:"failed,omitempty"`  // why replicas are closed, by shard
+	Hears   []uint64                  `json:"hears,omitempty"`   // the nodes whose states arrive, and itself; nil in older releases
+	Leaders map[string]leaderEndpoint `json:"leaders,omitempty"` // see relayedLeaders
+	layout  uint64                    // its version; only in this node's own view
 }
 
 // replicaState is what a node says of one of its replicas.
@@ -60,6 +65,8 @@ type replicaState struct {
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
 	Outgoing []uint64 `json:"outgoing"`
+	LastTerm uint64   `json:"lastTerm,omitempty"` // of its last entry
+	Trailing []uint64 `json:"trailing,omitempty"` // of a leader: the members that are not in sync
 }
 
 func (n *Node) state() *state {
@@ -69,9 +76,12 @@ func (n *Node) state() *state {
 		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards,
 	}
 	s.Replicas = map[string]replicaState{n.control.name: s.replicaState}
-	for _, r := range n.others() {
-		s.Replicas[r.name] = r.state()
+	for _, r := range n.attached() {
+		if r != n.control {
+			s.Replicas[r.name] = r.state()
+		}
 	}
+	s.Failed, s.Hears, s.Leaders = n.Failures(), n.heard(), n.view.Load().relayedLeaders(s.Shards)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s.Copied, s.Snapshots = maps.Clone(n.copied), slices.Collect(maps.Values(n.feeds))
@@ -87,6 +97,7 @@ func (r *Replica) state() (s replicaState) {
 		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
 		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing
+		s.LastTerm, s.Trailing = now.LastTerm, sh.Trailing()
 	}
 	return s
 }
@@ -108,6 +119,10 @@ func (s *state) of(shard string) *state {
 
 func (s replicaState) members() []uint64 {
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Voters, s.Learners, s.Outgoing))))
+}
+
+func (s replicaState) has(id uint64) bool {
+	return slices.Contains(s.Voters, id) || slices.Contains(s.Learners, id) || slices.Contains(s.Outgoing, id)
 }
 
 // sighting is what was found at an address.
@@ -146,6 +161,24 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 		})
 	}
 	asking.Wait()
+	return found
+}
+
+// surveyMembers asks the members that a state names, and gives the sightings by their ids.
+func (n *Node) surveyMembers(ctx context.Context, own *state) map[uint64]sighting {
+	ids, found, l := own.members(), map[uint64]sighting{}, n.opts.Layout()
+	var addresses []string
+	for _, id := range ids {
+		m, _ := own.find(id)
+		addresses = append(addresses, m.Address)
+	}
+	for i, s := range n.survey(ctx, addresses...) {
+		if s.err = n.obstacle(&s); s.err == nil && s.Self.ID != ids[i] {
+			s.err = errReplaced
+		}
+		s.dropSuperseded(l)
+		found[ids[i]] = s
+	}
 	return found
 }
 

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/eventloop"
+	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/raftlog"
 )
 
@@ -21,18 +23,20 @@ const (
 
 	redialPause = 50 * time.Millisecond
 	// The receiver sends a byte each pulseTime; without one for silenceTime the sender connects anew. TCP alone may take minutes after a partition.
-	pulseTime, silenceTime = 500 * time.Millisecond, 4 * time.Second
+	pulseTime, silenceTime = 2 * time.Second, 4 * time.Second
 )
 
 // route names a connection. Heartbeats have their own, so that they never wait behind frames.
 type route struct {
 	to         uint64
+	purpose    string // default purposeRaft
 	heartbeats bool
 }
 
 // Send queues a message for another replica, or drops it. It does not block.
-func (r *Replica) Send(m raftlog.Message) {
-	way := route{m.To(), m.IsHeartbeat()}
+func (r *Replica) Send(m raftlog.Message) { r.send(route{to: m.To(), heartbeats: m.IsHeartbeat()}, m) }
+
+func (r *Replica) send(way route, m raftlog.Message) {
 	r.mu.Lock()
 	o, known := r.outboxes[way]
 	if !known {
@@ -41,20 +45,20 @@ func (r *Replica) Send(m raftlog.Message) {
 	}
 	r.mu.Unlock()
 	if !known {
-		r.spawn(func() { r.deliver(way.to, o) })
+		r.spawn(func() { r.deliver(way.to, r.purpose(cmp.Or(way.purpose, purposeRaft)), o) })
 	}
 	o.put(m)
 }
 
 // deliver connects whenever there is something to send, until the replica is closed.
-func (r *Replica) deliver(to uint64, o *outbox) {
+func (r *Replica) deliver(to uint64, purpose string, o *outbox) {
 	for {
 		select {
 		case <-r.life.Done():
 			return
 		case <-o.filled:
 		}
-		c, err := r.node.Dial(r.life, to, r.purpose(purposeRaft))
+		c, err := r.node.Dial(r.life, to, purpose)
 		if err == nil {
 			err = write(r.life, c, o)
 		}
@@ -106,18 +110,23 @@ func hearPulse(c net.Conn) (err error) {
 
 // receive gives the messages of a stream to the shard.
 func (r *Replica) receive(from uint64, c net.Conn) {
+	r.consume(c, func(ctx context.Context) error { return r.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)) })
+}
+
+// consume sends the pulses of a stream of messages while read runs, and closes the stream.
+func (r *Replica) consume(c net.Conn, read func(context.Context) error) {
 	defer c.Close()
 	ctx, end := context.WithCancel(r.life)
 	defer end()
 	r.spawn(func() {
 		defer end()
-		for pause(ctx, pulseTime) {
+		for pause(ctx, period.Until(pulseTime)) {
 			if _, err := c.Write([]byte{0}); err != nil {
 				return
 			}
 		}
 	})
-	if err := r.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)); errors.Is(err, raftlog.ErrMessage) {
+	if err := read(ctx); errors.Is(err, raftlog.ErrMessage) {
 		r.node.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)
 	}
 }

@@ -3,21 +3,17 @@ package cluster
 import (
 	"context"
 	"maps"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/metaqio/metaq/internal/period"
 )
 
-// Where there are several shards, each node streams its state to all others. So they know the leaders and ports of shards that they do not keep.
-const (
-	// publishTime is how often a node looks whether it has news; without any it speaks each pulseTime.
-	publishTime = 50 * time.Millisecond
-	// forgetTime is the silence after which a node counts as down.
-	forgetTime = 2 * time.Second
-)
+// idlePause is how long a loop without work waits at most. News in the view end the wait.
+const idlePause = time.Second
 
-// view is the states of the nodes that are up, this one among them. It is immutable.
+// view is the states of the nodes that this one hears, its own among them. It is immutable.
 type view struct {
 	peers   map[uint64]peer
 	changed chan struct{} // closed when there is news
@@ -33,13 +29,23 @@ func (n *Node) see(id uint64, p peer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := n.view.Load()
+	was := old.peers[id].state
+	if p.state != nil {
+		n.noteVerdicts(was, p.state)
+	}
+	if was == p.state {
+		return
+	}
 	next := &view{maps.Clone(old.peers), old.changed}
 	if next.peers[id] = p; p.state == nil {
 		delete(next.peers, id)
 	}
-	if news(old.peers[id].state, p.state) {
+	if news(was, p.state) {
 		next.changed = make(chan struct{})
 		defer close(old.changed)
+		if id != n.Self().ID {
+			defer n.Refresh() // the own state tells whom the node hears
+		}
 	}
 	n.view.Store(next)
 }
@@ -50,92 +56,37 @@ func news(a, b *state) bool {
 		return a != b
 	}
 	same := func(a, b replicaState) bool {
-		return a.Term == b.Term && a.Leader == b.Leader && a.Leading == b.Leading && a.InDoubt == b.InDoubt &&
-			slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) && slices.Equal(a.Outgoing, b.Outgoing)
+		return a.Term == b.Term && a.Leader == b.Leader && a.Leading == b.Leading && a.InDoubt == b.InDoubt && a.hasRoom() == b.hasRoom() &&
+			slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) && slices.Equal(a.Outgoing, b.Outgoing) &&
+			slices.Equal(a.Trailing, b.Trailing)
 	}
-	return a.Stopping != b.Stopping || !same(a.replicaState, b.replicaState) || !maps.EqualFunc(a.Replicas, b.Replicas, same) || !maps.Equal(a.Shards, b.Shards)
+	return a.Stopping != b.Stopping || a.layout != b.layout || !same(a.replicaState, b.replicaState) || !maps.EqualFunc(a.Replicas, b.Replicas, same) ||
+		!maps.Equal(a.Shards, b.Shards) || !maps.Equal(a.Failed, b.Failed) || !maps.Equal(a.Leaders, b.Leaders) || !slices.Equal(a.Hears, b.Hears)
 }
 
-func (n *Node) publish() { n.see(n.Self().ID, peer{state: n.state()}) }
-
-// gossip keeps the view up to date until ctx ends.
-func (n *Node) gossip(ctx context.Context) {
-	watching, ends := newTasks(ctx), map[uint64]context.CancelFunc{}
-	defer watching.stop()
-	for pause(ctx, publishTime) {
-		if len(n.record.Load().Shards) == 0 {
-			continue
-		}
-		n.publish()
-		members := n.control.state().members()
-		for _, id := range members {
-			if ends[id] == nil && id != n.Self().ID {
-				ctx, end := context.WithCancel(watching.life)
-				ends[id] = end
-				watching.spawn(func() { n.watch(ctx, id) })
-			}
-		}
-		for id, end := range ends {
-			if !slices.Contains(members, id) {
-				end()
-				delete(ends, id)
-			}
-		}
+// awaitNews returns when the view is out of date, or after idlePause. It says whether ctx goes on.
+func (v *view) awaitNews(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+	case <-v.changed:
+	case <-period.After(idlePause):
 	}
+	return ctx.Err() == nil
 }
 
-// watch follows another node until ctx ends.
-func (n *Node) watch(ctx context.Context, id uint64) {
-	for again := true; again; again = pause(ctx, retryPause) {
-		c, err := n.Dial(ctx, id, purposeWatch)
-		if err != nil {
-			continue // tend tells the operator
-		}
-		remote, _ := netip.ParseAddrPort(c.RemoteAddr().String())
-		_ = within(ctx, c, func() error { // whatever ends it, the node is asked again
-			for {
-				s := new(state)
-				c.SetReadDeadline(time.Now().Add(forgetTime))
-				if err := readJSON(c, s); err != nil {
-					return err
-				}
-				n.see(id, peer{s, remote.Addr().Unmap()})
-			}
-		})
-		c.Close()
-		n.see(id, peer{})
-	}
-}
-
-func (n *Node) serveWatch(_ uint64, c net.Conn) {
-	defer c.Close()
-	var told *state
-	for due := true; n.life.Err() == nil; {
-		changed, s := n.view.Load().changed, n.state()
-		if due || news(told, s) || s.Clock.Sub(told.Clock) >= pulseTime {
-			s.Known, s.Join, s.Shared, s.Losses = nil, nil, nil, nil
-			c.SetWriteDeadline(time.Now().Add(silenceTime))
-			if told = s; writeJSON(c, s) != nil {
-				return
-			}
-		}
-		select {
-		case <-n.life.Done():
-		case <-changed:
-			due = false
-		case <-time.After(pulseTime):
-			due = true
-		}
-	}
-}
-
-// leader is who leads a shard in the newest term that anybody knows of; 0 if nobody does, or that node is down.
-func (v *view) leader(shard string) (id, term uint64) {
+// namedLeader is who leads a shard in the newest term that anybody knows of, or 0. This node may not hear that leader.
+func (v *view) namedLeader(shard string) (id, term uint64) {
 	for _, p := range v.peers {
 		if r := p.replica(shard); r.Term > term || r.Term == term && id == 0 {
 			id, term = r.Leader, r.Term
 		}
 	}
+	return id, term
+}
+
+// leader is namedLeader, but 0 for a node that this one does not hear.
+func (v *view) leader(shard string) (id, term uint64) {
+	id, term = v.namedLeader(shard)
 	if _, up := v.peers[id]; !up {
 		id = 0
 	}
@@ -155,11 +106,48 @@ type Endpoint struct {
 	IP netip.Addr // by which this node reaches it; not valid if it is this one
 }
 
+// leaderEndpoint is what a node tells others of a leader that it hears, for those that do not hear it.
+type leaderEndpoint struct {
+	ID        uint64     `json:"id"`
+	IP        netip.Addr `json:"ip"`
+	Port      int        `json:"port"`
+	Advertise string     `json:"advertise,omitempty"`
+}
+
+// relayedLeaders are the endpoints of the leaders that this node hears and some other node does not.
+func (v *view) relayedLeaders(shards map[string]Holding) (leaders map[string]leaderEndpoint) {
+	for name := range shards {
+		id, _ := v.leader(name)
+		leader := v.peers[id]
+		if !leader.ip.IsValid() || v.heardByAll(id) {
+			continue
+		}
+		if leaders == nil {
+			leaders = map[string]leaderEndpoint{}
+		}
+		leaders[name] = leaderEndpoint{id, leader.ip, leader.Shards[name].Port, leader.Shards[name].Advertise}
+	}
+	return leaders
+}
+
 // Endpoint is that of a shard's leader. While none is known it is this node's, where requests wait for one. It does not block.
 func (n *Node) Endpoint(shard string) Endpoint {
-	v := n.view.Load()
-	if id, _ := v.leader(shard); id != 0 && v.peers[id].Shards[shard].Port != 0 {
-		return Endpoint{v.peers[id].Shards[shard], v.peers[id].ip}
+	if e := n.view.Load().endpoint(shard); e.Port != 0 {
+		return e
 	}
 	return Endpoint{Holding: n.Holding(shard)}
+}
+
+// endpoint is zero if no node knows that of the leader.
+func (v *view) endpoint(shard string) Endpoint {
+	id, _ := v.namedLeader(shard)
+	if p, heard := v.peers[id]; heard {
+		return Endpoint{p.Shards[shard], p.ip}
+	}
+	for _, other := range slices.Sorted(maps.Keys(v.peers)) {
+		if e := v.peers[other].Leaders[shard]; id != 0 && e.ID == id {
+			return Endpoint{Holding{Port: e.Port, Advertise: e.Advertise}, e.IP}
+		}
+	}
+	return Endpoint{}
 }

@@ -11,8 +11,9 @@ var (
 		"dead-letters": "New dead letters", "lag": "High lag", "lag-age": "Messages wait too long", "retry-rate": "Many retries", "no-consumer": "No consumer",
 		"unequal-subscriptions": "Unequal subscriptions", "offset-jump": "Offset jumped", "late-timers": "Delayed messages are late",
 		"old-transactions": "Old transactions", "refused-sends": "Sends are refused", "no-leader": "No leader", "disk": "Disk fills up", "disk-full": "Disk full",
-		"slow-sync": "Slow syncs", "damage": "Damaged data", "clock-step": "Clock jumped", "node-down": "Node down", "replica-behind": "Replica behind",
-		"expiry": "About to expire", "receiver-failing": "Notifications fail",
+		"slow-sync": "Slow syncs", "damage": "Damaged data", "clock-step": "Clock jumped", "node-down": "Node down", "replica-failed": "Replica failed",
+		"replica-behind": "Replica behind",
+		"expiry":         "About to expire", "receiver-failing": "Notifications fail",
 	}
 	alarmStates = map[string]phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
 	severities  = map[string]phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}

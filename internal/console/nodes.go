@@ -45,6 +45,8 @@ func (v *view) replicas() *ui.Table {
 
 func (v *view) replicaState(r *sample.Replica) ui.Cell {
 	switch {
+	case r.Failure != "":
+		return v.badge(ui.Bad, "Replica failed").Noting(r.Failure)
 	case r.Hangs != "":
 		return v.badge(ui.Bad, "Disk hangs").Noting(r.Hangs)
 	case r.DiskFull != "":

@@ -90,7 +90,7 @@ func TestEachRouteNeedsItsRole(t *testing.T) {
 			`POST /cluster/remove|{"node":"x"}`, `POST /cluster/add|{"node":"x"}`, `POST /cluster/promote|{"node":"x"}`, `POST /cluster/replace|{"node":"x"}`,
 			"POST /cluster/rebalance|{}",
 		},
-		broker.Administrator: {"PATCH /settings|{}"},
+		broker.Administrator: {"PATCH /settings|{}", `POST /cluster/recover|{"shard":"x"}`},
 	} {
 		for _, line := range lines {
 			line, body, _ := strings.Cut(line, "|")

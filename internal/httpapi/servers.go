@@ -63,6 +63,11 @@ func (a *API) clusterRoutes(r routes) {
 		Shards int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
 		DryRun bool `json:"dry_run,omitempty"`
 	}
+	type shardRecovery struct {
+		Shard  string `json:"shard" minLength:"1" maxLength:"255"`
+		Node   string `json:"node,omitempty" maxLength:"300" doc:"Whose log is kept; the most complete one unless given."`
+		DryRun bool   `json:"dry_run,omitempty"`
+	}
 	route(r, "GET /cluster", "get-cluster", "Show the nodes, and who leads", func(ctx context.Context, c *broker.Caller, _ *none) (cluster.Status, error) {
 		return m.Cluster(ctx, c)
 	})
@@ -80,6 +85,9 @@ func (a *API) clusterRoutes(r routes) {
 	})
 	clusterRoute(r, "rebalance", "Spread shards evenly, or add some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
 		return m.Rebalance(ctx, c, in.Shards, in.DryRun)
+	})
+	clusterRoute(r, "recover", "Recover a shard whose majority is gone", func(ctx context.Context, c *broker.Caller, in shardRecovery) (string, error) {
+		return m.RecoverShard(ctx, c, in.Shard, in.Node, in.DryRun)
 	})
 	clusterRoute(r, "remove", "Take a node out", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
 		return m.RemoveNode(ctx, c, in.Node, in.DryRun)

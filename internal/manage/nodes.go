@@ -114,6 +114,17 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, d
 	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) { return o.Rebalance(ctx, shards, dryRun) })
 }
 
+// RecoverShard returns when a shard whose majority is gone has a leader again, with the log of the node at an address ("": the most complete one).
+func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
+	if err := c.Require(broker.Administrator); err != nil { // it may give up acknowledged messages
+		return "", err
+	}
+	return m.operate(ctx, c, "recover shard", node, dryRun, func(o cluster.Operator) (string, error) {
+		o.Shard = shard
+		return o.RecoverShard(ctx, node, dryRun)
+	})
+}
+
 // PromoteNode makes a learner a voter.
 func (m *Service) PromoteNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
 	return m.operate(ctx, c, "promote", node, dryRun, func(o cluster.Operator) (string, error) { return o.Promote(ctx, node, dryRun) })

@@ -28,6 +28,8 @@ type Shard struct {
 	Preferred string   `json:"preferred"`          // the one that leads whenever it can
 	Founders  []uint64 `json:"founders,omitempty"` // ids of the nodes that begin its log
 	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
+	Fork      int      `json:"fork,omitempty"`     // the epoch of its last recovery; replicas of earlier ones are given up
+	Source    uint64   `json:"source,omitempty"`   // id of the node whose log that recovery has kept; 0: none
 }
 
 // Clone is a copy that may be changed.
@@ -78,6 +80,8 @@ func (l Layout) Changes(next Layout) (lines []string) {
 		case old == nil && i == 0:
 		case old == nil:
 			lines = append(lines, fmt.Sprintf("%s: new on %s; led by %s", s.Name, nodes, s.Preferred))
+		case old.Fork != s.Fork && s.Source != 0:
+			lines = append(lines, fmt.Sprintf("%s: recovered, on %s", s.Name, nodes))
 		case old.Epoch != s.Epoch:
 			lines = append(lines, fmt.Sprintf("%s: no node has its messages any more, so it begins empty on %s", s.Name, nodes))
 		case !slices.Equal(old.Nodes, s.Nodes):

@@ -21,6 +21,7 @@ type Reading struct {
 type Replica struct {
 	Node, Shard string
 	Leads       bool
+	Failure     string // why the replica is closed; it has no other figures then
 
 	DiskSize, DiskFree int64   // bytes; 0 if not known
 	DiskUse            float64 // 0 to 1

@@ -9,12 +9,12 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/shard"
 )
@@ -24,9 +24,6 @@ const resignTime = 3 * time.Second
 
 // firstVoteTime bounds [Server.AwaitFirstVote]: a node that hangs, or a long copy, must not keep a program from starting.
 const firstVoteTime = time.Minute
-
-// acceptPause follows a connection that could not be accepted.
-const acceptPause = 50 * time.Millisecond
 
 var errEmbedded = errors.New("join: this server cannot be a node of a cluster; in a test, use metaqtest.StartCluster")
 
@@ -43,8 +40,8 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 		}
 		return n.open(folder)
 	}
-	ln, ok := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })].Listener.(shards.Listener)
-	if !ok {
+	ln := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })]
+	if _, ok := ln.Listener.(remoting.DeadlineListener); !ok {
 		return errEmbedded
 	}
 	if n.cluster, err = n.newNode(folder); err != nil {
@@ -53,7 +50,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	n.raise, n.newcomer = n.cluster.Require, n.place.Cluster == ""
 	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
-	defer n.acceptNodes(ln)()
+	n.startup.node.Store(n.cluster)
 	if n.place, err = n.cluster.Form(ctx); err != nil {
 		return err
 	}
@@ -63,13 +60,27 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if size := n.place.SegmentBytes; size != 0 && size != s.SegmentBytes {
 		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", s.SegmentBytes, "used", size)
 	}
-	if err := n.cluster.Copy(ctx, n.replicated(n.controlFolder(folder))); err != nil {
-		return err
+	return n.openControl(ctx, folder)
+}
+
+// openControl opens a node of a cluster that has formed. It first copies the control shard if that is missing, or damaged beyond repair.
+func (n *Server) openControl(ctx context.Context, folder string) error {
+	o := n.replicated(n.controlFolder(folder))
+	for {
+		if err := n.cluster.Copy(ctx, o); err != nil {
+			return err
+		}
+		switch err := n.open(folder); {
+		case err == nil:
+			return n.cluster.Attach(n.broker.Shard())
+		case !errors.Is(err, shard.ErrNeedsSnapshot):
+			return err
+		default:
+			if err := n.cluster.DiscardDamaged(ctx, n.opts.Settings.Shard, o, err); err != nil {
+				return err
+			}
+		}
 	}
-	if err := n.open(folder); err != nil {
-		return err
-	}
-	return n.cluster.Attach(n.broker.Shard())
 }
 
 func (n *Server) controlFolder(folder string) shard.Options {
@@ -106,13 +117,14 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	if n.data != nil {
 		format = n.data.Node.Format
 	}
+	layouts := new(shards.LayoutCache)
 	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
 	return cluster.New(cluster.Options{
 		Join: s.Join, Secret: secret, Advertise: advertise, Version: n.opts.Version, Record: n.place,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
 		Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
-		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return shards.Layout(n.broker) },
+		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
 		Refusing:   func() bool { return n.broker.Refusing() },
 		Disk:       func() *cluster.Disk { return n.diskOf(folder) },
@@ -142,38 +154,13 @@ func (n *Server) savePlace(folder string, r cluster.Record) error {
 	return daemon.WriteCluster(n.opts.Disk, folder, r)
 }
 
-// acceptNodes serves other nodes until stop is called, and turns clients away: there is no broker yet.
-func (n *Server) acceptNodes(ln shards.Listener) (stop func()) {
-	stopped := make(chan struct{})
-	var accepting sync.WaitGroup
-	accepting.Go(func() {
-		for {
-			if c, err := ln.Accept(); err == nil {
-				n.cluster.Accept(c)
-				continue
-			}
-			select {
-			case <-stopped:
-				return
-			case <-time.After(acceptPause):
-			}
-		}
-	})
-	return func() { // deadlines fail only on a listener that is closed
-		close(stopped)
-		_ = ln.SetDeadline(time.Now())
-		accepting.Wait()
-		_ = ln.SetDeadline(time.Time{})
-	}
-}
-
 // replicated makes a shard one of the cluster's replicas, if there is a cluster.
 func (n *Server) replicated(o shard.Options) shard.Options {
 	if n.cluster == nil {
 		return o
 	}
 	o.ID, o.Voters, o.Send, o.Raise = n.place.Self.ID, n.place.Founders, n.cluster.Send, n.cluster.Raise
-	o.SegmentBytes, o.Boot = cmp.Or(n.place.SegmentBytes, o.SegmentBytes), n.opts.Boot
+	o.SegmentBytes, o.Boot, o.ExternalClock = cmp.Or(n.place.SegmentBytes, o.SegmentBytes), n.opts.Boot, true
 	return o
 }
 

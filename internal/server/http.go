@@ -22,7 +22,7 @@ func (n *Server) openHTTP() {
 	n.http = httpdoor.New(httpdoor.Options{
 		Broker: n.broker, Brokers: n.eachBroker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
 		Address: address, Config: httpConfig(n.opts.Settings), Log: daemon.Throttle(n.log, refusedEvery),
-		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
+		Ready: func() error { return n.host.Ready() }, Failures: n.failures, BrokerAt: n.borrowAt,
 		API: n.api.ServeHTTP, Nodes: n.api.ServeNode, Console: n.api.HasConsole(),
 	})
 }

@@ -91,6 +91,9 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 		r.Replica = b.Sampler.Health()
 		node.Readings = append(node.Readings, &r)
 	}
+	for shard, why := range n.failures() {
+		node.Readings = append(node.Readings, &sample.Reading{At: time.Now(), Replica: sample.Replica{Shard: shard, Failure: why}})
+	}
 	return node
 }
 

@@ -65,6 +65,7 @@ type Server struct {
 	storing   chan struct{}          // taken by who stores the overrides
 	data      *daemon.DataDir        // nil where the folder is only a name
 
+	startup  startup
 	cluster  *cluster.Node  // nil without the setting join
 	place    cluster.Record // in it, at the start
 	newcomer bool           // it has founded or joined it in this run
@@ -136,6 +137,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	n.closers = append(n.closers, n.listeners.Close)
+	defer n.serveStartup()()
 	folder, err := n.openData()
 	if err != nil {
 		return nil, err

@@ -59,6 +59,14 @@ func (n *Server) logs() (list []*commitlog.Log) {
 	return list
 }
 
+// failures says why replicas on this node are closed, by shard.
+func (n *Server) failures() map[string]string {
+	if n.cluster == nil {
+		return nil
+	}
+	return n.cluster.Failures()
+}
+
 // connections counts those of all ports.
 func (n *Server) connections() remoting.Stats {
 	s := n.remote.Stats()

@@ -163,6 +163,21 @@ func Secede(o Options) error {
 	return errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix))
 }
 
+// Abandon sets the folder of a closed replica aside, with a number in its name, and returns that name; "" if there was none. Leftovers of copies are deleted.
+func Abandon(o Options, number int) (folder string, err error) {
+	o.ensureDefaults()
+	switch _, err := o.FS.Stat(o.Dir); {
+	case err == nil:
+		folder = fmt.Sprintf("%s+abandoned-%d", o.Dir, number)
+		if err := o.FS.Rename(o.Dir, folder); err != nil {
+			return "", err
+		}
+	case !errors.Is(err, iofs.ErrNotExist):
+		return "", err
+	}
+	return folder, errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
+}
+
 func renameFolder(fs vfs.FS, from, to string) error {
 	if err := fs.Rename(from, to); err != nil {
 		return err

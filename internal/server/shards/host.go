@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -64,24 +65,35 @@ func (h *Host) takeOver(ctx context.Context) error {
 	if err := h.opts.Node.LayOut(ctx); err != nil {
 		return err
 	}
-	return h.addUnits()
+	h.addUnits()
+	return nil
 }
 
-// addUnits opens the ports of the shards that are new in the layout.
-func (h *Host) addUnits() error {
+// addUnits opens the ports of the shards that are new in the layout, and says whether all have one.
+func (h *Host) addUnits() bool {
 	h.adding.Lock()
 	defer h.adding.Unlock()
 	names := Layout(h.opts.Control).Names()
 	for i := len(h.all()) + 1; i < len(names); i++ {
 		p, err := h.openPort(names[i], i)
 		if err != nil {
-			return fmt.Errorf("open the port of shard %s: %w", names[i], err)
+			h.noteFailure(names[i], fmt.Errorf("open its port: %w", err))
+			return false
 		}
+		h.opts.Node.NoteFailure(names[i], nil)
 		u := &unit{Host: h, name: names[i], port: p, log: h.opts.Log.With("shard", names[i])}
 		h.units.Store(new(append(slices.Clone(h.all()), u)))
 		h.opts.Added(u.name)
 	}
-	return nil
+	return true
+}
+
+// noteFailure reports that a shard does not run on this node, and logs a cause that is new.
+func (h *Host) noteFailure(shard string, err error) {
+	if h.opts.Node.Failures()[shard] != err.Error() {
+		h.opts.Log.Error("a shard cannot run on this node; the others are served, and it is tried again", "shard", shard, "error", err)
+	}
+	h.opts.Node.NoteFailure(shard, err)
 }
 
 func (h *Host) all() []*unit {
@@ -91,27 +103,26 @@ func (h *Host) all() []*unit {
 	return *h.units.Load()
 }
 
-// Run runs the shards until ctx ends or one cannot go on.
+// Run runs the shards until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
 	defer h.end()
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		for running := 0; ; {
-			changed := layouts.Changed(h.opts.Control.Records)
-			if err := h.addUnits(); err != nil {
-				return err
-			}
-			for _, u := range h.all()[running:] {
-				running++
-				g.Go(func() error { return u.run(ctx) })
-			}
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-changed:
-			}
+	var g errgroup.Group
+	for running := 0; ctx.Err() == nil; {
+		changed := layouts.Changed(h.opts.Control.Records)
+		var again <-chan time.Time
+		if h.opts.Node.Refresh(); !h.addUnits() {
+			again = time.After(minReopenPause)
 		}
-	})
+		for _, u := range h.all()[running:] {
+			running++
+			g.Go(func() error { return u.run(ctx) })
+		}
+		select {
+		case <-ctx.Done():
+		case <-changed:
+		case <-again:
+		}
+	}
 	return g.Wait()
 }
 
@@ -176,11 +187,14 @@ func (h *Host) Configure() {
 	}
 }
 
-// Ready says why a replica on this node can store nothing. One shard without a leader is no reason:
+// Ready says why a replica on this node trails its leader, or can store nothing. One shard without a leader is no reason:
 // it would take all nodes out of a load balancer.
 func (h *Host) Ready() error {
 	if h == nil {
 		return nil
+	}
+	if err := h.opts.Node.CaughtUp(); err != nil {
+		return refusal.New(refusal.Unavailable, "this node has not caught up in all its shards: %v; see metaq cluster status", err)
 	}
 	select {
 	case <-h.opts.Node.Ready():
@@ -188,7 +202,7 @@ func (h *Host) Ready() error {
 		return refusal.New(refusal.Unavailable, "this node has not caught up in all its shards: see metaq cluster status")
 	}
 	for _, b := range h.Brokers() {
-		if err := b.Ready(); err != nil && !errors.Is(err, refusal.ErrNoLeader) {
+		if err := b.Ready(); err != nil && !errors.Is(err, refusal.ErrNoLeader) && b.Shard().Failure() == nil {
 			return fmt.Errorf("shard %s: %w", b.Config().Name, err)
 		}
 	}

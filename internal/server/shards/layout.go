@@ -3,6 +3,7 @@ package shards
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
@@ -20,6 +21,24 @@ func Layout(control *broker.Broker) placement.Layout {
 	row, _ := layouts.Get(control.Records, layoutKey)
 	row.Value.Version = row.Version
 	return row.Value
+}
+
+// LayoutCache decodes the layout only when it has changed. The zero value is ready; any goroutine may use it.
+type LayoutCache struct{ last atomic.Pointer[cachedLayout] }
+
+type cachedLayout struct {
+	placement.Layout
+	changed <-chan struct{}
+}
+
+// Get is [Layout].
+func (c *LayoutCache) Get(control *broker.Broker) placement.Layout {
+	changed, last := layouts.Changed(control.Records), c.last.Load()
+	if last == nil || last.changed != changed {
+		last = &cachedLayout{Layout(control), changed}
+		c.last.Store(last)
+	}
+	return last.Clone()
 }
 
 // SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.

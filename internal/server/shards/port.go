@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/remoting"
 )
 
 const (
@@ -20,10 +21,7 @@ const (
 )
 
 // Listener is one whose Accept can be interrupted.
-type Listener interface {
-	net.Listener
-	SetDeadline(time.Time) error
-}
+type Listener = remoting.DeadlineListener
 
 // port is where clients reach a shard.
 type port struct {

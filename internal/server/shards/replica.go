@@ -8,13 +8,15 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/placement"
 	"github.com/metaqio/metaq/internal/shard"
 )
+
+// leaderSearchTime is how long a damaged replica looks for a leader to copy from, before it counts as failed.
+const leaderSearchTime = 3 * time.Second
 
 // replica is the open data of a shard.
 type replica struct {
@@ -35,15 +37,22 @@ func (r *replica) failure(ctx context.Context) error {
 	}
 }
 
-// obtain returns when the replica is open, or ctx has ended. While there are no data, requests are passed on.
-func (u *unit) obtain(ctx context.Context) error {
+// obtain opens the replica if there are data, or if this node is to found the shard. Otherwise it passes requests on until that may have changed.
+func (u *unit) obtain(ctx context.Context, place *placement.Shard) error {
 	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
 	files, err := o.FS.List(o.Dir)
 	switch held := node.Holding(u.name); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
-	case len(files) > 0 || node.Founds(u.name):
-		return u.open()
+	case len(files) > 0 || node.Founds(place):
+		if err = u.open(place); errors.Is(err, shard.ErrNeedsSnapshot) {
+			ctx, cancel := context.WithTimeout(ctx, leaderSearchTime)
+			defer cancel()
+			if node.DiscardDamaged(ctx, u.name, o, err) == nil {
+				return nil
+			}
+		}
+		return err
 	case held.Held && !shard.Discarded(o):
 		return fmt.Errorf("the folder %s is gone, with this node's votes: start with an empty data folder to get a new copy of all shards", o.Dir)
 	default:
@@ -52,35 +61,27 @@ func (u *unit) obtain(ctx context.Context) error {
 			return err
 		}
 	}
-	waiting, done := context.WithCancel(ctx)
-	defer done()
-	g, waiting := errgroup.WithContext(waiting)
-	g.Go(func() error { return u.serve(waiting, nil) })
-	u.awaitData(waiting, o)
-	done()
-	if err := g.Wait(); err != nil || ctx.Err() != nil {
-		return err
-	}
-	return u.open()
+	node.NoteFailure(u.name, nil)
+	return u.forwardWhile(ctx, func(ctx context.Context) { u.awaitData(ctx, o, place) })
 }
 
-// awaitData returns when this node has a copy of the shard or is to found it, or ctx has ended.
-func (u *unit) awaitData(ctx context.Context, o shard.Options) {
+// awaitData returns when this node has a copy of the shard, when the shard is founded anew, or when ctx has ended.
+func (u *unit) awaitData(ctx context.Context, o shard.Options, place *placement.Shard) {
 	node := u.opts.Node
 	link := node.NewReplica(u.name)
 	defer link.Close()
-	for copied := false; !copied && ctx.Err() == nil && !node.Founds(u.name); {
-		wanted, epoch := node.Wants(u.name), u.epoch()
+	for copied := false; !copied && ctx.Err() == nil && u.epoch() == place.Epoch; {
+		wanted := node.Wants(u.name)
 		meanwhile, end := context.WithCancel(ctx)
 		var copying sync.WaitGroup
 		if wanted {
 			copying.Go(func() {
-				if copied = u.enterEpoch(meanwhile, o, epoch) && link.Copy(meanwhile, o) == nil; copied {
+				if copied = u.enterEpoch(meanwhile, o, place.Epoch) && link.Copy(meanwhile, o) == nil; copied {
 					end()
 				}
 			})
 		}
-		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != epoch || node.Founds(u.name) })
+		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != place.Epoch })
 		end()
 		copying.Wait()
 	}
@@ -90,7 +91,7 @@ func (u *unit) epoch() int { return Layout(u.opts.Control).Find(u.name).Epoch }
 
 // enterEpoch deletes what is left of an earlier log of the shard, which a copy must not go on with. It tries until ctx ends.
 func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {
-	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch && !node.Founds(u.name); {
+	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch; {
 		held, err := node.Holding(u.name), shard.Secede(o)
 		if held.Epoch = epoch; err == nil {
 			err = node.Hold(u.name, held)
@@ -123,11 +124,11 @@ func (h *Host) awaitLayout(ctx context.Context, holds func() bool) {
 	}
 }
 
-func (u *unit) open() (err error) {
-	node, o, place := u.opts.Node, u.opts.Broker(u.name), Layout(u.opts.Control).Find(u.name)
+func (u *unit) open(place *placement.Shard) (err error) {
+	node, o := u.opts.Node, u.opts.Broker(u.name)
 	r := &replica{link: node.NewReplica(u.name), failed: make(chan error, 1)}
 	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = place.Founders, r.link.Send, func(err error) { r.failed <- err }
-	o.Config, o.Log = u.config(), u.log
+	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(place)
 	if r.broker, _, err = broker.Open(o); err != nil {
 		r.link.Close()
 		return err
@@ -147,6 +148,7 @@ func (u *unit) open() (err error) {
 		return err
 	}
 	r.link.Attach(r.broker.Shard())
+	node.NoteFailure(u.name, nil)
 	return nil
 }
 

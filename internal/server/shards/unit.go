@@ -10,9 +10,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/placement"
 	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/remotingdoor"
 	"github.com/metaqio/metaq/internal/shard"
@@ -20,6 +23,9 @@ import (
 
 // drainTime is how long requests under way may take when a port's server stops.
 const drainTime = 2 * time.Second
+
+// A replica that has failed is opened again, as a restart would, after a pause that doubles between these.
+const minReopenPause, maxReopenPause = time.Second, time.Minute
 
 // unit is one shard on this node.
 type unit struct {
@@ -37,10 +43,19 @@ func (u *unit) listener() string { return "shard-" + u.name }
 
 // run serves the port until ctx ends, in turn without a replica and with one. One that is open in the end is left to Host.Close.
 func (u *unit) run(ctx context.Context) (err error) {
-	for err == nil && ctx.Err() == nil {
-		if err = u.obtain(ctx); err == nil && ctx.Err() == nil {
-			err = u.runReplica(ctx, u.replica.Load())
+	for pause := time.Duration(0); ctx.Err() == nil; {
+		begun, place := time.Now(), Layout(u.opts.Control).Find(u.name)
+		if err = u.runOnce(ctx, place); err == nil || ctx.Err() != nil {
+			continue
 		}
+		if u.noteFailure(u.name, err); time.Since(begun) > maxReopenPause {
+			pause = 0
+		}
+		if err = u.closeReplica(); err != nil {
+			u.log.Warn("the failed replica was not closed in order", "error", err)
+		}
+		pause, err = min(max(2*pause, minReopenPause), maxReopenPause), nil
+		u.rest(ctx, pause, place)
 	}
 	if closeErr := u.port.Close(); err != nil || closeErr != nil { // clients are refused at once, and turn to another node
 		return fmt.Errorf("shard %s: %w", u.name, errors.Join(err, closeErr))
@@ -48,17 +63,59 @@ func (u *unit) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// runReplica returns when ctx has ended or the replica is deleted.
+// runOnce takes the shard one step: it waits for data, or runs the replica until that is closed or ctx ends.
+func (u *unit) runOnce(ctx context.Context, place *placement.Shard) error {
+	if err := u.enterFork(place); err != nil {
+		return err
+	}
+	if err := u.obtain(ctx, place); err != nil || ctx.Err() != nil {
+		return err
+	}
+	if r := u.replica.Load(); r != nil {
+		return u.runReplica(ctx, r)
+	}
+	return nil
+}
+
+// rest passes requests on to other nodes for a while after a failure. A recovery of the shard ends that.
+func (u *unit) rest(ctx context.Context, pause time.Duration, place *placement.Shard) {
+	ctx, cancel := context.WithTimeout(ctx, pause)
+	defer cancel()
+	err := u.forwardWhile(ctx, func(ctx context.Context) {
+		u.awaitLayout(ctx, func() bool { return u.epoch() != place.Epoch })
+	})
+	if err != nil {
+		u.log.Warn("the shard's port is not served", "error", err)
+		<-ctx.Done()
+	}
+}
+
+// forwardWhile serves the port without a replica until wait returns.
+func (u *unit) forwardWhile(ctx context.Context, wait func(context.Context)) error {
+	ctx, done := context.WithCancel(ctx)
+	defer done()
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return u.serve(ctx, nil) })
+	wait(ctx)
+	done()
+	return g.Wait()
+}
+
+// runReplica returns when ctx has ended, the replica has failed, or it is closed.
 func (u *unit) runReplica(ctx context.Context, r *replica) error {
 	var g daemon.Group
 	g.Add("broker", r.broker.Run)
 	g.Add("log", r.failure)
 	g.Add("connections", func(ctx context.Context) error { return u.serve(ctx, r.broker) })
 	g.Add("replica", r.link.Run)
-	if err := g.Run(ctx); !errors.Is(err, cluster.ErrMoved) && !errors.Is(err, cluster.ErrStranded) {
+	switch err := g.Run(ctx); {
+	case errors.Is(err, cluster.ErrMoved), errors.Is(err, cluster.ErrStranded):
+		return u.discard()
+	case errors.Is(err, cluster.ErrForked):
+		return u.closeReplica()
+	default:
 		return err
 	}
-	return u.discard()
 }
 
 // discard deletes the replica.

@@ -79,8 +79,12 @@ func statusGrid(status cluster.Status) cli.Grid {
 func statusRow(n cluster.NodeStatus) []any {
 	state, behind := "ready", strconv.FormatInt(n.BehindBytes, 10)
 	switch {
+	case n.Failed:
+		state, behind = "failed", "-"
 	case !n.Up:
 		state, behind = "down", "-"
+	case n.CutOff:
+		state = "cut off"
 	case n.CatchingUp:
 		state = "catching up"
 	case n.Leaving:

@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// A shard that can elect no leader any more is recovered by a fork: the layout names one replica as the source, which becomes the only voter. The other nodes
+// set their replicas aside and copy the source. Streams carry the fork's number, so a replica of the old history never meets one of the new.
+
+// forkFormat is the data format of a layout with a fork. An older release would take its old replica for one of the fork.
+const forkFormat = 6
+
+// dropSuperseded removes the replicas that a fork has given up from the state of a node that has not noticed yet.
+func (s *state) dropSuperseded(l placement.Layout) {
+	for _, shard := range l.Shards {
+		if s.Shards[shard.Name].Fork < shard.Fork {
+			delete(s.Replicas, shard.Name)
+		}
+	}
+}
+
+// RecoverShard returns when a shard whose majority is gone for good has a leader again, with the log of the node at an address; "" means the most complete one.
+// It says what was done or, in a dry run, would be.
+func (o Operator) RecoverShard(ctx context.Context, from string, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, request{Op: opRecoverShard, Shard: o.Shard, Node: from, DryRun: dryRun})
+}
+
+func (n *Node) recoverShard(ctx context.Context, r request) (string, error) {
+	l := n.opts.Layout()
+	i := slices.Index(l.Names(), r.Shard)
+	switch {
+	case r.Shard == n.control.name:
+		return "", fmt.Errorf("%s has a leader, so it needs no recovery. Without one, stop all nodes and run `metaq cluster recover DIR`", r.Shard)
+	case i < 0:
+		return "", fmt.Errorf("there is no shard %s: name one of %s", r.Shard, strings.Join(l.Grow(n.control.name, 1).Names(), ", "))
+	}
+	found := n.surveyMembers(ctx, n.state())
+	status := n.shardStatus(r.Shard, n.newest(&l.Shards[i], found), found)
+	switch {
+	case status.Leader != "" && r.Again:
+		return fmt.Sprintf("%s is led by %s", r.Shard, status.Leader), nil
+	case status.Leader != "":
+		return "", fmt.Errorf("%s is led by %s, so it needs no recovery: see `metaq cluster status`", r.Shard, status.Leader)
+	case n.electionObstacle(viewOf(found), &l.Shards[i]) == "":
+		return "", fmt.Errorf("enough replicas of %s run to elect a leader, so it needs no recovery: see `metaq cluster status` for broken links and full disks", r.Shard)
+	}
+	source, err := chooseSource(r, found)
+	if err != nil {
+		return "", err
+	}
+	next := n.fork(l, i, source, found)
+	statement := describeFork(&next.Shards[i], status, found)
+	if r.DryRun {
+		return outcome(statement, "%s would be recovered", r.Shard), n.CheckFormat(forkFormat)
+	}
+	if err := n.saveFork(ctx, l, next); err != nil {
+		return "", err
+	}
+	for pause(ctx, retryPause) {
+		v := n.view.Load()
+		if id, _ := v.leader(r.Shard); id != 0 && v.peers[id].replica(r.Shard).Leading {
+			return outcome(statement, "%s is recovered", r.Shard), nil
+		}
+	}
+	return "", fmt.Errorf("the recovery of %s has begun, but it has no leader yet: see `metaq cluster status`", r.Shard)
+}
+
+// viewOf is the view of a node that hears all that have answered.
+func viewOf(found map[uint64]sighting) *view {
+	v := &view{peers: map[uint64]peer{}}
+	for id, s := range found {
+		if s.err == nil {
+			v.peers[id] = peer{state: &s.state}
+		}
+	}
+	return v
+}
+
+// chooseSource is the node that the request names, or else the one with the most complete log; 0 if no replica is open.
+func chooseSource(r request, found map[uint64]sighting) (source uint64, err error) {
+	var best replicaState
+	for id, s := range found {
+		replica := s.replica(r.Shard)
+		if s.err != nil || len(replica.Voters) == 0 || r.Node != "" && r.Node != s.address {
+			continue
+		}
+		if source == 0 || cmp.Or(cmp.Compare(replica.LastTerm, best.LastTerm), cmp.Compare(replica.LogEnd, best.LogEnd), cmp.Compare(source, id)) > 0 {
+			source, best = id, replica
+		}
+	}
+	if source == 0 && r.Node != "" {
+		return 0, fmt.Errorf("%s has no open replica of %s: name a node that `metaq cluster status` shows with one", r.Node, r.Shard)
+	}
+	return source, nil
+}
+
+// fork is the layout in which a shard goes on from a source, or begins empty without one. Nodes that are up take the places of those that are down.
+func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]sighting) placement.Layout {
+	next := l.Clone()
+	s := &next.Shards[i]
+	rank := func(address string) int {
+		id := n.voterAt(address)
+		switch seen, member := found[id]; {
+		case id == source:
+			return 0
+		case !member || seen.err != nil:
+			return 3
+		case slices.Contains(s.Nodes, address):
+			return 1
+		}
+		return 2
+	}
+	nodes := n.hosts(l)
+	slices.SortStableFunc(nodes, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
+	if len(nodes) > 0 {
+		s.Preferred, s.Nodes = nodes[0], slices.Sorted(slices.Values(nodes[:min(len(nodes), placement.Replicas)]))
+	}
+	if n.foundShard(s); source != 0 {
+		s.Founders = []uint64{source}
+	}
+	s.Fork, s.Source = s.Epoch, source
+	return next
+}
+
+// describeFork says what a fork keeps, and what may be missing.
+func describeFork(s *placement.Shard, before ShardStatus, found map[uint64]sighting) []string {
+	lines := []string{"no node that runs has an open replica, so it begins empty: ALL its messages are missing"}
+	if source := found[s.Source]; s.Source != 0 {
+		r := source.replica(s.Name)
+		lines = []string{fmt.Sprintf("it goes on with the log of %s, which ends at position %d in term %d: whatever was acknowledged after that is missing",
+			source.address, r.LogEnd, r.LastTerm)}
+	}
+	for _, node := range before.Nodes {
+		if !node.Up {
+			lines = append(lines, fmt.Sprintf("the disk of %s may have more: %s", node.Address, node.Problem))
+		}
+	}
+	return append(lines,
+		"consumers may get messages again, new messages take the offsets of missing ones, and sends that were never acknowledged may appear",
+		fmt.Sprintf("it is kept on %s; other replicas are set aside in the folder %s+abandoned-%d of their nodes", strings.Join(s.Nodes, ", "), s.Name, s.Fork))
+}
+
+func (n *Node) saveFork(ctx context.Context, old, next placement.Layout) error {
+	if err := n.Require(forkFormat); err != nil {
+		return err
+	}
+	return n.replaceLayout(ctx, old, next)
+}
+
+// neverCommitted says that a shard waits for the vote of a founder that is no member any more, and that the others, a majority, have empty logs.
+// Founders wait for all votes if an older release has started them, or after a power cut.
+func (n *Node) neverCommitted(v *view, s *placement.Shard) bool {
+	members, empty, gone := n.control.state().members(), 0, 0
+	for _, id := range s.Founders {
+		p, up := v.peers[id]
+		switch {
+		case !slices.Contains(members, id):
+			gone++
+		case up && p.replica(s.Name).InDoubt && p.replica(s.Name).LogEnd == 0 && p.replica(s.Name).Leader == 0:
+			empty++
+		default:
+			return false
+		}
+	}
+	return gone > 0 && empty > gone
+}
+
+// refound begins the shards anew that have never committed and never will. suspects has the time from which each has looked so.
+func (n *Node) refound(ctx context.Context, l placement.Layout, v *view, suspects map[string]time.Time) error {
+	for i := 1; i < len(l.Shards); i++ {
+		name := l.Shards[i].Name
+		switch id, _ := v.namedLeader(name); {
+		case id != 0 || !n.neverCommitted(v, &l.Shards[i]):
+			delete(suspects, name)
+		case suspects[name].IsZero():
+			suspects[name] = time.Now()
+		case time.Since(suspects[name]) > 2*forgetTime: // every state in the view is newer than the founder's last vote
+			delete(suspects, name)
+			return n.saveFork(ctx, l, n.fork(l, i, 0, n.surveyMembers(ctx, n.state())))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package cluster
+
+import (
+	"maps"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// hearing is node id of three, with a replica of broker-b that node 2 leads.
+func hearing(id uint64, hears ...uint64) peer {
+	r := replicaState{Term: 1, Leader: 2, Leading: id == 2, Voters: []uint64{1, 2, 3}}
+	return peer{ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}), state: &state{
+		Record:       Record{Self: Member{ID: id}, Shards: map[string]Holding{"broker-b": {Port: 11011, Held: true, Epoch: 1}}},
+		replicaState: r, Replicas: map[string]replicaState{"broker-b": r}, Hears: hears,
+	}}
+}
+
+func TestALeadLeavesABrokenLink(t *testing.T) {
+	for name, c := range map[string]struct {
+		peers map[uint64]peer
+		to    uint64
+	}{
+		"all links work":     {map[uint64]peer{1: hearing(1, 1, 2, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 0},
+		"a node is down":     {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 2, 3)}, 0},
+		"broken both ways":   {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
+		"leader is unheard":  {map[uint64]peer{1: hearing(1, 1, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
+		"an older candidate": {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3)}, 0},
+	} {
+		v := &view{peers: c.peers}
+		require.Equal(t, c.to, v.betterConnected("broker-b", c.peers[2].replica("broker-b")), name)
+		require.Equal(t, c.to != 0, v.worseConnected(2, 3), name)
+	}
+}
+
+func TestRoutesNameALeaderThatOnlyAnotherNodeHears(t *testing.T) {
+	third := &view{peers: map[uint64]peer{1: hearing(1, 1, 3), 2: hearing(2, 2, 3), 3: hearing(3, 1, 2, 3)}}
+	third.peers[3].Leaders = third.relayedLeaders(third.peers[3].Shards)
+	first := &view{peers: maps.Clone(third.peers)}
+	delete(first.peers, 2)
+	require.Equal(t, Endpoint{Holding{Port: 11011}, netip.MustParseAddr("10.0.0.2")}, first.endpoint("broker-b"))
+}
+
+func TestABrokenLinkLeavesNoFailureToSpare(t *testing.T) {
+	found := map[uint64]sighting{1: {state: *hearing(1, 1, 3).state}, 2: {state: *hearing(2, 1, 2, 3).state}, 3: {state: *hearing(3, 1, 2, 3).state}}
+	nodes := []NodeStatus{
+		{Member: Member{ID: 1, Address: "a"}, Role: roleFollower, Up: true}, {Member: Member{ID: 2, Address: "b"}, Role: roleLeader, Up: true},
+		{Member: Member{ID: 3, Address: "c"}, Role: roleFollower, Up: true},
+	}
+	markBrokenLinks(nodes, found)
+	spare, _ := tolerance(nodes)
+	require.Zero(t, spare)
+	require.Contains(t, nodes[0].Problem, "its link to b is broken")
+}
+
+func TestOnlyAShardWithoutAMajorityCannotElect(t *testing.T) {
+	shard, n := &placement.Shard{Name: "broker-b", Founders: []uint64{1, 2, 3}, Epoch: 1}, new(Node)
+	inDoubt := func(id uint64) peer {
+		p := hearing(id)
+		p.Replicas["broker-b"] = replicaState{InDoubt: true, Voters: shard.Founders}
+		return p
+	}
+	failed := hearing(2)
+	failed.Failed = map[string]string{"broker-b": "damaged"}
+	for name, c := range map[string]struct {
+		peers map[uint64]peer
+		can   bool
+	}{
+		"two run":      {map[uint64]peer{1: hearing(1), 2: hearing(2)}, true},
+		"one failed":   {map[uint64]peer{1: hearing(1), 2: failed}, false},
+		"one in doubt": {map[uint64]peer{1: hearing(1), 2: inDoubt(2)}, false},
+		"all in doubt": {map[uint64]peer{1: inDoubt(1), 2: inDoubt(2), 3: inDoubt(3)}, true},
+	} {
+		require.Equal(t, c.can, n.electionObstacle(&view{peers: c.peers}, shard) == "", name)
+	}
+}

@@ -1,0 +1,176 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
+)
+
+// Only a leader knows whether a follower is in sync, so a node is ready by the word of the leaders. That word holds for forgetTime, which outlasts an election.
+
+// leadTime is how long a node that is otherwise ready at its start waits for shards without a leader, and for the leads to be in place.
+const leadTime = 5 * time.Second
+
+// verdict is the last word of a leader that this node's replica is in sync.
+type verdict struct {
+	term uint64
+	at   time.Time
+}
+
+// noteVerdicts takes what a node says of this one in the shards that it leads. before is its last state, or nil. REQUIRES: mu held.
+func (n *Node) noteVerdicts(before, s *state) {
+	self, now := n.Self().ID, time.Now()
+	for _, r := range n.attached() {
+		leader := s.replica(r.name)
+		if !leader.Leading {
+			continue
+		}
+		inSync := leader.has(self) && !slices.Contains(leader.Trailing, self)
+		if !s.tellsLinks() { // an older release names no followers that trail
+			inSync = inSync && before != nil && int64(r.shard.Load().Applied()) >= before.replica(r.name).Applied
+		}
+		if inSync {
+			r.verdict = verdict{leader.Term, now}
+		} else if r.verdict.term == leader.Term && s.tellsLinks() {
+			r.verdict = verdict{}
+		}
+	}
+}
+
+// inSync says that this node has a replica of a shard, and that a leader has lately found it in sync.
+func (n *Node) inSync(shard string) bool {
+	r := n.attachedReplica(shard)
+	if r == nil {
+		return false
+	}
+	if n.leaderIsSilent(r) {
+		return !r.state().InDoubt
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Since(r.verdict.at) <= forgetTime
+}
+
+// leaderIsSilent says that a shard is led by the first release with clusters, which streams no state.
+func (n *Node) leaderIsSilent(r *Replica) bool {
+	m, known := n.Member(r.shard.Load().Status().Leader)
+	return known && m.Format == 0 && m.ID != n.Self().ID
+}
+
+// kept names the shards of which this node should have a replica.
+func (n *Node) kept(l placement.Layout) []string {
+	names := []string{n.control.name}
+	for i := 1; i < len(l.Shards); i++ {
+		if n.wants(&l.Shards[i]) {
+			names = append(names, l.Shards[i].Name)
+		}
+	}
+	return names
+}
+
+// CaughtUp says in which shard this node trails a live leader, or nil. A shard without a leader is no reason: it would take all nodes out of a load balancer.
+func (n *Node) CaughtUp() error {
+	v, own := n.view.Load(), n.state()
+	for _, name := range n.kept(n.opts.Layout()) {
+		id, _ := v.namedLeader(name)
+		if id == 0 && own.replica(name).Leader == 0 || n.inSync(name) {
+			continue
+		}
+		leader, heard := v.peers[id]
+		switch {
+		case own.Failed[name] != "":
+			return fmt.Errorf("its replica of shard %s has failed: %s", name, own.Failed[name])
+		case !heard:
+			return fmt.Errorf("it does not reach the leader of shard %s", name)
+		default:
+			return fmt.Errorf("it trails the leader of shard %s, and has %d %% of its log", name, own.percentOf(name, leader.replica(name)))
+		}
+	}
+	return nil
+}
+
+// NoteFailure tells operators and other nodes why this node's replica of a shard is closed. nil takes that back.
+func (n *Node) NoteFailure(shard string, err error) {
+	defer n.Refresh()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if err == nil {
+		delete(n.failed, shard)
+	} else {
+		n.failed[shard] = err.Error()
+	}
+}
+
+// Failures are those that were noted, by shard.
+func (n *Node) Failures() map[string]string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return maps.Clone(n.failed)
+}
+
+// inPlace says whether the replicas that this node should have serve; and whether all shards have leaders, this node where it is preferred.
+func (n *Node) inPlace() (replicas, leads bool) {
+	l, v, own := n.opts.Layout(), n.view.Load(), n.state()
+	replicas = own.serves() && own.Admitted && n.inSync(n.control.name) &&
+		(len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || len(own.Shards) == len(l.Shards)-1 && n.fits(l))
+	leads = v.heardByAll(own.Self.ID)
+	for i := range l.Shards {
+		s := &l.Shards[i]
+		id, _ := v.namedLeader(s.Name)
+		if r := own.of(s.Name); i > 0 && n.wants(s) && (id != 0 || r.Leader != 0 || r.LogEnd == 0 && n.electionObstacle(v, s) == "") {
+			replicas = replicas && r.serves() && n.inSync(s.Name)
+		}
+		leads = leads && id != 0 && (s.Preferred != own.Self.Address || id == own.Self.ID)
+	}
+	return replicas, leads
+}
+
+// watchReadiness closes ready when the node does its part, unless ctx ends first.
+func (n *Node) watchReadiness(ctx context.Context) {
+	for since := time.Now(); pause(ctx, retryPause); {
+		if replicas, leads := n.inPlace(); !replicas {
+			since = time.Now()
+		} else if leads || time.Since(since) > leadTime {
+			close(n.ready)
+			return
+		}
+	}
+}
+
+// AwaitReady returns when [Node.Ready] is closed or ctx ends. It gives up if a node of Options.Join does not run: who waits may be about to start that.
+func (n *Node) AwaitReady(ctx context.Context) {
+	down := func(s sighting) bool { return errors.Is(s.err, syscall.ECONNREFUSED) }
+	for !slices.ContainsFunc(n.survey(ctx, n.named()...), down) {
+		select {
+		case <-n.ready:
+			return
+		case <-ctx.Done():
+			return
+		case <-time.After(urgentSurvey):
+		}
+	}
+}
+
+// Awaits says what keeps a node in Form or Copy; "" if nothing does.
+func (n *Node) Awaits() string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if bytes := n.copied[n.control.name]; bytes > 0 {
+		return fmt.Sprintf("it copies shard %s, and has %.1f MiB of it", n.control.name, float64(bytes)/(1<<20))
+	}
+	var problems []string
+	for _, address := range slices.Sorted(maps.Keys(n.problems)) {
+		problems = append(problems, address+": "+n.problems[address])
+	}
+	if len(problems) == 0 && n.record.Load().Cluster != "" {
+		return ""
+	}
+	return strings.Join(append([]string{"it waits for its cluster"}, problems...), "; ")
+}

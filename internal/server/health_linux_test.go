@@ -1,0 +1,227 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/server/shards"
+)
+
+// says waits until a page has a text.
+func (m *member) says(t *testing.T, path, text string) {
+	t.Helper()
+	until(t, func() error {
+		page := m.page(t, path)
+		return unless(strings.Contains(page, text), m.addr, page)
+	})
+}
+
+// awaitStatus waits until something is true of the status that a node tells.
+func (m *member) awaitStatus(t *testing.T, holds func(cluster.Status) bool) {
+	t.Helper()
+	until(t, func() error {
+		s := m.cluster.Status(t.Context())
+		return unless(holds(s), s)
+	})
+}
+
+func TestProbesAreAnsweredWhileANodeWaitsForItsCluster(t *testing.T) {
+	t.Parallel()
+	m, missing := newMember(t), newMember(t)
+	require.NoError(t, missing.port.Close())
+	s, err := Settings(map[string]string{"data": m.data, "join": m.addr + "," + missing.addr})
+	require.NoError(t, err)
+	o := Options{Settings: s}
+	o.Listener, err = net.FileListener(m.port)
+	require.NoError(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- Run(ctx, o) }()
+	defer func() { cancel(); require.NoError(t, <-ended) }()
+
+	require.JSONEq(t, `{"status":"ok"}`, m.page(t, "/healthz"))
+	m.says(t, "/readyz", `"unavailable","reason":"the node is starting: it waits for its cluster; `+missing.addr)
+	require.Contains(t, m.page(t, "/metrics"), "\nmetaq_ready 0\n")
+	require.Contains(t, m.page(t, "/api/v1/topics"), "the node is starting")
+}
+
+func TestAFailedReplicaIsReportedAndOpenedAgain(t *testing.T) {
+	t.Parallel()
+	all := []*member{newMember(t), newMember(t), newMember(t)}
+	sick := all[2]
+	var failing atomic.Bool
+	sick.change = func(o *Options) {
+		o.Disk = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if failing.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && strings.Contains(op.Path, "broker-c/log") {
+				return syscall.EIO
+			}
+			return nil
+		}))
+	}
+	startMembers(t, all...)
+	defer stopAll(all)
+	awaitPlaces(t, all)
+	all[0].at("broker-c").sends(t, "T")
+
+	failing.Store(true)
+	all[0].at("broker-c").sends(t, "T")
+	sick.says(t, "/readyz", "its replica of shard broker-c has failed")
+	sick.says(t, "/metrics", "\nmetaq_failed_replicas 1\n")
+	require.JSONEq(t, `{"status":"ok"}`, sick.page(t, "/healthz"))
+	all[0].awaitStatus(t, func(s cluster.Status) bool {
+		return s.Survives == 0 && slices.ContainsFunc(s.Shards[2].Nodes, func(n cluster.NodeStatus) bool { return n.Failed && n.Address == sick.addr })
+	})
+	for _, shard := range threeShards {
+		sick.at(shard).sends(t, "T")
+	}
+
+	failing.Store(false)
+	awaitPlaces(t, all)
+	sick.says(t, "/metrics", "\nmetaq_failed_replicas 0\n")
+}
+
+func TestOneShardIsRecoveredWhileTheOthersServe(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	survivor := all[0]
+	survivor.at("broker-c").sends(t, "T")
+	stored := survivor.at("broker-c").stored(t, "T")
+	o := survivor.cluster.Operator()
+	o.Shard = "broker-c"
+	until(t, func() error {
+		_, err := o.RecoverShard(t.Context(), "", true)
+		return unless(err != nil && strings.Contains(err.Error(), "needs no recovery"), err)
+	})
+	survivor.awaitStatus(t, func(s cluster.Status) bool {
+		return !slices.ContainsFunc(s.Shards[2].Nodes, func(n cluster.NodeStatus) bool { return !n.Up || n.BehindBytes > 0 })
+	})
+	for _, m := range all[1:] {
+		m.stop()
+		require.NoError(t, os.WriteFile(filepath.Join(m.data, "broker-c", "raft.members"), []byte("damaged"), 0o600))
+		m.join = all
+		startMembers(t, m)
+	}
+	survivor.awaitStatus(t, func(s cluster.Status) bool {
+		return s.Survives < 0 && strings.Contains(s.Shards[2].Waiting, "metaq cluster recover --shard broker-c")
+	})
+	for _, m := range all {
+		m.says(t, "/readyz", `"ok"`) // no load balancer is left without nodes
+		m.at("broker-b").sends(t, "T")
+	}
+
+	statement := operate(t, func(ctx context.Context) (string, error) { return o.RecoverShard(ctx, "", true) })
+	require.Contains(t, statement, "goes on with the log of "+survivor.addr)
+	require.Zero(t, shards.Layout(survivor.broker).Shards[2].Fork, "a dry run")
+	until(t, func() error {
+		_, err := o.RecoverShard(t.Context(), "", false)
+		return unless(err == nil || strings.Contains(err.Error(), "is led by"), err)
+	})
+	awaitPlaces(t, all)
+	for _, m := range all[1:] {
+		require.FileExists(t, filepath.Join(m.data, "broker-c+abandoned-2", "raft.members"))
+	}
+	survivor.stop()
+	require.Equal(t, stored, all[1].at("broker-c").stored(t, "T"))
+	all[2].at("broker-c").sends(t, "T")
+}
+
+func TestANewShardElectsWithoutOneOfItsFounders(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	var founders []uint64
+	for _, m := range all {
+		founders = append(founders, m.cluster.Self().ID)
+	}
+	all[2].stop()
+	until(t, func() error {
+		leader := slices.IndexFunc(all[:2], func(m *member) bool { return m.broker.Leader().Here })
+		if leader < 0 {
+			return errors.New("there is no leader")
+		}
+		l := shards.Layout(all[leader].broker)
+		l.Shards = append(l.Shards[:3], placement.Shard{Name: "broker-d", Nodes: l.Shards[0].Nodes, Preferred: all[2].addr, Founders: founders, Epoch: 1})
+		return shards.SaveLayout(t.Context(), all[leader].broker, l)
+	})
+	until(t, func() error { return unless(len(all[0].Shards()) == 4) })
+	all[0].at("broker-d").sends(t, "T")
+
+	all[2].data, all[2].join = t.TempDir(), all
+	startMembers(t, all[2])
+	require.Equal(t, all[2].addr, awaitPlaces(t, all).Shards[3].Leader)
+	require.NotEqual(t, "0", all[2].at("broker-d").stored(t, "T"))
+}
+
+// link is the connections between two nodes, which can be cut.
+type link struct {
+	mu    sync.Mutex
+	cut   bool
+	conns []net.Conn
+}
+
+func (l *link) dialer(to string) cluster.DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		c, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err != nil || address != to {
+			return c, err
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.cut {
+			return nil, errors.Join(syscall.EHOSTUNREACH, c.Close())
+		}
+		l.conns = append(l.conns, c)
+		return c, nil
+	}
+}
+
+func (l *link) set(cut bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, c := range l.conns {
+		c.Close()
+	}
+	l.cut, l.conns = cut, nil
+}
+
+func TestOneBrokenLinkStopsNoShard(t *testing.T) {
+	t.Parallel()
+	all := []*member{newMember(t), newMember(t), newMember(t)}
+	var between link
+	all[0].change = func(o *Options) { o.Dial = between.dialer(all[1].addr) }
+	all[1].change = func(o *Options) { o.Dial = between.dialer(all[0].addr) }
+	startMembers(t, all...)
+	defer stopAll(all)
+	awaitPlaces(t, all)
+
+	between.set(true)
+	third := all[2]
+	third.awaitStatus(t, func(s cluster.Status) bool {
+		return s.Survives == 0 && !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader != third.addr })
+	})
+	for _, m := range all {
+		for _, shard := range threeShards {
+			m.at(shard).sends(t, "New")
+			until(t, func() error { return unless(m.route(t, "New")[shard] == third.at(shard).addr, shard) })
+		}
+		m.says(t, "/readyz", `"ok"`)
+	}
+	between.set(false)
+	awaitPlaces(t, all)
+}

@@ -1,0 +1,33 @@
+package shards
+
+import (
+	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/shard"
+)
+
+// enterFork brings the shard's folder into a recovery that the layout has and this node has not followed yet. The source becomes the only voter; any
+// other replica is set aside. It can be repeated after a crash. REQUIRES: the replica is closed.
+func (u *unit) enterFork(place *placement.Shard) error {
+	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
+	held := node.Holding(u.name)
+	if held.Fork >= place.Fork {
+		return nil
+	}
+	if held.Fork = place.Fork; place.Source == node.Self().ID {
+		if err := shard.Secede(o); err != nil {
+			return err
+		}
+		held.Epoch = place.Fork
+		u.log.Warn("the shard is recovered from this replica")
+		return node.Hold(u.name, held)
+	}
+	folder, err := shard.Abandon(o, place.Fork)
+	if err != nil {
+		return err
+	}
+	if folder != "" {
+		u.log.Warn("the shard was recovered without this replica, which is set aside: delete the folder when its messages are not needed", "folder", folder)
+	}
+	held.Held = false
+	return node.Hold(u.name, held)
+}
