@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -51,21 +52,11 @@ func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 
 // requireRecords looks at the further shards, and signs in to see the records.
 func (n *node) requireRecords(format int) {
-	t, spread := n.t, map[place]string{}
-	for _, shard := range []string{"broker-a", "broker-b", "broker-c"} {
-		for offset := range int64(2) {
-			spread[place{queue{shard, 0}, offset}] = "spread"
-		}
-	}
-	require.Equal(t, spread, n.read("spread"))
+	t := n.t
+	require.Equal(t, onEachShard("spread", "spread"), n.read("spread"))
 	password, err := os.ReadFile(fmt.Sprintf("testdata/format%d.password", format))
 	require.NoError(t, err)
-	eventually(t, func() error {
-		login := command(t.Context(), binary, "access", "login", "admin", "--server", n.address, "--timeout=1m")
-		login.Stdin, login.Stderr = bytes.NewReader(password), t.Output()
-		session, err := login.Output()
-		return errors.Join(err, os.WriteFile(n.path("session"), session, 0o600))
-	})
+	n.login(string(password))
 	for line, text := range map[string]string{
 		"access user list":                "ada@example.com",
 		"access token list":               "deploy",
@@ -104,21 +95,26 @@ func (n *node) awaitLock(holder, other string) {
 }
 
 // call repeats a request until it succeeds.
-func (n *node) call(code int32, body []byte, fields ...string) (a *protocol.Command) {
-	eventually(n.t, func() error {
-		c, err := remoting.Dial(n.t.Context(), n.address, remoting.ClientOptions{})
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: body}
-		for field := range slices.Chunk(fields, 2) {
-			request.Ext.Set(field[0], field[1])
-		}
-		if a, err = c.Call(n.t.Context(), request); err == nil && a.Code != protocol.RespSuccess {
+func (n *node) call(code int32, body []byte, fields ...any) (a *protocol.Command) {
+	eventually(n.t, func() (err error) {
+		if a, err = callOnce(n.t.Context(), n.address, code, body, fields...); err == nil && a.Code != protocol.RespSuccess {
 			return errors.New(a.Remark)
 		}
 		return err
 	})
 	return a
+}
+
+// callOnce sends a request with these names and values in its header, over a connection of its own.
+func callOnce(ctx context.Context, address string, code int32, body []byte, fields ...any) (*protocol.Command, error) {
+	c, err := remoting.Dial(ctx, address, remoting.ClientOptions{Timeout: limit / 4})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: body}
+	for field := range slices.Chunk(fields, 2) {
+		request.Ext.Set(field[0].(string), fmt.Sprint(field[1]))
+	}
+	return c.Call(ctx, request)
 }
