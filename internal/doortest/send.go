@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
 )
 
 // What the broker keeps and adds.
