@@ -31,6 +31,8 @@ type Options struct {
 	// Namespace, when set, is put before the names of topics and groups, and taken off those in results. Lists leave out what is not in it,
 	// except for the servers' own topics and groups. Totals are of all namespaces.
 	Namespace string
+	// Note, when set, gets what a MetaQ cluster says of a change that was asked of one shard and concerns others.
+	Note func(text string)
 }
 
 // Client administrates the brokers that a server knows.

@@ -28,13 +28,29 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 
 // SetConfig changes settings of a broker, also beyond its next start. With servers of ours, the value "unset" takes such a change back.
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
+	answer, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
+	if err == nil {
+		c.note(answer)
+	}
+	return err
+}
+
+// SetConfigOfAll is SetConfig for all brokers.
+func (c *Client) SetConfigOfAll(ctx context.Context, settings map[string]string) error {
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return err
+	}
+	return c.change(ctx, "change settings", brokers, true, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
+}
+
+func formatProperties(settings map[string]string) []byte {
 	var lines []string
 	for k, v := range settings {
 		lines = append(lines, escapeProperty(k)+"="+escapeProperty(v)+"\n")
 	}
 	slices.Sort(lines)
-	_, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, []byte(strings.Join(lines, "")))
-	return err
+	return []byte(strings.Join(lines, ""))
 }
 
 // parseProperties reads what brokers write: one key=value a line, with the backslashes of Java's properties.

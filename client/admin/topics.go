@@ -119,7 +119,8 @@ func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol
 }
 
 // PutTopic creates a topic or changes its configuration, on the broker that config names, or on all if it names none. Of the attributes
-// only those are sent that config has; one with an empty value is removed.
+// only those are sent that config has; one with an empty value is removed. A MetaQ cluster keeps a new ordered topic with one queue on a single
+// shard.
 func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) error {
 	brokers, err := c.brokersNamed(ctx, config.Broker)
 	if err != nil {
@@ -134,12 +135,7 @@ func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) 
 		Perm: config.Perm, TopicFilterType: filter, TopicSysFlag: config.sysFlag, Order: config.Order,
 		Attributes: attributeChanges(config.Attributes), Lo: true,
 	}
-	for _, b := range brokers {
-		if _, err := c.call(ctx, b.Addr, protocol.ReqUpdateAndCreateTopic, h, nil); err != nil {
-			return fmt.Errorf("put topic %s on %s: %w", name, b.Name, err)
-		}
-	}
-	return nil
+	return c.change(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
 }
 
 // attributeChanges writes +key=value for each attribute that is set and -key for each that is removed.
@@ -171,6 +167,12 @@ func (c *Client) brokersNamed(ctx context.Context, name string) ([]Broker, error
 
 // DeleteTopic deletes a topic with its messages and offsets from all brokers, and from the name server. Errors: ErrNotThere.
 func (c *Client) DeleteTopic(ctx context.Context, name string) error {
+	return c.DeleteTopicOn(ctx, name, "")
+}
+
+// DeleteTopicOn deletes a topic with its messages and offsets from the broker of a name, or from all if that is empty. The others keep theirs.
+// Errors: ErrNotThere.
+func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 	if message.IsRetryTopic(name) { // it has a route before it exists
 		if _, err := c.Topic(ctx, name); err != nil {
 			return err
@@ -180,11 +182,18 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	var brokers []Broker
 	for _, b := range r.Brokers {
-		_, err := c.call(ctx, b.Addr, protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
-		if err != nil {
-			return fmt.Errorf("delete topic %s on %s: %w", name, b.Name, err)
+		if broker == "" || b.Name == broker {
+			brokers = append(brokers, b.Broker)
 		}
+	}
+	if len(brokers) == 0 && broker != "" {
+		return fmt.Errorf("topic %s on broker %s %w", name, broker, ErrNotThere)
+	}
+	err = c.change(ctx, "delete topic "+name, brokers, broker == "", protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
+	if err != nil || len(brokers) < len(r.Brokers) {
+		return err
 	}
 	_, err = c.call(ctx, anyServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
 	if answered(err, protocol.RespRequestCodeNotSupported) {

@@ -31,6 +31,14 @@ func newGroupUpdate() *cobra.Command {
 			if len(configs) == 0 {
 				return fmt.Errorf("group %s on broker %s %w", g.Name, flags.broker, admin.ErrNotThere)
 			}
+			shards, err := c.Shards(ctx)
+			if err != nil {
+				return err
+			}
+			if flags.broker == "" && len(shards) == len(configs) { // the shards of a cluster share one configuration
+				configs = configs[:1]
+				configs[0].Broker = ""
+			}
 			for _, config := range configs {
 				if err := flags.apply(&config); err != nil {
 					return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ func addTopicFlags(cmd *cobra.Command) *topicFlags {
 	flags.Int32Var(&f.read, "read-queues", 0, "queues that are read, when they are not --queues")
 	flags.Int32Var(&f.write, "write-queues", 0, "queues that are written, when they are not --queues")
 	flags.StringVar(&f.perm, "perm", "rw", "what clients may do: rw, r, w or -")
-	flags.BoolVar(&f.order, "order", false, "for ordered messages: a broker that goes away does not move them to other queues")
+	flags.BoolVar(&f.order, "order", false, "for ordered messages: a broker that goes away does not move them to other queues; with one queue, a cluster keeps the topic on one shard")
 	flags.BoolVar(&f.multiTag, "multi-tag", false, "messages have several tags")
 	flags.BoolVar(&f.force, "force", false, "also when more queues are written than read: what is in the others is not consumed")
 	flags.StringArrayVar(&f.attributes, "attribute", nil, "`NAME=VALUE`, for example message.type=FIFO or retention.time=24h; an empty value removes it; may be given more than once")
@@ -129,11 +130,36 @@ func newTopicCreate() *cobra.Command {
 			if err := c.PutTopic(ctx, name, config); err != nil {
 				return err
 			}
-			cli.Done(cmd, "topic %s created", name)
-			return nil
+			return reportTopic(ctx, cmd, c, name, flags.broker, "created")
 		})
 	}
 	return cmd
+}
+
+// reportTopic says what was done to a topic on a broker, or on all if that is empty, and on how many shards of a cluster the topic lies now.
+func reportTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, name, broker, done string) error {
+	shards, err := c.Shards(ctx)
+	var route admin.Route
+	if err == nil && len(shards) > 1 {
+		route, err = c.Route(ctx, name)
+	}
+	var on []string
+	for _, b := range route.Brokers {
+		if slices.ContainsFunc(shards, func(shard admin.Broker) bool { return shard.Name == b.Name }) {
+			on = append(on, b.Name)
+		}
+	}
+	if broker != "" {
+		if done != "deleted" && len(on) > 0 && !slices.ContainsFunc(route.Brokers, func(b admin.RouteBroker) bool { return b.Name == broker }) {
+			return fmt.Errorf("topic %s is on %s, not on %s: see its attributes with `metaq topic show %[1]s`", name, strings.Join(on, ", "), broker)
+		}
+		done += " on " + broker
+	}
+	if err == nil && len(on) > 0 { // the change is made, even if the route is not answered
+		done += fmt.Sprintf("; it lies on %d of %d shards: %s", len(on), len(shards), strings.Join(on, ", "))
+	}
+	cli.Done(cmd, "topic %s %s", name, done)
+	return nil
 }
 
 func hasBroker(t admin.Topic, broker string) bool {

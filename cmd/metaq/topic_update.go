@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"reflect"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -27,7 +29,7 @@ func newTopicUpdate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			changed := 0
+			var configs []admin.TopicConfig
 			for _, config := range t.Brokers {
 				if flags.broker != "" && flags.broker != config.Broker {
 					continue
@@ -39,19 +41,38 @@ func newTopicUpdate() *cobra.Command {
 				if err := warnUnread(ctx, cmd, c, t.Name, config, read); err != nil {
 					return err
 				}
-				if err := c.PutTopic(ctx, t.Name, config); err != nil {
-					return err
-				}
-				changed++
+				configs = append(configs, config)
 			}
-			if changed == 0 {
+			if len(configs) == 0 {
 				return fmt.Errorf("topic %s on broker %s %w", t.Name, flags.broker, admin.ErrNotThere)
 			}
-			cli.Done(cmd, "topic %s updated", t.Name)
-			return nil
+			if err := putConfigs(ctx, c, t.Name, configs); err != nil {
+				return err
+			}
+			return reportTopic(ctx, cmd, c, t.Name, flags.broker, "updated")
 		})
 	}
 	return cmd
+}
+
+// putConfigs stores the configurations of a topic: as one change if they are the same for all brokers.
+func putConfigs(ctx context.Context, c *admin.Client, topic string, configs []admin.TopicConfig) error {
+	brokers, err := c.Brokers(ctx)
+	if err != nil {
+		return err
+	}
+	common := configs[0]
+	common.Broker = ""
+	differs := func(config admin.TopicConfig) bool { config.Broker = ""; return !reflect.DeepEqual(config, common) }
+	if len(configs) == len(brokers) && !slices.ContainsFunc(configs, differs) {
+		configs = []admin.TopicConfig{common}
+	}
+	for _, config := range configs {
+		if err := c.PutTopic(ctx, topic, config); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // warnUnread says how many messages lie in queues that are not going to be read any more.

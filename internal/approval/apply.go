@@ -178,7 +178,8 @@ func (s *Service) factsOf(c *broker.Caller, r Request) *facts {
 		return a.live() && a.Kind == r.Kind && a.Owner == r.Owner && a.Name != r.Name
 	})
 	if r.Kind == Topic {
-		t, _ := s.b.Topic(r.Name)
+		t, _ := s.b.CatalogTopic(r.Name)
+		t = t.Any()
 		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
 		f.Queues = cmp.Or(r.Queues, int64(t.WriteQueues), int64(s.b.Config().DefaultQueues))
 		f.RetentionHours = cmp.Or(r.RetentionHours, hours(cmp.Or(own, s.b.Config().RetentionTime)))

@@ -66,7 +66,7 @@ func (s *Service) reserved(kind Kind, name string) bool {
 func (s *Service) exists(kind Kind, name string) (ok bool) {
 	switch kind {
 	case Topic:
-		_, ok = s.b.Topic(name)
+		_, ok = s.b.CatalogTopic(name)
 	case Group:
 		_, ok = s.b.Group(name)
 	case Producer:
@@ -138,17 +138,9 @@ func (s *Service) provide(ctx context.Context, c *broker.Caller, r *Request) err
 	admin := s.b.Admin(onBehalfOf(c.User))
 	switch r.Kind {
 	case Topic:
-		t, ok := s.b.Topic(r.Name)
-		if !ok {
-			n := cmp.Or(int32(r.Queues), s.b.Config().DefaultQueues)
-			t = entry.Topic{Name: r.Name, ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite}
-		} else if n := int32(r.Queues); n > 0 {
-			t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), n // what is in the others stays readable
-		}
-		if t.Attributes = nil; r.RetentionHours > 0 {
-			t.Attributes = map[string]string{"+" + retentionAttribute: fmt.Sprintf("%dh", r.RetentionHours)}
-		}
-		return admin.PutTopic(ctx, t)
+		_, exists := s.b.CatalogTopic(r.Name)
+		_, err := admin.EditTopic(ctx, r.Name, "", func(old *entry.Topic) (*entry.Topic, error) { return s.provided(r, old, exists), nil })
+		return err
 	case Group:
 		g, ok := s.b.Group(r.Name)
 		if !ok {
@@ -160,11 +152,29 @@ func (s *Service) provide(ctx context.Context, c *broker.Caller, r *Request) err
 	return nil
 }
 
+// provided is the configuration that a request gives a topic on a shard. A topic that exists gets no further shards.
+func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Topic {
+	n := cmp.Or(int32(r.Queues), s.b.Config().DefaultQueues)
+	t := entry.Topic{ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite}
+	if old != nil {
+		if t = *old; r.Queues > 0 {
+			t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), n // what is in the others stays readable
+		}
+	} else if exists {
+		return nil
+	}
+	if t.Attributes = nil; r.RetentionHours > 0 {
+		t.Attributes = map[string]string{"+" + retentionAttribute: fmt.Sprintf("%dh", r.RetentionHours)}
+	}
+	return &t
+}
+
 // reconfigures says whether provide would change something that exists.
 func (s *Service) reconfigures(r *Request) bool {
 	switch r.Kind {
 	case Topic:
-		t, ok := s.b.Topic(r.Name)
+		t, ok := s.b.CatalogTopic(r.Name)
+		t = t.Any()
 		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
 		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
 		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own)

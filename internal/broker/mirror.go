@@ -2,32 +2,33 @@ package broker
 
 import (
 	"context"
-	"encoding/json"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/pop"
 	"github.com/metaqio/metaq/message"
 )
 
 // MirrorActor is how the log names who copies.
 const MirrorActor = "control shard"
 
-// A mirror looks for changes each mirrorPeriod, and compares everything each mirrorAudit.
-const mirrorPeriod, mirrorAudit = 100 * time.Millisecond, 5 * time.Second
+// After an error a mirror tries again after mirrorRetry. While it waits for a position, it looks at least each reachPeriod.
+const mirrorRetry, reachPeriod = 100 * time.Millisecond, 25 * time.Millisecond
 
 // Mirror has a shard's leader copy topics, groups, pop modes and [records.Shared] from the control shard's replica on the same node. It writes the
-// difference between the two, so whoever leads next completes what was begun. It deletes only what a tombstone names.
+// difference between the two, so whoever leads next completes what was begun. It deletes only what a tombstone names. It compares everything once
+// in a term and after a deletion, and otherwise only the rows that the control shard's journal lists.
 type Mirror struct {
 	control, b *Broker
 	fence      func(context.Context) (message.Position, error)
 
-	busy   chan struct{} // taken by who copies; guards fenced
-	fenced uint64        // the last term in which control was known to have all that earlier leaders may have copied
+	busy     chan struct{} // taken by who copies; guards the following
+	fenced   uint64        // the last term in which control was known to have all that earlier leaders may have copied
+	compared uint64        // the last term in which a copy succeeded
+	next     int64         // the first change in control's journal that this copy did not cover
 }
 
 // NewMirror makes the mirror of a broker. fence calls [Broker.Fence] of the control shard's leader.
@@ -53,7 +54,7 @@ func (m *Mirror) Sync(ctx context.Context, at message.Position) error {
 		return context.Cause(ctx)
 	}
 	term := m.b.Shard().LeadingTerm()
-	from, to := m.control.catalog(), m.b.catalog()
+	from, to := m.snapshots(term)
 	if m.fenced != term && from.differs(to) {
 		at, err := m.fence(ctx)
 		if err == nil {
@@ -62,14 +63,42 @@ func (m *Mirror) Sync(ctx context.Context, at message.Position) error {
 		if err != nil {
 			return err
 		}
-		m.fenced, from = term, m.control.catalog()
+		m.fenced = term
+		from, to = m.snapshots(term)
 	}
-	return m.copy(m.b.store.InTerm(ctx, term), from, to)
+	if err := m.copy(m.b.store.InTerm(ctx, term), from, to); err != nil {
+		m.compared = 0
+		return err
+	}
+	m.compared, m.next = term, from.journalEnd
+	return nil
+}
+
+// snapshots returns the rows that may differ, as the control shard and this shard have them.
+func (m *Mirror) snapshots(term uint64) (from, to *catalog) {
+	own, st := m.b.Config().Name, m.control.store
+	st.Shard.RLock()
+	changes, complete := st.Journal.Since(m.next)
+	whole := !complete || term == 0 || m.compared != term || slices.ContainsFunc(changes, func(c store.Change) bool {
+		return c.Kind == entry.KindPutRecord && c.Scope == registry.Tombstones && st.Records.Table(c.Scope).Get([]byte(c.Name)) != nil
+	})
+	if whole {
+		changes = m.control.allRows()
+	}
+	from = m.control.catalog(changes, own)
+	st.Shard.RUnlock()
+
+	m.b.store.Shard.RLock()
+	defer m.b.store.Shard.RUnlock()
+	if whole {
+		changes = m.b.allRows()
+	}
+	return from, m.b.catalog(changes, own)
 }
 
 // reach waits until this node has applied the control shard's log up to a position.
 func (m *Mirror) reach(ctx context.Context, at message.Position) error {
-	for wait := time.Millisecond; m.control.Shard().Applied() < at; wait = min(2*wait, watchPeriod) {
+	for wait := time.Millisecond; m.control.Shard().Applied() < at; wait = min(2*wait, reachPeriod) {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -80,128 +109,56 @@ func (m *Mirror) reach(ctx context.Context, at message.Position) error {
 }
 
 // copy deletes, notes that by taking over the tombstones, and only then creates: so nothing new is deleted when it is repeated.
-func (m *Mirror) copy(ctx context.Context, from, to *catalog) (err error) {
-	admin, deleted := m.b.Admin(&Caller{Protocol: MirrorActor}), false
+func (m *Mirror) copy(ctx context.Context, from, to *catalog) error {
+	own, deleted := m.b.Config().Name, false
 	for key := range from.tables[registry.Tombstones] {
-		switch kind, name := registry.ParseTombstone(key); {
-		case to.tables[registry.Tombstones][key] != nil:
-		case kind != registry.DeletedTopic:
-			deleted, err = true, admin.DeleteGroup(ctx, name, kind == registry.DeletedOffsets)
-		case to.topics[name] != nil || message.IsLight(name):
-			if _, still := m.b.Topic(name); still { // retries go with their topic
-				deleted, err = true, admin.DeleteTopic(ctx, name)
+		if t := registry.ParseTombstone(key); to.tables[registry.Tombstones][key] == "" && (t.Shard == "" || t.Shard == own) {
+			if err := m.delete(ctx, t); err != nil {
+				return err
 			}
-		}
-		if err != nil {
-			return err
+			deleted = true
 		}
 	}
-	for _, table := range mirroredTables() {
-		if err := m.b.Records.Import(ctx, table, from.tables[table]); err != nil {
-			return err
-		}
+	if err := m.b.Records.WriteAll(ctx, from.recordChanges(to)...); err != nil {
+		return err
 	}
 	if deleted {
-		to = m.b.catalog()
+		m.b.store.Shard.RLock()
+		to = m.b.catalog(m.b.allRows(), own)
+		m.b.store.Shard.RUnlock()
 	}
 	return m.b.store.DoAll(ctx, from.missingIn(to)...)
 }
 
+func (m *Mirror) delete(ctx context.Context, t registry.Tombstone) error {
+	admin := m.b.Admin(&Caller{Protocol: MirrorActor})
+	if t.Kind != registry.DeletedTopic {
+		return admin.DeleteGroup(ctx, t.Name, t.Kind == registry.DeletedOffsets)
+	}
+	if _, ok := m.b.Topic(t.Name); ok {
+		return admin.DeleteTopic(ctx, t.Name)
+	}
+	return m.b.store.Do(ctx, &entry.DeleteTopic{Name: t.Name, Actor: MirrorActor}) // a shard has the pop modes of all topics
+}
+
 // Run copies what changes, until ctx ends.
 func (m *Mirror) Run(ctx context.Context) error {
-	tick := time.NewTicker(mirrorPeriod)
-	defer tick.Stop()
-	var copied int64
-	var audited, warned time.Time
-	var tables []<-chan struct{}
+	var warned time.Time
 	for {
+		changed := m.control.CatalogChanged()
+		var retry <-chan time.Time
+		if err := m.Sync(ctx, 0); err != nil {
+			changed, retry = nil, time.After(mirrorRetry)
+			if ctx.Err() == nil && time.Since(warned) > time.Minute {
+				warned = time.Now()
+				m.b.store.Log.Warn("changes of topics and groups are not copied from the control shard yet; that is tried again", "error", err)
+			}
+		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-tick.C:
-		}
-		changes := m.control.store.Topics.Changes() + m.control.store.Groups.Changes()
-		var now []<-chan struct{} // a table gets another one with each change
-		for _, name := range mirroredTables() {
-			now = append(now, m.control.store.Records.Changed(name))
-		}
-		if changes == copied && slices.Equal(now, tables) && time.Since(audited) < mirrorAudit {
-			continue
-		}
-		if err := m.Sync(ctx, 0); err == nil {
-			copied, tables, audited = changes, now, time.Now()
-		} else if ctx.Err() == nil && time.Since(warned) > time.Minute {
-			warned = time.Now()
-			m.b.store.Log.Warn("changes of topics and groups are not copied from the control shard yet; that is tried again", "error", err)
+		case <-changed:
+		case <-retry:
 		}
 	}
-}
-
-// catalog is what all shards share, as one has it at a moment. The rows are those of the views, which never change.
-type catalog struct {
-	topics map[string]*entry.Topic
-	groups map[string]*entry.Group
-	modes  map[entry.PopMode]bool
-	tables map[string]map[string]json.RawMessage
-}
-
-func mirroredTables() []string { return append([]string{registry.Tombstones}, records.Shared...) }
-
-func (b *Broker) catalog() *catalog {
-	st := b.store
-	st.Shard.RLock()
-	defer st.Shard.RUnlock()
-	c := &catalog{
-		topics: make(map[string]*entry.Topic, st.Topics.Len()), groups: make(map[string]*entry.Group, st.Groups.Len()),
-		modes: map[entry.PopMode]bool{}, tables: map[string]map[string]json.RawMessage{},
-	}
-	for name := range st.Topics.Names() {
-		c.topics[name] = &st.Topics.Get([]byte(name)).Topic
-	}
-	for _, name := range append(registry.OwnTopics(b.Config().Name), message.TopicAutoCreate, message.TopicSchedule) {
-		delete(c.topics, name) // each leader makes them by its settings
-	}
-	for name := range st.Groups.Names() {
-		c.groups[name] = &st.Groups.Get([]byte(name)).Group
-	}
-	b.pops.Modes(func(group, topic string, m pop.Mode) {
-		c.modes[entry.PopMode{Group: group, Topic: topic, Pop: m.Pop, Share: m.Share, Actor: MirrorActor}] = true
-	})
-	for _, name := range mirroredTables() {
-		t := st.Records.Table(name)
-		c.tables[name] = make(map[string]json.RawMessage, t.Len())
-		for _, r := range t.After("", t.Len()) {
-			c.tables[name][r.Key] = json.RawMessage(r.Value)
-		}
-	}
-	return c
-}
-
-// missingIn are the commands that give another shard these topics, groups and modes.
-func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
-	for name, t := range c.topics {
-		if has := other.topics[name]; has == nil || !has.Equal(t) {
-			commands = append(commands, &entry.PutTopic{Topic: *t, Actor: MirrorActor})
-		}
-	}
-	for name, g := range c.groups {
-		if has := other.groups[name]; has == nil || !has.Equal(g) {
-			commands = append(commands, &entry.PutGroup{Group: *g, Actor: MirrorActor})
-		}
-	}
-	for mode := range c.modes {
-		if !other.modes[mode] {
-			commands = append(commands, &mode)
-		}
-	}
-	return commands
-}
-
-func (c *catalog) differs(other *catalog) bool {
-	for name, rows := range c.tables {
-		if !maps.EqualFunc(rows, other.tables[name], slices.Equal) {
-			return true
-		}
-	}
-	return len(c.missingIn(other)) > 0
 }

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -99,11 +100,9 @@ func (v *view) topic() (*ui.Page, error) {
 	}}
 	config := append(ui.Facts{
 		v.fact("Owner", v.owner(approval.Topic, t.Name)),
-		v.fact("Shards", text(strings.Join(t.Shards, ", "))),
-		v.fact("Write queues", number(t.Config.WriteQueues)), v.fact("Read queues", number(t.Config.ReadQueues)),
-		v.fact("Writable", v.yesNo(t.Config.Writable)), v.fact("Readable", v.yesNo(t.Config.Readable)), v.fact("Ordered", v.yesNo(t.Config.Ordered)),
-	}, v.properties(t.Config.Attributes)...)
-	return p.Add(v.missing(t.Missing),
+		v.fact("Shards", text(digits(len(t.Shards))+": "+strings.Join(t.Shards, ", "))),
+	}, v.topicFacts(&t)...)
+	p.Add(v.missing(t.Missing),
 		ui.Tiles{
 			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, rate),
 			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, rate),
@@ -111,8 +110,43 @@ func (v *view) topic() (*ui.Page, error) {
 			v.tile("Stored", history.TopicStored, t.Name, float64(t.Messages), amount),
 		},
 		ui.Columns{v.card("Who subscribes", v.subscribers(&t)), v.card("Who sends", v.senders(&t))},
-		v.card("Queues", v.topicQueues(&t)),
-		v.configuration("topic", t.Name, config)), nil
+		v.card("Queues", v.topicQueues(&t)))
+	if len(t.Shards) > 1 {
+		p.Add(v.card("Shards", v.topicShards(&t)))
+	}
+	return p.Add(v.configuration("topic", t.Name, config)), nil
+}
+
+// topicFacts is the configuration of a topic, unless its shards differ.
+func (v *view) topicFacts(t *manage.Topic) ui.Facts {
+	if t.ShardConfigs != nil {
+		return nil
+	}
+	return append(ui.Facts{
+		v.fact("Write queues", number(t.Config.WriteQueues)), v.fact("Read queues", number(t.Config.ReadQueues)),
+		v.fact("Writable", v.yesNo(t.Config.Writable)), v.fact("Readable", v.yesNo(t.Config.Readable)), v.fact("Ordered", v.yesNo(t.Config.Ordered)),
+	}, v.properties(t.Config.Attributes)...)
+}
+
+func (v *view) topicShards(topic *manage.Topic) *ui.Table {
+	t := v.table("Shard", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
+	for _, shard := range topic.Shards {
+		c, name := topic.ConfigOn(shard), text(shard)
+		if v.may(broker.Operator) {
+			name = name.To(with(at("topics", topic.Name, "edit"), "shard", shard))
+		}
+		var attributes []string
+		for _, key := range slices.Sorted(maps.Keys(c.Attributes)) {
+			attributes = append(attributes, key+"="+c.Attributes[key])
+		}
+		t.Add(name, number(c.WriteQueues), number(c.ReadQueues), v.yesNo(c.Writable), v.yesNo(c.Readable), text(strings.Join(attributes, " ")))
+	}
+	return t
+}
+
+// shardField lets the reader restrict a change to one shard.
+func (v *view) shardField() ui.Field {
+	return v.field("Shard", "shard", "").Hinting(v.T("Only on this shard. Leave it empty for all shards."))
 }
 
 // configuration shows that of a topic or a group beside its history.
@@ -169,14 +203,14 @@ func (v *view) topicQueues(topic *manage.Topic) *ui.Table {
 }
 
 func (v *view) createTopic() (*action, error) {
-	name, change := v.param("name"), manage.TopicChange{Queues: v.optional("queues"), Attributes: v.pairs("attributes", nil)}
+	name, change := v.param("name"), manage.TopicChange{Queues: v.optional("queues"), Attributes: v.pairs("attributes", nil), Shard: v.param("shard")}
 	return &action{
 		title: v.T("Create topic"), back: at("topics"), then: at("topics", name),
 		effect: v.T("Creates an empty topic. Producers can send to it at once."), undo: v.T("Delete the topic."),
 		fields: []ui.Field{
 			v.field("Name", "name", "").Needed(),
 			v.numberField("Queues", "queues", 8).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
-			v.pairsField("Attributes", "attributes", nil),
+			v.pairsField("Attributes", "attributes", nil), v.shardField(),
 		},
 		do: func() error { return errorOf(v.Manage.CreateTopic(v.ctx, v.caller, name, change)) },
 	}, nil
@@ -184,9 +218,11 @@ func (v *view) createTopic() (*action, error) {
 
 func (v *view) editTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
+	shard := v.param("shard")
+	t.Config = t.ConfigOn(shard)
 	change := manage.TopicChange{
 		WriteQueues: v.optional("write-queues"), ReadQueues: v.optional("read-queues"), Writable: v.flag("writable"), Readable: v.flag("readable"),
-		Attributes: v.pairs("attributes", t.Config.Attributes),
+		Attributes: v.pairs("attributes", t.Config.Attributes), Shard: shard,
 	}
 	return &action{
 		title: v.T("Change topic"), subject: t.Name, back: at("topics", t.Name),
@@ -195,7 +231,7 @@ func (v *view) editTopic() (*action, error) {
 		fields: []ui.Field{
 			v.numberField("Write queues", "write-queues", int64(t.Config.WriteQueues)), v.numberField("Read queues", "read-queues", int64(t.Config.ReadQueues)),
 			v.toggle("Writable", "writable", t.Config.Writable), v.toggle("Readable", "readable", t.Config.Readable),
-			v.pairsField("Attributes", "attributes", t.Config.Attributes),
+			v.pairsField("Attributes", "attributes", t.Config.Attributes), v.shardField(),
 		},
 		do: func() error { return errorOf(v.Manage.UpdateTopic(v.ctx, v.caller, t.Name, change)) },
 	}, err
@@ -203,10 +239,14 @@ func (v *view) editTopic() (*action, error) {
 
 func (v *view) deleteTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
-	return v.confirmByName(&action{
+	a := &action{
 		title: v.T("Delete topic"), subject: t.Name, back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
 		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", count(t.Messages), count(len(t.Groups))),
 		undo:   v.T("This cannot be undone. To only stop producers, edit the topic and make it not writable."),
-		do:     func() error { return v.Manage.DeleteTopic(v.ctx, v.caller, t.Name) },
-	}), err
+		do:     func() error { return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.param("shard")) },
+	}
+	if len(t.Shards) > 1 {
+		a.fields = []ui.Field{v.shardField()}
+	}
+	return v.confirmByName(a), err
 }

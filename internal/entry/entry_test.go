@@ -28,6 +28,7 @@ func samples() []Command {
 	}
 	items := []QueueAt{{0, 0}, {7, 1 << 40}, {1, 5}, {-1, -1}}
 	return []Command{
+		&PutTopic{Topic: Topic{Name: topic.Name, Shards: map[string]Topic{"b": topic, "c": {Name: topic.Name, ReadQueues: 1}}}},
 		&PutTopic{}, &PutTopic{Topic: topic, Actor: "someone at 10.0.0.1:5"}, &DeleteTopic{}, &DeleteTopic{Name: "T", Actor: "a"},
 		&PutGroup{}, &PutGroup{Group: group, Actor: "a"}, &PutGroup{Group: DefaultGroup("G")}, &DeleteGroup{}, &DeleteGroup{Name: "G", CleanOffsets: true, Actor: "a"},
 		&CommitOffsets{}, &CommitOffsets{Group: "G", Topic: "T", Items: items}, &ResetOffsets{}, &ResetOffsets{Group: "G", Topic: "T", Items: items, Pending: true, Actor: "a"},
@@ -186,7 +187,8 @@ func everyField(t *testing.T, of reflect.Value, equal func(x, y any) bool) {
 		case reflect.Bool:
 			f.SetBool(!f.Bool())
 		case reflect.Map:
-			f.Set(reflect.ValueOf(map[string]string{"other": "1"}))
+			f.Set(reflect.MakeMap(f.Type()))
+			f.SetMapIndex(reflect.ValueOf("other"), reflect.Zero(f.Type().Elem()))
 		case reflect.Slice:
 			f.Set(reflect.ValueOf([]string{"other"}))
 		default:

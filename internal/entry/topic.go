@@ -17,6 +17,9 @@ type Topic struct {
 	SysFlag    int32
 	Order      bool
 	Attributes map[string]string
+	// Shards has the configuration on each shard that has the topic, unless all shards have the same. The fields above are then those of the shard
+	// that stores the row, and zero if that shard does not have the topic.
+	Shards map[string]Topic `json:",omitempty"`
 }
 
 // AttributeCleanup says what of a topic's messages goes when it is old: everything, or what has a newer one with its key. See RocketMQ's TopicAttributes.
@@ -31,7 +34,8 @@ func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Comp
 // Equal says whether both describe the same topic.
 func (t *Topic) Equal(o *Topic) bool {
 	return t.Name == o.Name && t.ReadQueues == o.ReadQueues && t.WriteQueues == o.WriteQueues && t.Perm == o.Perm &&
-		t.MultiTag == o.MultiTag && t.SysFlag == o.SysFlag && t.Order == o.Order && maps.Equal(t.Attributes, o.Attributes)
+		t.MultiTag == o.MultiTag && t.SysFlag == o.SysFlag && t.Order == o.Order && maps.Equal(t.Attributes, o.Attributes) &&
+		maps.EqualFunc(t.Shards, o.Shards, func(a, b Topic) bool { return a.Equal(&b) })
 }
 
 // PutTopic creates a topic or replaces its configuration. Queues are never taken away.
@@ -49,7 +53,7 @@ func (c *PutTopic) AppendBody(dst []byte) []byte {
 	return appendString(dst, 15, c.Actor)
 }
 
-// AppendFields appends the topic's fields 1 to 8; views store topics in this form.
+// AppendFields appends the topic's fields 1 to 9; views store topics in this form.
 func (t *Topic) AppendFields(dst []byte) []byte {
 	dst = appendString(dst, 1, t.Name)
 	dst = appendInt(dst, 2, int64(t.ReadQueues))
@@ -58,13 +62,13 @@ func (t *Topic) AppendFields(dst []byte) []byte {
 	dst = appendBool(dst, 5, t.MultiTag)
 	dst = appendInt(dst, 6, int64(t.SysFlag))
 	dst = appendBool(dst, 7, t.Order)
-	return appendMap(dst, 8, t.Attributes)
+	return t.appendShards(appendMap(dst, 8, t.Attributes))
 }
 
 func (t *Topic) set(n protowire.Number, f field) (err error) {
 	switch n {
 	case 1:
-		t.Name = f.str()
+		t.setName(f.str())
 	case 2:
 		t.ReadQueues = f.int32()
 	case 3:
@@ -82,6 +86,8 @@ func (t *Topic) set(n protowire.Number, f field) (err error) {
 			t.Attributes = map[string]string{}
 		}
 		err = parseMapEntry(t.Attributes, f.bytes)
+	case 9:
+		err = t.parseShard(f.bytes)
 	}
 	return err
 }

@@ -20,6 +20,10 @@ func (a *API) topicRoutes(r routes) {
 		TopicName
 		Body manage.TopicChange
 	}
+	type deletion struct {
+		TopicName
+		Shard string `query:"shard" maxLength:"255" doc:"Only on this shard."`
+	}
 	route(r, "GET /topics", "list-topics", "List topics", direct(m.Topics))
 	route(r, "POST /topics", "create-topic", "Create a topic", func(ctx context.Context, c *broker.Caller, in *struct{ Body newTopic }) (manage.TopicConfig, error) {
 		return m.CreateTopic(ctx, c, in.Body.Name, in.Body.TopicChange)
@@ -30,7 +34,7 @@ func (a *API) topicRoutes(r routes) {
 	route(r, "PATCH /topics/{topic}", "update-topic", "Change a topic", func(ctx context.Context, c *broker.Caller, in *update) (manage.TopicConfig, error) {
 		return m.UpdateTopic(ctx, c, in.Topic, in.Body)
 	})
-	route(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *TopicName) (none, error) {
-		return none{}, m.DeleteTopic(ctx, c, in.Topic)
+	route(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
+		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard)
 	})
 }

@@ -29,7 +29,8 @@ func (p *parcel) alone(t *entry.Topic) bool {
 			return true
 		}
 	}
-	return t.Attributes["dedup"] != "" || strings.HasPrefix(t.Name, "%") // a duplicate has an offset of its own
+	config, _ := t.On(p.Shard)
+	return config.Attributes["dedup"] != "" || strings.HasPrefix(t.Name, "%") // a duplicate has an offset of its own
 }
 
 // memberBytes is more than a message takes in a batch besides its body and properties.

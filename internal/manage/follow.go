@@ -64,7 +64,7 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- part[Message]) error {
 	for ctx.Err() == nil {
 		p, err := scanOp.On(ctx, m, c, name, s)
-		if _, exists := m.opts.Broker.Topic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
+		if _, exists := m.opts.Broker.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
 			pause(ctx, time.Second)
 			continue
 		}

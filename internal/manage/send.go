@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -119,7 +118,7 @@ var ensureTopicOp = defineChange("ensure-topic", func(ctx context.Context, s Sha
 
 // writable finds a topic that is sent to, and makes it if that is allowed. Classic clients learn from routes what may be written.
 func (m *Service) writable(ctx context.Context, c *broker.Caller, name string) (t entry.Topic, err error) {
-	t, ok := m.opts.Broker.Topic(name)
+	t, ok := m.opts.Broker.CatalogTopic(name)
 	switch {
 	case ok:
 	case strings.HasPrefix(name, "%") || message.ValidTopic(name) != nil || message.IsSystemTopic(name): // the broker has its rules for these
@@ -127,30 +126,60 @@ func (m *Service) writable(ctx context.Context, c *broker.Caller, name string) (
 	default:
 		t, err = ensureTopicOp.On(ctx, m, c, m.Control(), name)
 	}
-	if err == nil && (t.Perm&m.opts.Broker.Config().Permission&config.PermWrite == 0 || t.WriteQueues == 0) {
+	if err == nil && !slices.ContainsFunc(m.shards(), func(shard string) bool { return m.writeQueues(&t, shard) > 0 }) {
 		err = refusal.New(refusal.NoPermission, "topic %s takes no messages: it, or the broker, is not writable", name)
 	}
 	return t, err
 }
 
+// writeQueues is how many queues of a topic producers may write to on a shard.
+func (m *Service) writeQueues(t *entry.Topic, shard string) int {
+	own, ok := t.On(shard)
+	if !ok || own.Perm&m.opts.Broker.Config().SettingsOf(shard).Permission&config.PermWrite == 0 {
+		return 0
+	}
+	return int(own.WriteQueues)
+}
+
 // route chooses what a parcel leaves open. An order key goes where the Go client sends it, also while that shard is down.
 func (m *Service) route(p *parcel, t *entry.Topic, orderKey string, turn int) error {
-	home := admin.HomeOf(t)
-	if home != "" && cmp.Or(p.Shard, home) != home {
-		return invalid("topic %s is written only in shard %s", t.Name, home)
+	all := m.shards()
+	if p.Shard == "" && p.Queue >= 0 {
+		p.Shard = all[max(slices.IndexFunc(all, func(shard string) bool { _, ok := t.On(shard); return ok }), 0)]
 	}
-	switch p.Shard = cmp.Or(p.Shard, home); {
+	if p.Shard != "" && !slices.Contains(all, p.Shard) {
+		return refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", p.Shard, strings.Join(all, ", "))
+	}
+	closed := func(shard string) bool { return m.writeQueues(t, shard) == 0 }
+	shards := slices.DeleteFunc(slices.Clone(m.choose(p.Shard)), closed)
+	switch {
+	case len(shards) == 0:
+		return invalid("topic %s is written only in shard %s", t.Name, strings.Join(slices.DeleteFunc(slices.Clone(all), closed), ", "))
 	case p.Queue >= 0:
-		p.Shard = cmp.Or(p.Shard, m.Control())
 	case orderKey != "":
-		shards, hash := slices.Sorted(slices.Values(m.choose(p.Shard))), message.TagHash([]byte(orderKey))
-		i := int(max(hash, -hash, 0)) % (len(shards) * int(t.WriteQueues))
-		p.Shard, p.Queue = shards[i/int(t.WriteQueues)], int32(i%int(t.WriteQueues))
+		slices.Sort(shards)
+		p.Shard, p.Queue = queueOfKey(t, shards, orderKey)
 	case p.Shard == "":
-		shards := m.led()
+		if led := slices.DeleteFunc(slices.Clone(m.led()), closed); len(led) > 0 {
+			shards = led
+		}
 		p.Shard = shards[turn%len(shards)]
 	}
 	return nil
+}
+
+// queueOfKey picks one of the write queues of some shards by the hash of an order key.
+func queueOfKey(t *entry.Topic, shards []string, orderKey string) (shard string, queue int32) {
+	queuesOn := func(shard string) int { own, _ := t.On(shard); return int(own.WriteQueues) }
+	total, hash := 0, message.TagHash([]byte(orderKey))
+	for _, shard := range shards {
+		total += queuesOn(shard)
+	}
+	i := int(max(hash, -hash, 0)) % total
+	for ; i >= queuesOn(shards[0]); shards = shards[1:] {
+		i -= queuesOn(shards[0])
+	}
+	return shards[0], int32(i)
 }
 
 var sendOp = Define("send", func(ctx context.Context, s Shard, p parcel) (sending.Sent, error) {

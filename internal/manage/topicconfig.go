@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
@@ -21,10 +23,11 @@ type TopicConfig struct {
 	Ordered     bool              `json:"ordered"`
 	MultiTag    bool              `json:"multi_tag"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
+	Shards      []string          `json:"shards,omitempty" doc:"In the answer to a change: all shards that have the topic."`
 }
 
 func topicConfig(t *entry.Topic) TopicConfig {
-	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes)}
+	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes), nil}
 }
 
 // TopicChange says how a topic is to differ from the defaults, or from what it is.
@@ -37,16 +40,17 @@ type TopicChange struct {
 	Ordered     *bool             `json:"ordered,omitempty"`
 	MultiTag    *bool             `json:"multi_tag,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one."`
+	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
 }
 
-// store changes a topic, and stores it.
-func (ch *TopicChange) store(ctx context.Context, s Shard, t entry.Topic) (TopicConfig, error) {
+// apply returns a changed configuration, as an admin.TopicEdit does.
+func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 	read, write := cmp.Or(ch.ReadQueues, ch.Queues), cmp.Or(ch.WriteQueues, ch.Queues)
 	set(&t.ReadQueues, read)
 	set(&t.WriteQueues, write)
 	if cmp.Or(read, write) != nil && t.WriteQueues > t.ReadQueues && !ch.Force {
-		return TopicConfig{}, invalid("%d queues would be written and %d read: nobody consumes the others; force does it all the same", t.WriteQueues, t.ReadQueues)
+		return nil, invalid("%d queues would be written and %d read: nobody consumes the others; force does it all the same", t.WriteQueues, t.ReadQueues)
 	}
 	set(&t.Order, ch.Ordered)
 	set(&t.MultiTag, ch.MultiTag)
@@ -56,30 +60,65 @@ func (ch *TopicChange) store(ctx context.Context, s Shard, t entry.Topic) (Topic
 		}
 	}
 	t.Attributes = signed(t.Attributes, ch.Attributes)
-	err := s.admin().PutTopic(ctx, t)
-	t, _ = s.Topic(t.Name)
-	return topicConfig(&t), blame(err, refusal.InvalidParameter)
+	return &t, nil
+}
+
+// store edits a topic on the shards that the change is for, and returns the result.
+func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
+	if _, err := s.admin().EditTopic(ctx, name, ch.Shard, edit); err != nil {
+		return TopicConfig{}, blame(err, refusal.InvalidParameter)
+	}
+	t, _ := s.CatalogTopic(name)
+	changed, ok := t.On(ch.Shard)
+	if !ok {
+		changed = t.Any()
+	}
+	result := topicConfig(&changed)
+	result.Shards = slices.Sorted(maps.Keys(t.Configs(s.m.shards())))
+	return result, nil
+}
+
+// topicOn finds a topic that a shard has, or any shard if only is empty.
+func (s Shard) topicOn(name, only string) (entry.Topic, error) {
+	t, ok := s.CatalogTopic(name)
+	if !ok {
+		return t, noTopic(name)
+	}
+	if _, there := t.On(only); only != "" && !there {
+		return t, refusal.New(refusal.TopicNotFound, "topic %s is not on shard %s", name, only)
+	}
+	return t, nil
 }
 
 var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
-	if _, ok := s.Topic(in.Name); ok {
+	only := in.Request.Shard
+	switch t, err := s.topicOn(in.Name, only); {
+	case err == nil:
 		return TopicConfig{}, &refusal.Error{Reason: refusal.Conflict, Text: "topic " + in.Name + " exists already", Next: "change it, or choose another name"}
+	case only != "" && cmp.Or(admin.HomeOf(&t), in.Request.Attributes[entry.AttributeShard], only) != only:
+		return TopicConfig{}, invalid("topic %s cannot be on %s: its attribute shard keeps it on another shard", in.Name, only)
 	}
 	n := s.Config().DefaultQueues
-	return in.Request.store(ctx, s, entry.Topic{Name: in.Name, ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite})
+	return in.Request.store(ctx, s, in.Name, func(*entry.Topic) (*entry.Topic, error) {
+		return in.Request.apply(entry.Topic{ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite})
+	})
 })
 
-// CreateTopic creates a topic in all shards. The reason Conflict says that it exists.
+// CreateTopic creates a topic in all shards, or in the one that is named. The reason Conflict says that it exists.
 func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
 	return createTopicOp.as(ctx, m, c, broker.Developer, m.Control(), named[TopicChange]{name, ch})
 }
 
 var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
-	t, ok := s.Topic(in.Name)
-	if !ok {
-		return TopicConfig{}, noTopic(in.Name)
+	if _, err := s.topicOn(in.Name, in.Request.Shard); err != nil {
+		return TopicConfig{}, err
 	}
-	return in.Request.store(ctx, s, t)
+	return in.Request.store(ctx, s, in.Name, func(old *entry.Topic) (t *entry.Topic, err error) {
+		if old != nil {
+			t, err = in.Request.apply(*old)
+		}
+		return t, err
+	})
 })
 
 // UpdateTopic changes a topic.
@@ -88,20 +127,36 @@ func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string
 }
 
 var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Shard, name string) (done struct{}, _ error) {
-	if _, ok := s.Topic(name); !ok {
+	if _, ok := s.CatalogTopic(name); !ok {
 		return done, noTopic(name)
 	}
 	return done, s.admin().DeleteTopic(ctx, name)
 })
 
+var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Context, s Shard, in named[string]) (done struct{}, _ error) {
+	if _, err := s.topicOn(in.Name, in.Request); err != nil {
+		return done, err
+	}
+	return done, s.admin().DeleteTopicOn(ctx, in.Name, in.Request)
+})
+
 // DeleteTopic deletes a topic with its messages, and the offsets of its groups.
 func (m *Service) DeleteTopic(ctx context.Context, c *broker.Caller, name string) error {
+	return m.DeleteTopicOn(ctx, c, name, "")
+}
+
+// DeleteTopicOn is DeleteTopic for one shard, or for all if only is empty.
+func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, only string) error {
 	if err := c.Require(broker.Operator); err != nil {
 		return err
 	}
-	only := m.Control()
-	if message.IsLight(name) { // each shard has its own
-		only = ""
+	switch {
+	case message.IsLight(name): // each shard has its own
+	case only != "":
+		_, err := removeTopicOp.On(ctx, m, c, m.Control(), named[string]{name, only})
+		return err
+	default:
+		only = m.Control()
 	}
 	_, missing, err := deleteTopicOp.some(ctx, m, c, only, name)
 	return whole(missing, err)

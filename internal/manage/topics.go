@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"reflect"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -68,16 +70,25 @@ func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 
 // Topic is a topic in all shards.
 type Topic struct {
-	Name          string      `json:"name"`
-	Config        TopicConfig `json:"config"`
-	Shards        []string    `json:"shards"`
-	Messages      int64       `json:"messages" doc:"That are stored."`
-	Rate          float64     `json:"rate" doc:"Messages a second, in the last minute."`
-	Queues        []Queue     `json:"queues" doc:"The first 1,000."`
-	QueuesOmitted int         `json:"queues_omitted,omitempty"`
-	Groups        []string    `json:"groups" doc:"That consume it."`
-	Senders       []string    `json:"senders" doc:"The hosts from which its newest messages came."`
-	Missing       []string    `json:"missing,omitempty" doc:"Shards that did not answer."`
+	Name          string                 `json:"name"`
+	Config        TopicConfig            `json:"config" doc:"On the first of its shards."`
+	ShardConfigs  map[string]TopicConfig `json:"shard_configs,omitempty" doc:"By shard, if the shards differ."`
+	Shards        []string               `json:"shards"`
+	Messages      int64                  `json:"messages" doc:"That are stored."`
+	Rate          float64                `json:"rate" doc:"Messages a second, in the last minute."`
+	Queues        []Queue                `json:"queues" doc:"The first 1,000."`
+	QueuesOmitted int                    `json:"queues_omitted,omitempty"`
+	Groups        []string               `json:"groups" doc:"That consume it."`
+	Senders       []string               `json:"senders" doc:"The hosts from which its newest messages came."`
+	Missing       []string               `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+// ConfigOn returns the configuration on a shard; Config if the shards do not differ, or if the shard does not have the topic.
+func (t *Topic) ConfigOn(shard string) TopicConfig {
+	if config, ok := t.ShardConfigs[shard]; ok {
+		return config
+	}
+	return t.Config
 }
 
 // Queue is what a queue holds.
@@ -127,6 +138,12 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 		return Topic{}, err
 	}
 	t := parts[0]
+	if slices.ContainsFunc(parts, func(p Topic) bool { return !reflect.DeepEqual(p.Config, t.Config) }) {
+		t.ShardConfigs = map[string]TopicConfig{}
+		for _, p := range parts {
+			t.ShardConfigs[p.Shards[0]] = p.Config
+		}
+	}
 	for _, p := range parts[1:] {
 		t.Shards, t.Queues = append(t.Shards, p.Shards...), append(t.Queues, p.Queues...)
 		t.Groups, t.Senders = append(t.Groups, p.Groups...), append(t.Senders, p.Senders...)

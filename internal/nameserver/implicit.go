@@ -28,13 +28,9 @@ func (s *Server) implicitRoute(c Conn, topic string) *protocol.TopicRouteData {
 	if len(s.locals) == 0 || s.locals[0].Implicit == nil || slices.ContainsFunc(s.locals[0].deleted, justDeleted) {
 		return nil
 	}
-	t := s.locals[0].Implicit(topic)
-	if t == nil {
-		return nil
-	}
 	r, addresses := &protocol.TopicRouteData{FilterServerTable: map[string][]string{}}, s.localAddress(c)
 	for _, l := range s.locals {
-		if b := s.table.brokers[l.Name]; b != nil && l.Address(c) != "" {
+		if t, b := l.Implicit(topic), s.table.brokers[l.Name]; t != nil && b != nil && l.Address(c) != "" {
 			r.BrokerDatas = append(r.BrokerDatas, b.data(addresses))
 			r.QueueDatas = append(r.QueueDatas, protocol.QueueData{
 				BrokerName: l.Name, Perm: s.table.shownPerm(l.Name, t.Perm), ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums,

@@ -17,6 +17,8 @@ func TestAnImplicitTopicHasARouteAndIsInNoList(t *testing.T) {
 	l.Implicit = func(name string) *protocol.TopicConfig {
 		return map[string]*protocol.TopicConfig{"Soon": &implicit}[name]
 	}
+	current := &made
+	l.Topic = func(string) *protocol.TopicConfig { return current }
 	s.SetLocal(l)
 
 	route := routeOf(t, s, c, "Soon")
@@ -26,9 +28,10 @@ func TestAnImplicitTopicHasARouteAndIsInNoList(t *testing.T) {
 	require.Nil(t, routeOf(t, s, c, "Never"))
 	require.NotContains(t, string(ask(s, c, protocol.ReqGetAllTopicListFromNameserver, 513, nil).Body), "Soon")
 
-	s.LocalTopicChanged("Soon", func(string) *protocol.TopicConfig { return &made })
+	s.LocalTopicChanged("Soon")
 	require.EqualValues(t, 3, routeOf(t, s, c, "Soon").QueueDatas[0].ReadQueueNums)
-	s.LocalTopicChanged("Soon", func(string) *protocol.TopicConfig { return nil })
+	current = nil
+	s.LocalTopicChanged("Soon")
 	require.Nil(t, routeOf(t, s, c, "Soon"), "just deleted")
 	now = now.Add(deletedFor)
 	require.Equal(t, route, routeOf(t, s, c, "Soon"))

@@ -15,17 +15,6 @@ type localBroker struct {
 	deleted []deletion // the oldest first
 }
 
-// shown is what the broker has of a topic; nil if that is nothing.
-func (l *Local) shown(c *protocol.TopicConfig) *protocol.TopicConfig {
-	if c == nil || l.Show == nil {
-		return c
-	}
-	if own := *c; l.Show(&own) {
-		return &own
-	}
-	return nil
-}
-
 // addLocal puts a broker of this process into the table, in place of any replica that registered with the same name and id.
 func (t *table) addLocal(l *localBroker, shard int) {
 	b := t.brokers[l.Name]
@@ -59,10 +48,8 @@ func (t *table) removeLocal(l *localBroker) {
 func (t *table) setLocalTopics(l *localBroker, list []protocol.TopicConfig) {
 	named := make(map[string]struct{}, len(list))
 	for i := range list {
-		if c := l.shown(&list[i]); c != nil {
-			named[c.TopicName] = struct{}{}
-			t.setLocalTopic(l, c.TopicName, c)
-		}
+		named[list[i].TopicName] = struct{}{}
+		t.setLocalTopic(l, list[i].TopicName, &list[i])
 	}
 	for name := range l.shapes {
 		if _, still := named[name]; !still {

@@ -114,8 +114,8 @@ type Local struct {
 	// Implicit gives a topic that the broker does not have but will serve when it is used, or nil. Such a topic has a route here, and is
 	// in no list. Any goroutine; it must not wait for a lock. nil: there are none.
 	Implicit func(name string) *protocol.TopicConfig
-	// Show changes a topic into what this shard has of it, and says whether that is anything: see [Server.AddShard]. nil: all, as it is.
-	Show func(t *protocol.TopicConfig) bool
+	// Topic is Topics for one topic; nil if the broker does not have it. LocalTopicChanged calls it.
+	Topic func(name string) *protocol.TopicConfig
 	// HAAddress is Address for replication. nil: none.
 	HAAddress func(c Conn) string
 	// Topics gives all topics as they are to be shown, with permissions as the broker's own permission allows, and the version of

@@ -110,9 +110,7 @@ func (r *Registrar) registration(addr, ha string) *protocol.Command {
 	wrapper := protocol.TopicConfigWrapper{DataVersion: version, TopicConfigTable: make(map[string]protocol.TopicConfig, len(topics))}
 	wrapper.MappingDataVersion = &protocol.DataVersion{}
 	for i := range topics {
-		if c := r.opts.Broker.shown(&topics[i]); c != nil {
-			wrapper.TopicConfigTable[c.TopicName] = *c
-		}
+		wrapper.TopicConfigTable[topics[i].TopicName] = topics[i]
 	}
 	body := protocol.RegisterBrokerBody{FilterServerList: []string{}, TopicConfigSerializeWrapper: wrapper}
 	cmd := &protocol.Command{Code: protocol.ReqRegisterBroker, Version: protocol.ServerVersion}

@@ -1,6 +1,7 @@
 package nameserver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,7 +159,7 @@ func (s *Server) SetLocal(l Local) {
 	s.addLocal(&l)
 }
 
-// AddShard adds a broker that shares its topics with that of SetLocal: what is said to have changed there has changed here.
+// AddShard adds another shard of the cluster of SetLocal. It is asked for its topics whenever that broker is.
 func (s *Server) AddShard(l Local) {
 	s.localMu.Lock()
 	defer s.localMu.Unlock()
@@ -181,29 +182,32 @@ func (s *Server) addLocal(l *Local) {
 func (s *Server) LocalChanged() {
 	s.localMu.Lock()
 	defer s.localMu.Unlock()
-	if len(s.locals) == 0 {
-		return
+	lists := make([][]protocol.TopicConfig, len(s.locals))
+	for i, l := range s.locals {
+		lists[i], _ = l.Topics()
 	}
-	list, _ := s.locals[0].Topics()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.locals {
-		s.table.setLocalTopics(l, list)
+	for i, l := range s.locals {
+		s.table.setLocalTopics(l, lists[i])
 	}
 }
 
-// LocalTopicChanged says that the local broker has made, changed or deleted a topic. It asks topic, which returns nil if there is no such
-// topic (any more), after all that was asked before is in the table: so what is newest stays.
-func (s *Server) LocalTopicChanged(name string, topic func(name string) *protocol.TopicConfig) {
+// LocalTopicChanged says that the local broker has made, changed or deleted a topic. It asks Local.Topic
+// after all that was asked before is in the table: so what is newest stays.
+func (s *Server) LocalTopicChanged(name string) {
 	s.localMu.Lock()
 	defer s.localMu.Unlock()
-	c := topic(name)
+	configs := make([]*protocol.TopicConfig, len(s.locals))
+	for i, l := range s.locals {
+		configs[i] = l.Topic(name)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.locals {
-		s.table.setLocalTopic(l, name, l.shown(c))
+	for i, l := range s.locals {
+		s.table.setLocalTopic(l, name, configs[i])
 	}
-	if c == nil && len(s.locals) > 0 {
+	if cmp.Or(configs...) == nil && len(s.locals) > 0 {
 		s.locals[0].noteDeleted(name, s.now())
 	}
 }

@@ -9,6 +9,13 @@ const (
 	FieldReplicated = "metaqReplicated"
 	// FieldDetail tells refusals apart that have one code.
 	FieldDetail = "metaqDetail"
+	// FieldShard, in a request that changes topics, groups or settings, names the shard that it is for, or AllShards. Without it, the request is for
+	// the shard that gets it.
+	FieldShard = "metaqShard"
+	// AllShards is the value of FieldShard for the whole cluster.
+	AllShards = "*"
+	// FieldNote repeats the remark of a success that concerns other shards than the one that was asked.
+	FieldNote = "metaqNote"
 	// RemarkNoLeader begins the remark of a node that cannot serve, and has changed nothing. Another one may.
 	RemarkNoLeader = "this node reaches no leader"
 )

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/entry"
@@ -44,13 +43,11 @@ func (r *request) queuesOf(topic string) (list []popping.QueueOf) {
 	if shards := r.d.b.Config().Shards; shards != nil {
 		own = shards()
 	}
-	if t, ok := r.d.b.Topic(topic); ok && (all == nil || r.d.opts.Control != nil) { // only the control shard's leader keeps their routes up to date
+	if t, ok := r.d.b.CatalogTopic(topic); ok && (all == nil || r.d.opts.Control != nil) { // only the control shard's leader keeps their routes up to date
 		all = slices.DeleteFunc(all, func(q protocol.QueueData) bool { return slices.Contains(own, q.BrokerName) })
-		if home := admin.HomeOf(&t); home != "" {
-			own = []string{home}
-		}
-		for _, name := range own {
-			all = append(all, protocol.QueueData{BrokerName: name, ReadQueueNums: t.ReadQueues, Perm: t.Perm})
+		for name, config := range t.Configs(own) {
+			perm := config.Perm & r.d.b.Config().SettingsOf(name).Permission
+			all = append(all, protocol.QueueData{BrokerName: name, ReadQueueNums: config.ReadQueues, Perm: perm})
 		}
 	}
 	slices.SortFunc(all, func(a, b protocol.QueueData) int { return strings.Compare(a.BrokerName, b.BrokerName) })

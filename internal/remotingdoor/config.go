@@ -44,6 +44,9 @@ func updateConfig(ctx context.Context, r *request) *protocol.Command {
 	if r.d.opts.Set == nil {
 		return r.Reply(protocol.RespSystemError, "settings cannot be changed at run time")
 	}
+	if shard := r.namedShard(); shard != "" && r.d.opts.SetOnShard != nil {
+		return r.noted(r.d.opts.SetOnShard(ctx, shard, p.Map(), r.caller))
+	}
 	if err := r.d.opts.Set(ctx, p.Map(), r.caller); err != nil {
 		return r.fail(err)
 	}

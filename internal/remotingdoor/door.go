@@ -42,6 +42,8 @@ type Options struct {
 	Dial func(ctx context.Context, node uint64) (net.Conn, error)
 	// Leader is set where the node has no replica of the door's shard, and never names this node. Broker is then any other, and serves nothing.
 	Leader func() broker.Leader
+	// SetOnShard is Set for a request that names one of several shards. The note says what has changed on the others too.
+	SetOnShard func(ctx context.Context, shard string, changes map[string]string, by *broker.Caller) (note string, err error)
 	// Control gives a frame to [Door.ServeShared] of the control shard's leader. It is set for the other shards of a cluster.
 	Control func(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error)
 	// Settle waits for those to have a change. It is set for the control shard.

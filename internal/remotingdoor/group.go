@@ -77,7 +77,7 @@ func deleteGroup(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	if err := r.admin().DeleteGroup(ctx, h.GroupName, h.CleanOffset); err != nil {
+	if err := r.admin().DeleteGroupOn(ctx, h.GroupName, r.namedShard(), h.CleanOffset); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()

@@ -9,12 +9,16 @@ import (
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
-// sharedCodes are the requests that change what all shards of a cluster have in common.
-var sharedCodes = []int32{
-	protocol.ReqUpdateAndCreateTopic, protocol.ReqUpdateAndCreateTopicList, protocol.ReqDeleteTopicInBroker,
+// groupCodes are the requests that change a group's configuration, which is the same on all shards.
+var groupCodes = []int32{
 	protocol.ReqUpdateAndCreateSubscriptiongroup, protocol.ReqUpdateAndCreateSubscriptiongroupList, protocol.ReqDeleteSubscriptiongroup,
-	protocol.ReqUpdateAndGetGroupForbidden, protocol.ReqSetMessageRequestMode, protocol.ReqUpdateBrokerConfig,
+	protocol.ReqUpdateAndGetGroupForbidden, protocol.ReqSetMessageRequestMode,
 }
+
+// sharedCodes are the requests that change what the control shard keeps for all shards.
+var sharedCodes = append([]int32{
+	protocol.ReqUpdateAndCreateTopic, protocol.ReqUpdateAndCreateTopicList, protocol.ReqDeleteTopicInBroker, protocol.ReqUpdateBrokerConfig,
+}, groupCodes...)
 
 // share has the control shard serve them, whichever shard is asked.
 func (d *Door) share(t map[int32]handler) {
@@ -25,13 +29,48 @@ func (d *Door) share(t map[int32]handler) {
 		case d.opts.Settle != nil:
 			t[code] = handler{cold: func(ctx context.Context, r *request) *protocol.Command {
 				defer d.opts.Settle(ctx)
-				return serve(ctx, r)
+				a := serve(ctx, r)
+				if a.Code == protocol.RespSuccess && slices.Contains(groupCodes, code) && r.namedShard() != "" {
+					addNote(a, "the configuration of a group applies to all shards; its offsets belong to each shard")
+				}
+				return a
 			}}
 		}
 	}
 }
 
+// namedShard is the shard that one of the sharedCodes is for. It is empty for all shards, and if there is only one.
+func (r *request) namedShard() string {
+	switch name, ok := r.Ext.Get(protocol.FieldShard); {
+	case len(r.d.b.Registry.Shards()) < 2 || string(name) == protocol.AllShards:
+		return ""
+	case ok && len(name) > 0:
+		return string(name)
+	}
+	return r.d.b.Config().Name
+}
+
+// noted answers a change with its error, or with success and a note if there is one.
+func (r *request) noted(note string, err error) *protocol.Command {
+	if err != nil {
+		return r.fail(err)
+	}
+	a := r.ok()
+	if note != "" {
+		addNote(a, note)
+	}
+	return a
+}
+
+func addNote(a *protocol.Command, note string) {
+	a.Remark = note
+	a.Ext.Set(protocol.FieldNote, note)
+}
+
 func askControl(ctx context.Context, r *request) *protocol.Command {
+	if name, _ := r.Ext.Get(protocol.FieldShard); len(name) == 0 {
+		r.Ext.Set(protocol.FieldShard, r.d.b.Config().Name)
+	}
 	frame, err := r.d.opts.Control(ctx, r.caller, r.Append(nil))
 	if err != nil {
 		return r.fail(err)
@@ -44,6 +83,9 @@ func (d *Door) ServeShared(ctx context.Context, by *broker.Caller, frame []byte)
 	c := decoded(frame)
 	if !slices.Contains(sharedCodes, c.Code) {
 		return nil, refusal.New(refusal.Unsupported, "request type %d is not for the control shard: run the same release of metaq everywhere", c.Code)
+	}
+	if _, ok := c.Ext.Get(protocol.FieldShard); !ok { // an older release does not say which shard was asked
+		c.Ext.Set(protocol.FieldShard, protocol.AllShards)
 	}
 	a := d.table[c.Code].cold(ctx, &request{Command: c, d: d, caller: by})
 	if bounces(a) {

@@ -1,7 +1,9 @@
 package remotingdoor
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -19,14 +21,10 @@ func updateTopic(ctx context.Context, r *request) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
-	err = r.admin().PutTopic(ctx, entry.Topic{
+	return r.noted(r.admin().PutTopicOn(ctx, entry.Topic{
 		Name: h.Topic, ReadQueues: h.ReadQueueNums, WriteQueues: h.WriteQueueNums, Perm: h.Perm,
 		MultiTag: h.TopicFilterType == "MULTI_TAG", SysFlag: h.TopicSysFlag, Order: h.Order, Attributes: attributes,
-	})
-	if err != nil {
-		return r.fail(err)
-	}
-	return r.ok()
+	}, r.namedShard()))
 }
 
 // parseAttributes reads "+key=value,-key".
@@ -54,7 +52,7 @@ func deleteTopic(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	if err := r.admin().DeleteTopic(ctx, h.Topic); err != nil {
+	if err := r.admin().DeleteTopicOn(ctx, h.Topic, r.namedShard()); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -75,6 +73,11 @@ func TopicConfig(t *entry.Topic) protocol.TopicConfig {
 	return c
 }
 
+func (r *request) hasTopic(t *entry.Topic) bool {
+	_, ok := t.On(r.d.b.Config().Name)
+	return ok
+}
+
 // GET_ALL_TOPIC_CONFIG (21)
 func allTopics(_ context.Context, r *request) *protocol.Command {
 	var h protocol.GetAllTopicConfigRequest
@@ -82,6 +85,7 @@ func allTopics(_ context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	topics, counter, changed := r.d.b.Registry.Topics()
+	topics = slices.DeleteFunc(topics, func(t entry.Topic) bool { return !r.hasTopic(&t) })
 	body := protocol.TopicConfigWrapper{
 		DataVersion:        protocol.DataVersion{Counter: counter, Timestamp: changed},
 		MappingDataVersion: &protocol.DataVersion{},
@@ -106,7 +110,7 @@ func getTopic(_ context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	t, ok := r.d.b.Topic(h.Topic)
-	if !ok {
+	if !ok || !r.hasTopic(&t) {
 		return r.Reply(protocol.RespTopicNotExist, "No topic in this broker. topic: "+h.Topic)
 	}
 	return r.json(protocol.AppendJSON(nil, &protocol.TopicConfigAndQueueMapping{TopicConfig: TopicConfig(&t)}))
@@ -118,17 +122,19 @@ func updateTopicList(ctx context.Context, r *request) *protocol.Command {
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
 	}
+	var first string
 	for i := range body.TopicConfigList {
 		c := &body.TopicConfigList[i]
-		err := r.admin().PutTopic(ctx, entry.Topic{
+		note, err := r.admin().PutTopicOn(ctx, entry.Topic{
 			Name: c.TopicName, ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Perm: c.Perm,
 			MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag, Order: c.Order, Attributes: c.Attributes,
-		})
+		}, r.namedShard())
 		if err != nil {
 			return r.fail(err)
 		}
+		first = cmp.Or(first, note)
 	}
-	return r.ok()
+	return r.noted(first, nil)
 }
 
 // GET_SYSTEM_TOPIC_LIST_FROM_BROKER (305)

@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/nameserver"
 	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/remoting"
-	"github.com/metaqio/metaq/internal/remotingdoor"
 )
 
 // nameDoor gives the name server the connections of the door.
@@ -30,14 +28,9 @@ func (n *Server) openNames(dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	local := nameserver.Local{
-		Cluster: n.opts.Settings.Cluster, Name: n.opts.Settings.Shard, Topics: n.topics, Implicit: n.implicit,
-		Address:     func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) },
-		ToolAddress: func(c nameserver.Conn) string { return n.addresses.route(n.forTools(c.Local().Addr())) },
-	}
-	if n.cluster != nil {
-		local.Show = n.localShard(local.Name).Show
-	}
+	local := n.localShard(n.opts.Settings.Shard)
+	local.Address = func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) }
+	local.ToolAddress = func(c nameserver.Conn) string { return n.addresses.route(n.forTools(c.Local().Addr())) }
 	if len(n.opts.Settings.Nameservers) > 0 {
 		n.registrar, err = nameserver.NewRegistrar(nameserver.RegistrarOptions{
 			Nameservers: n.opts.Settings.Nameservers, Broker: local, Log: n.log,
@@ -67,7 +60,7 @@ func (n *Server) noteNames(what, detail, by string) {
 // topicsChanged tells the name servers of topics that the broker has made, changed or deleted.
 func (n *Server) topicsChanged(names []string) {
 	for _, name := range names {
-		n.names.LocalTopicChanged(name, n.topic)
+		n.names.LocalTopicChanged(name)
 	}
 	if n.registrar != nil {
 		n.registrar.Changed()
@@ -80,37 +73,4 @@ func (n *Server) allTopicsChanged() {
 	if n.registrar != nil {
 		n.registrar.Changed()
 	}
-}
-
-// topic is a topic of the broker as name servers show it; nil if there is none.
-func (n *Server) topic(name string) *protocol.TopicConfig {
-	t, ok := n.broker.Topic(name)
-	if !ok {
-		return nil
-	}
-	return n.shown(&t)
-}
-
-// topics is topic for all of them, with the table's version.
-func (n *Server) topics() (shown []protocol.TopicConfig, version protocol.DataVersion) {
-	list, counter, changed := n.broker.Registry.Topics()
-	for i := range list {
-		shown = append(shown, *n.shown(&list[i]))
-	}
-	return shown, protocol.DataVersion{Counter: counter, Timestamp: changed}
-}
-
-func (n *Server) shown(t *entry.Topic) *protocol.TopicConfig {
-	c := remotingdoor.TopicConfig(t)
-	c.Perm &= n.broker.Config().Permission | 1
-	return &c
-}
-
-// implicit is topic for one that is made when it is used.
-func (n *Server) implicit(name string) *protocol.TopicConfig {
-	t, ok := n.broker.Registry.Implicit(name)
-	if !ok {
-		return nil
-	}
-	return n.shown(&t)
 }

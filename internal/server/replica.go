@@ -2,16 +2,15 @@ package server
 
 import (
 	"context"
-	"log/slog"
 	"maps"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/nameserver"
 	"github.com/metaqio/metaq/internal/view/setting"
@@ -39,8 +38,8 @@ const shareTime = 10 * time.Second
 type replica struct {
 	file nameserver.State // at the start
 
-	mu      sync.Mutex                 // guards applied
-	applied map[string]daemon.Override // those of the log that are in force
+	mu      sync.Mutex                // held while applied is replaced
+	applied atomic.Pointer[overrides] // those of the log that are in force
 }
 
 // dialer is how the door reaches the leader; nil without a cluster.
@@ -101,14 +100,13 @@ func register(ctx context.Context, r *nameserver.Registrar) error {
 
 // followLog puts the settings of the log into force until ctx ends. It takes the place of runOverrides: a node never stores what only it has.
 func (n *Server) followLog(ctx context.Context) error {
-	tick := time.NewTicker(storeAgain)
-	defer tick.Stop()
 	for {
+		changed := n.broker.CatalogChanged()
+		n.followOverrides()
 		select {
 		case <-n.broker.SettingsChanged():
 			n.followNames()
-		case <-tick.C:
-			n.followOverrides()
+		case <-changed:
 		case <-ctx.Done():
 			return nil
 		}
@@ -122,31 +120,15 @@ func (n *Server) followNames() {
 func (n *Server) followOverrides() {
 	n.replica.mu.Lock()
 	defer n.replica.mu.Unlock()
-	if stored := n.storedOverrides(); n.replica.applied == nil || !maps.Equal(stored, n.replica.applied) {
-		n.replica.applied = stored
-		n.opts.Reload.Restore(stored)
+	stored := n.storedOverrides()
+	before := n.replica.applied.Swap(&stored)
+	if before != nil && maps.Equal(stored, *before) {
+		return
 	}
-}
-
-// overrideEverywhere is override for a cluster: nothing is in force before it is in the log.
-func (n *Server) overrideEverywhere(ctx context.Context, values map[string]string, actor string) error {
-	select {
-	case n.storing <- struct{}{}:
-		defer func() { <-n.storing }()
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	n.opts.Reload.Restore(stored.of(""))
+	if len(stored.shards()) > 0 || before != nil && len(before.shards()) > 0 { // Reload does not know the values of single shards
+		n.opts.Reload.Subscribe(n.configure)() // one call, in order with those for other changes
 	}
-	now := n.opts.Reload.Current()
-	trial := daemon.NewReload(now.Configured, now.Origins, nil, slog.New(slog.DiscardHandler))
-	trial.Restore(n.storedOverrides())
-	if err := trial.Set(values, actor); err != nil {
-		return err
-	}
-	if err := n.broker.StoreOverrides(ctx, overridesOf(trial)); err != nil {
-		return refusal.Of(err)
-	}
-	n.followOverrides()
-	return nil
 }
 
 // flatten is the state of a name server as the log has it.

@@ -7,26 +7,49 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
-	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/nameserver"
 	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/view/topic"
 )
 
-// How name servers show the shards besides the control shard: with the topics of that, at the port of their leader.
+// How name servers show the shards: with the topics that the control shard lists for each, at the port of its leader.
 
 // localShard is a shard as a name server knows it.
 func (n *Server) localShard(shard string) nameserver.Local {
 	first, own := registry.OwnTopics(n.opts.Settings.Shard), registry.OwnTopics(shard)
-	l := nameserver.Local{Cluster: n.opts.Settings.Cluster, Name: shard, Topics: n.topics}
-	l.Show = func(t *protocol.TopicConfig) bool {
-		if i := slices.Index(first, t.TopicName); i >= 0 {
-			t.TopicName = own[i]
+	shown := func(t entry.Topic, exists bool) *protocol.TopicConfig {
+		config, ok := t.On(shard)
+		if !exists || !ok {
+			return nil
 		}
-		home := t.Attributes[sending.AttributeShard]
-		return home == "" || home == shard
+		if i := slices.Index(first, config.Name); i >= 0 {
+			config.Name = own[i]
+		}
+		config.Perm &= n.broker.Config().SettingsOf(shard).Permission | topic.PermInherit
+		return new(remotingdoor.TopicConfig(&config))
 	}
-	return l
+	return nameserver.Local{
+		Cluster: n.opts.Settings.Cluster, Name: shard,
+		Implicit: func(name string) *protocol.TopicConfig { return shown(n.broker.Registry.Implicit(name)) },
+		Topic: func(name string) *protocol.TopicConfig {
+			if c := shown(n.broker.CatalogTopic(name)); c != nil && c.TopicName == name {
+				return c
+			}
+			return nil
+		},
+		Topics: func() (configs []protocol.TopicConfig, version protocol.DataVersion) {
+			list, counter, changed := n.broker.Registry.Topics()
+			for _, t := range list {
+				if c := shown(t, true); c != nil {
+					configs = append(configs, *c)
+				}
+			}
+			return configs, protocol.DataVersion{Counter: counter, Timestamp: changed}
+		},
+	}
 }
 
 func (n *Server) addRoutes(shard string) {

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/protocol"
 )
 
@@ -21,16 +21,14 @@ const storeAgain = time.Second
 
 // followSettings puts the stored overrides into force, and all changes from now on. Retention must not have begun.
 func (n *Server) followSettings() {
-	n.opts.Reload.Restore(n.storedOverrides())
+	n.opts.Reload.Restore(n.storedOverrides().of(""))
 	cancel := n.opts.Reload.Subscribe(func(s daemon.State) {
-		overrides := map[string]string{}
+		values := map[string]string{}
 		for name, o := range s.Overrides {
-			overrides[name] = o.Value
+			values[name] = o.Value
 		}
-		n.broker.Configure(n.config(s.Settings))
-		n.host.Configure()
-		n.names.Configure(s.Configured.Extra, overrides)
-		n.allTopicsChanged()
+		n.names.Configure(s.Configured.Extra, values)
+		n.configure(s)
 		n.http.Configure(httpConfig(s.Settings))
 		n.api.Configure(n.apiConfig(s.Settings))
 		n.remote.SetMaxConns(s.MaxConnections)
@@ -42,8 +40,8 @@ func (n *Server) followSettings() {
 	n.closers = append(n.closers, func() error { cancel(); return nil })
 }
 
-func (n *Server) storedOverrides() map[string]daemon.Override {
-	stored := map[string]daemon.Override{}
+func (n *Server) storedOverrides() overrides {
+	stored := overrides{}
 	for _, o := range n.broker.Overrides() {
 		stored[o.Name] = daemon.Override{Value: o.Value, Replaces: o.Replaces, Actor: o.Actor, Time: o.Time}
 	}
@@ -51,8 +49,11 @@ func (n *Server) storedOverrides() map[string]daemon.Override {
 }
 
 // settings are those in force, with the ports that the system has chosen.
-func (n *Server) settings() daemon.State {
-	s := n.opts.Reload.Current()
+func (n *Server) settings() daemon.State { return n.settingsOf("") }
+
+// settingsOf is settings with the values that a shard has of its own.
+func (n *Server) settingsOf(shard string) daemon.State {
+	s := n.stateOf(n.opts.Reload.Current(), shard)
 	for name, port := range map[string]*int{
 		daemon.ListenerNameserver: &s.NameserverPort, daemon.ListenerBroker: &s.BrokerPort, daemon.ListenerVIP: &s.VIPPort,
 		daemon.ListenerGRPC: &s.GRPCPort, daemon.ListenerHTTP: &s.HTTPPort,
@@ -64,9 +65,21 @@ func (n *Server) settings() daemon.State {
 	return s
 }
 
-// describe lists the settings by name (DESCRIBE_SETTINGS).
-func (n *Server) describe() (list []protocol.Setting) {
-	s := n.settings()
+// describe lists the settings by name, with the values of single shards as SETTING@SHARD.
+func (n *Server) describe() []protocol.Setting {
+	list := n.describeShard("")
+	for key, o := range n.appliedOverrides() {
+		if _, shard := parseShardKey(key); shard != "" {
+			list = append(list, protocol.Setting{Name: key, Value: o.Value, Source: "set over the network by " + o.Actor + " for this shard only"})
+		}
+	}
+	slices.SortFunc(list, func(a, b protocol.Setting) int { return strings.Compare(a.Name, b.Name) })
+	return list
+}
+
+// describeShard lists the settings of a shard by name (DESCRIBE_SETTINGS).
+func (n *Server) describeShard(shard string) (list []protocol.Setting) {
+	s := n.settingsOf(shard)
 	values, sources := s.Sources()
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		list = append(list, protocol.Setting{Name: name, Value: values[name], Source: sources[name]})
@@ -76,22 +89,30 @@ func (n *Server) describe() (list []protocol.Setting) {
 
 // set changes settings of the running server (UPDATE_BROKER_CONFIG).
 func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
-	actor := by.Actor()
 	values, err := daemon.CheckLive(changes, n.settings().Settings)
 	if err == nil {
 		err = n.overrideFor(ctx, values, by)
 	}
-	if why, ok := errors.AsType[*refusal.Error](err); ok {
-		return why
-	}
 	if err != nil {
+		return invalidSettings(err)
+	}
+	n.noteSettings(ctx, changes, by)
+	return nil
+}
+
+// invalidSettings is the refusal for a change of settings that has failed.
+func invalidSettings(err error) error {
+	if _, ok := errors.AsType[*daemon.ProblemsError](err); ok {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
+	return refusal.Of(err)
+}
+
+func (n *Server) noteSettings(ctx context.Context, changes map[string]string, by *broker.Caller, attributes ...any) {
 	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
 		n.log.Warn("a change of settings is not in the audit log", "error", err)
 	}
-	n.log.Info("settings changed over the network", "by", actor, "changes", fmt.Sprint(changes))
-	return nil
+	n.log.With(attributes...).Info("settings changed over the network", "by", by.Actor(), "changes", fmt.Sprint(changes))
 }
 
 // setNames changes settings that the name server has checked (UPDATE_NAMESRV_CONFIG).
@@ -105,7 +126,7 @@ func (n *Server) setNames(values map[string]string, actor string) error {
 // override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.
 func (n *Server) override(ctx context.Context, values map[string]string, actor string) error {
 	if n.cluster != nil {
-		return n.overrideEverywhere(ctx, values, actor)
+		return n.overrideShards(ctx, values, actor, "")
 	}
 	if err := n.opts.Reload.Set(values, actor); err != nil {
 		return err
@@ -124,14 +145,7 @@ func (n *Server) storeOverrides(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	return n.broker.StoreOverrides(ctx, overridesOf(n.opts.Reload))
-}
-
-func overridesOf(r *daemon.Reload) (list []entry.Override) {
-	for name, o := range r.Current().Overrides {
-		list = append(list, entry.Override{Name: name, Value: o.Value, Replaces: o.Replaces, Actor: o.Actor, Time: o.Time})
-	}
-	return list
+	return n.broker.StoreOverrides(ctx, overrides(n.opts.Reload.Current().Overrides).list())
 }
 
 // runOverrides stores what no request waits for, until ctx ends: overrides that the configuration has ended, and those that the disk has refused.

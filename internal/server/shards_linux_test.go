@@ -97,7 +97,7 @@ func (m *member) does(t *testing.T, code int32, body string, fields ...string) (
 func topicFields(name, queues, attributes string) []string {
 	return []string{
 		"topic", name, "defaultTopic", "TBW102", "readQueueNums", queues, "writeQueueNums", queues, "perm", "6", "topicFilterType", "SINGLE_TAG",
-		"order", "false", "attributes", attributes,
+		"order", "false", "attributes", attributes, protocol.FieldShard, protocol.AllShards,
 	}
 }
 
@@ -230,7 +230,7 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	a, b, c := all[0], all[1].at("broker-b"), all[2].at("broker-c")
 	for _, attributes := range []string{"+cleanup.policy=DELETE,+retention.time=2h", "-retention.time"} {
 		for _, m := range []*member{c, a, b} { // as mqadmin updateTopic -c does
-			m.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "3", attributes)...)
+			m.does(t, protocol.ReqUpdateAndCreateTopic, "", append(topicFields("T", "3", attributes), protocol.FieldShard, "")...)
 		}
 	}
 	b.does(t, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"G","retryMaxTimes":5}`)
@@ -250,7 +250,7 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	})
 
 	c.sends(t, "T")
-	b.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "T")
+	b.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "T", protocol.FieldShard, protocol.AllShards)
 	b.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "3", "")...)
 	require.Equal(t, "0", c.stored(t, "T"))
 	c.does(t, protocol.ReqDeleteSubscriptiongroup, "", "groupName", "G", "cleanOffset", "true")
@@ -264,6 +264,7 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	require.Contains(t, a.answers(t, protocol.ReqSendMessage, "body", sendFields("One")...).Remark, "keeps it on broker-c")
 	require.Contains(t, b.answers(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "3", "+shard=broker-c")...).Remark, "may have messages")
 	require.Contains(t, b.answers(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("U", "3", "+shard=other")...).Remark, "there is no shard")
+
 }
 
 func TestAServerGrowsToFiveNodesWithThreeShardsAndShrinks(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 // auditTopic audits what happens to a topic until done is called. REQUIRES: Registry.Changing, until then.
 func (a *Admin) auditTopic(ctx context.Context, name string) (_ context.Context, done func()) {
-	return a.f.Audit.Watch(ctx, a.caller, "topic", name, func() any { return ifThere(a.f.Store.Topic(name)) })
+	return a.f.Audit.Watch(ctx, a.caller, "topic", name, func() any { return ifThere(a.f.Store.CatalogTopic(name)) })
 }
 
 // auditGroup is auditTopic for a consumer group.

@@ -13,6 +13,6 @@ func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, erro
 	if err == nil {
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
 	}
-	t, _ := a.f.Store.Topic(name)
+	t, _ := a.f.Store.CatalogTopic(name)
 	return t, err
 }

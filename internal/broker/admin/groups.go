@@ -19,7 +19,7 @@ const maxForbidden = 10_000
 
 // ForbidTopic says whether a group may read a topic. That holds for pulls that wait already, too.
 func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden bool) error {
-	if _, ok := a.f.Store.Topic(topic); !ok {
+	if _, ok := a.f.Store.CatalogTopic(topic); !ok {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
 	a.f.Registry.Changing.Lock()
@@ -72,10 +72,9 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 		return nil
 	}
 	commands := []entry.Command{&entry.PutGroup{Group: g, Actor: a.caller.Actor()}}
-	retry, ok := a.f.Store.Topic(message.RetryTopic(g.Name)) // grows with the group (C067)
-	if grow := ok && retry.WriteQueues < g.RetryQueues; grow {
-		retry.ReadQueues, retry.WriteQueues = max(retry.ReadQueues, g.RetryQueues), g.RetryQueues
-		commands = append(commands, &entry.PutTopic{Topic: retry, Actor: a.caller.Actor()})
+	retry, ok := a.f.Store.CatalogTopic(message.RetryTopic(g.Name)) // grows with the group (C067)
+	if grown := a.withWriteQueues(retry, g.RetryQueues); ok && !grown.Equal(&retry) {
+		commands = append(commands, &entry.PutTopic{Topic: grown, Actor: a.caller.Actor()})
 	}
 	if fresh, has := registry.RetryTopic(&g); has && !ok { // so that its first member finds the route
 		commands = append(commands, &entry.PutTopic{Topic: fresh})
@@ -83,8 +82,42 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 	return a.f.Store.Do(ctx, commands...)
 }
 
+// withWriteQueues returns a topic that has at least n write queues on each of its shards.
+func (a *Admin) withWriteQueues(t entry.Topic, n int32) entry.Topic {
+	if t.Shards == nil {
+		if t.WriteQueues < n {
+			t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), n
+		}
+		return t
+	}
+	configs := map[string]entry.Topic{}
+	for shard, config := range t.Shards {
+		configs[shard] = a.withWriteQueues(config, n)
+	}
+	return entry.Combine(configs, a.f.Registry.Shards())
+}
+
 // DeleteGroup removes a group, and its offsets if asked to.
 func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool) error {
+	return a.DeleteGroupOn(ctx, name, "", cleanOffsets)
+}
+
+// DeleteGroupOn removes a group from all shards. If asked to, it deletes the offsets on one shard, or on all if only is empty.
+func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffsets bool) error {
+	only, err := a.named(only)
+	if err != nil {
+		return err
+	}
+	var tombstones []entry.Command
+	if only != "" {
+		tombstones = append(tombstones, registry.Tombstone{Kind: registry.DeletedGroup, Name: name}.Put())
+	}
+	if cleanOffsets && only != "" && only != a.f.Store.Config().Name {
+		if err := a.requireShardFormat(ctx, "the progress of group "+name, only); err != nil {
+			return err
+		}
+		cleanOffsets, tombstones = false, append(tombstones, registry.Tombstone{Kind: registry.DeletedOffsets, Name: name, Shard: only}.Put())
+	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditGroup(ctx, name)
@@ -102,7 +135,10 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool)
 		}
 		a.f.Store.Shard.RUnlock()
 	}
-	return a.f.Store.Do(ctx, a.f.Registry.WithTombstones(commands)...)
+	if only == "" {
+		commands = a.f.Registry.WithTombstones(commands)
+	}
+	return a.f.Store.Do(ctx, append(commands, tombstones...)...)
 }
 
 // remember keeps the settings of a group that is about to be deleted for its members, and warns of them. REQUIRES: Registry.Changing.

@@ -27,27 +27,40 @@ func deduplicates(t *entry.Topic) bool {
 	return err == nil && s.On
 }
 
-// placeTopic checks the home of a topic. A new one that deduplicates gets one, because clients retry on another shard if they can.
-func (a *Admin) placeTopic(t, old *entry.Topic, exists bool) error {
+// checkHome checks the attribute shard of a topic. old is nil for a new topic.
+func (a *Admin) checkHome(t, old *entry.Topic) error {
 	shards := a.f.Registry.Shards()
 	if len(shards) == 0 {
 		shards = []string{a.f.Store.Config().Name}
 	}
 	switch home := HomeOf(t); {
-	case home != "" && !slices.Contains(shards, home):
+	case !slices.Contains(shards, home):
 		return refusal.New(refusal.InvalidParameter, "topic %s: there is no shard %q (attribute shard); there are %s", t.Name, home, strings.Join(shards, ", "))
-	case home != "" && t.Name[0] == '%':
+	case t.Name[0] == '%':
 		return refusal.New(refusal.InvalidParameter, "topic %s: retries and dead letters stay on the shard of their message (attribute shard)", t.Name)
-	case len(shards) == 1:
-	case home != "" && exists && home != HomeOf(old):
+	case len(shards) > 1 && old != nil && !onlyOn(old, home):
 		return refusal.New(refusal.InvalidParameter, "topic %s may have messages on other shards than %s: the attribute shard is set when a topic is created", t.Name, home)
-	case home != "" || !deduplicates(t):
-	case exists:
-		a.f.Store.Log.Warn("a topic deduplicates on each shard by itself: a send that is retried on another one is stored twice", "topic", t.Name)
-	default:
-		setHome(t, shards[crc32.ChecksumIEEE([]byte(t.Name))%uint32(len(shards))])
 	}
 	return nil
+}
+
+// placeTopic checks the home of a topic. A new one that deduplicates gets one, because clients retry on another shard if they can. With keepOrder,
+// so does a new one that is ordered and has a single queue.
+func (a *Admin) placeTopic(t, old *entry.Topic, keepOrder bool) error {
+	switch shards := a.f.Registry.Shards(); {
+	case HomeOf(t) != "":
+		return a.checkHome(t, old)
+	case len(shards) < 2 || t.Name[0] == '%':
+	case old == nil && (deduplicates(t) || keepOrder && t.Order && t.WriteQueues == 1):
+		setHome(t, shards[crc32.ChecksumIEEE([]byte(t.Name))%uint32(len(shards))])
+	case deduplicates(t):
+		a.warnSeparateWindows(t.Name)
+	}
+	return nil
+}
+
+func (a *Admin) warnSeparateWindows(topic string) {
+	a.f.Store.Log.Warn("a topic deduplicates on each shard by itself: a send that is retried on another one is stored twice", "topic", topic)
 }
 
 // PinTopics keeps those topics on this shard that more shards would break: they are ordered, compacted or deduplicated, or have a single queue.
@@ -68,13 +81,13 @@ func (a *Admin) PinTopics(ctx context.Context) error {
 }
 
 // stillToDo leaves out the changes of attributes that are made already, if there are several shards: tools send the same request to each.
-func (a *Admin) stillToDo(old *entry.Topic, changes map[string]string) map[string]string {
-	if old.Name == "" || len(a.f.Registry.Shards()) == 0 {
+func (a *Admin) stillToDo(old, changes map[string]string) map[string]string {
+	if len(a.f.Registry.Shards()) == 0 {
 		return changes
 	}
 	changes = maps.Clone(changes)
 	for name := range topicAttributes {
-		value, set := old.Attributes[name]
+		value, set := old[name]
 		if !set {
 			delete(changes, "-"+name)
 		} else if changes["+"+name] == value {

@@ -17,58 +17,112 @@ import (
 // maxQueues bounds the queues of a topic.
 const maxQueues = 1 << 16
 
-// PutTopic creates or changes a topic.
+// PutTopic creates or changes a topic on all shards. Its attributes are changes, as for a [TopicEdit].
 func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
+	_, err := a.PutTopicOn(ctx, t, "")
+	return err
+}
+
+// PutTopicOn is PutTopic for one shard, or for all if only is empty. See EditTopic for the note.
+func (a *Admin) PutTopicOn(ctx context.Context, t entry.Topic, only string) (note string, err error) {
+	return a.EditTopic(ctx, t.Name, only, func(*entry.Topic) (*entry.Topic, error) { return new(t), nil })
+}
+
+// EditTopic creates or changes a topic in one log entry: on one shard, or on all if only is empty. The note tells the caller when the change is not
+// on exactly the shard that was named.
+func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit) (note string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
-	if err := message.ValidTopic(t.Name); err != nil {
-		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+	if err := message.ValidTopic(name); err != nil {
+		return "", &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
-	if message.IsSystemTopic(t.Name) || a.isOwnTopic(t.Name) {
-		return refusal.New(refusal.InvalidParameter, "The topic[%s] is conflict with system topic.", t.Name)
+	if message.IsSystemTopic(name) || a.isOwnTopic(name) {
+		return "", refusal.New(refusal.InvalidParameter, "The topic[%s] is conflict with system topic.", name)
 	}
-	if message.IsLight(t.Name) {
-		return refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", t.Name, message.LightPrefix)
+	if message.IsLight(name) {
+		return "", refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", name, message.LightPrefix)
 	}
-	if t.Perm < 0 || t.Perm > 7 {
-		return refusal.New(refusal.InvalidParameter, "topic %s: permission %d, 0 to 7 are possible", t.Name, t.Perm)
+	if only, err = a.named(only); err != nil {
+		return "", err
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	ctx, done := a.auditTopic(ctx, t.Name)
+	ctx, done := a.auditTopic(ctx, name)
 	defer done()
-	old, ok := a.f.Store.Topic(t.Name)
-	if err := checkQueues(&t, ok); err != nil {
+	var old *entry.Topic
+	if t, ok := a.f.Store.CatalogTopic(name); ok {
+		old = &t
+	}
+	switch {
+	case only != "":
+		return a.editOnShard(ctx, name, old, only, edit)
+	case old != nil && old.Shards != nil:
+		return "", a.editShards(ctx, name, old, "", edit)
+	}
+	return "", a.editUniform(ctx, name, old, true, edit)
+}
+
+// editUniform changes a topic that has one configuration for the cluster. keepOrder puts a new ordered topic with one queue on a single shard.
+// REQUIRES: Registry.Changing.
+func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, keepOrder bool, edit TopicEdit) error {
+	t, err := a.edited(name, old, old != nil, edit)
+	if err != nil || t == nil {
 		return err
 	}
-	if !ok {
-		if err := cmp.Or(a.admitted(a.f.Store.AdmitNewTopic, t.Name), a.f.Registry.CheckTopics(t.Name, 0)); err != nil {
+	if err := a.placeTopic(t, old, keepOrder); err != nil {
+		return err
+	}
+	return a.storeTopic(ctx, old, t, t)
+}
+
+// edited applies an edit to the configuration of a shard, which is nil if there is none, and checks the result. exists says that some shard has the topic.
+func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdit) (*entry.Topic, error) {
+	t, err := edit(old)
+	if err != nil || t == nil {
+		return nil, err
+	}
+	t.Name, t.Shards = name, nil
+	if t.Perm < 0 || t.Perm > 7 {
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s: permission %d, 0 to 7 are possible", name, t.Perm)
+	}
+	if err := checkQueues(t, exists); err != nil {
+		return nil, err
+	}
+	var before map[string]string
+	if old != nil {
+		before = old.Attributes
+	}
+	if exists {
+		t.Attributes = a.stillToDo(before, t.Attributes)
+	} else if err := cmp.Or(a.admitted(a.f.Store.AdmitNewTopic, name), a.f.Registry.CheckTopics(name, 0)); err != nil {
+		return nil, err
+	}
+	if t.Attributes, err = changeAttributes(before, t.Attributes, old == nil); err != nil {
+		return nil, err
+	}
+	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && before[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", name)
+	}
+	return t, cmp.Or(a.checkDedup(t), a.f.Retention.CheckTopic(t))
+}
+
+// storeTopic replaces the row of a topic, which is nil for a new one. edited is a configuration that was changed.
+func (a *Admin) storeTopic(ctx context.Context, old, row, edited *entry.Topic) error {
+	if old != nil && old.Equal(row) {
+		return nil
+	}
+	if row.Shards != nil {
+		if err := a.f.Store.RequireFormat(ctx, entry.FormatShardTopics); err != nil {
 			return err
 		}
 	}
-	attributes, err := changeAttributes(old.Attributes, a.stillToDo(&old, t.Attributes), !ok)
-	if err != nil {
+	var commands []entry.Command
+	if old != nil && old.Absent() && row.Compacted() { // the queue index decides on compaction when it first sees a topic
+		commands = a.clearing(row.Name)
+	}
+	if err := a.f.Store.Do(ctx, append(commands, &entry.PutTopic{Topic: *row, Actor: a.caller.Actor()})...); err != nil {
 		return err
 	}
-	t.Attributes = attributes
-	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && old.Attributes[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
-		return refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", t.Name)
-	}
-	if err := a.placeTopic(&t, &old, ok); err != nil {
-		return err
-	}
-	if err := a.checkDedup(&t); err != nil {
-		return err
-	}
-	if err := a.f.Retention.CheckTopic(&t); err != nil {
-		return err
-	}
-	if ok && old.Equal(&t) {
-		return nil
-	}
-	if err := a.f.Store.Do(ctx, &entry.PutTopic{Topic: t, Actor: a.caller.Actor()}); err != nil {
-		return err
-	}
-	a.warnUnread(&t)
+	a.warnUnread(edited, row)
 	return nil
 }
 
@@ -82,13 +136,13 @@ func checkQueues(t *entry.Topic, exists bool) error {
 	return nil
 }
 
-// warnUnread tells the operator of queues of a topic that nobody reads, if messages are in them or come to be.
-func (a *Admin) warnUnread(t *entry.Topic) {
+// warnUnread tells the operator of queues of a topic that nobody reads, if messages are in them or come to be. row is this shard's.
+func (a *Admin) warnUnread(t, row *entry.Topic) {
 	if t.WriteQueues > t.ReadQueues {
 		a.f.Store.Log.Warn("producers write to queues of a topic that consumers do not read", "topic", t.Name, "write_queues", t.WriteQueues, "read_queues", t.ReadQueues)
 	}
-	if n := a.unread(t); n > 0 {
-		a.f.Store.Log.Warn("queues of a topic are not read any more and hold messages: more read queues bring them back", "topic", t.Name, "read_queues", t.ReadQueues, "messages", n)
+	if n := a.unread(row); n > 0 {
+		a.f.Store.Log.Warn("queues of a topic are not read any more and hold messages: more read queues bring them back", "topic", t.Name, "read_queues", row.ReadQueues, "messages", n)
 	}
 }
 
@@ -120,31 +174,43 @@ func (a *Admin) isOwnTopic(name string) bool {
 	return name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster) || slices.Contains(a.f.Registry.Shards(), name)
 }
 
-// DeleteTopic removes a topic, its queues, its offsets and the pop retry topics of its groups.
+// DeleteTopic removes a topic, its queues, its offsets and the pop retry topics of its groups, on all shards.
 func (a *Admin) DeleteTopic(ctx context.Context, name string) error {
-	_, exists := a.f.Store.Topic(name) // retry topics of pops have names that no client may choose
+	return a.DeleteTopicOn(ctx, name, "")
+}
+
+func (a *Admin) checkDeletable(name string) error {
+	_, exists := a.f.Store.CatalogTopic(name) // retry topics of pops have names that no client may choose
 	if err := message.ValidTopic(name); err != nil && !exists && message.ValidLight(name) != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
 	if message.IsSystemTopic(name) || a.isOwnTopic(name) {
 		return refusal.New(refusal.InvalidParameter, "The topic[%s] is conflict with system topic.", name)
 	}
-	a.f.Registry.Changing.Lock()
-	defer a.f.Registry.Changing.Unlock()
-	ctx, done := a.auditTopic(ctx, name)
-	defer done()
-	commands := []entry.Command{&entry.DeleteTopic{Name: name, Actor: a.caller.Actor()}}
-	a.f.Store.Shard.RLock()
-	for _, group := range a.f.Store.Offsets.GroupsOf(name) {
-		for _, retry := range []string{message.PopRetryTopic(group, name), message.PopRetryTopicV2(group, name)} {
-			if a.f.Store.Topics.Get([]byte(retry)) != nil {
-				commands = append(commands, &entry.DeleteTopic{Name: retry, Actor: a.caller.Actor()})
-			}
+	return nil
+}
+
+// deletions returns the commands that delete a topic and then the pop retry topics of its groups.
+func (a *Admin) deletions(name string) []entry.Command {
+	st, clustered := a.f.Store, len(a.f.Registry.Shards()) > 0
+	st.Shard.RLock()
+	defer st.Shard.RUnlock()
+	var retries []string
+	for _, group := range st.Offsets.GroupsOf(name) {
+		retries = append(retries, message.PopRetryTopic(group, name), message.PopRetryTopicV2(group, name))
+	}
+	if clustered { // a group may have its offsets on other shards only
+		for group := range st.Groups.Names() {
+			retries = append(retries, message.PopRetryTopicV2(group, name))
 		}
 	}
-	a.f.Store.Shard.RUnlock()
-	defer a.f.Pulling.Forget("", name)
-	return a.f.Store.Do(ctx, a.f.Registry.WithTombstones(commands)...)
+	retries = slices.DeleteFunc(retries, func(retry string) bool { return st.Topics.Get([]byte(retry)) == nil })
+	slices.Sort(retries)
+	commands := []entry.Command{&entry.DeleteTopic{Name: name, Actor: a.caller.Actor()}}
+	for _, retry := range slices.Compact(retries) {
+		commands = append(commands, &entry.DeleteTopic{Name: retry, Actor: a.caller.Actor()})
+	}
+	return commands
 }
 
 // checkDedup checks the attributes by which a topic's messages are stored once.
@@ -165,11 +231,30 @@ func (a *Admin) checkDedup(t *entry.Topic) error {
 	if w := a.f.Windows.Of([]byte(t.Name)); w != nil {
 		sum -= w.Limit()
 	}
+	sum += a.windowsElsewhere(t.Name)
 	if limit := a.f.Store.Config().MaxDedup; sum+s.Count > limit {
 		return refusal.New(refusal.InvalidParameter, "the windows of all topics would have %d messages with the %d of topic %s (attribute %s), the limit is %d (max-dedup-messages)",
 			sum+s.Count, s.Count, t.Name, dedup.AttributeCount, limit)
 	}
 	return nil
+}
+
+// windowsElsewhere adds up the windows that other topics have only on other shards. REQUIRES: the state lock, shared.
+func (a *Admin) windowsElsewhere(except string) (sum int) {
+	for name := range a.f.Store.Topics.Names() {
+		t := a.f.Store.Topics.Get([]byte(name))
+		if t.Shards == nil || name == except || a.f.Windows.Of([]byte(name)) != nil {
+			continue
+		}
+		largest := 0
+		for _, config := range t.Shards {
+			if s, err := dedup.ParseSettings(config.Attributes); err == nil && s.On {
+				largest = max(largest, s.Count)
+			}
+		}
+		sum += largest
+	}
+	return sum
 }
 
 // SystemTopics lists the topics that are the broker's own.

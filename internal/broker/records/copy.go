@@ -1,10 +1,7 @@
 package records
 
 import (
-	"context"
 	"encoding/json"
-	"maps"
-	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/store"
 )
@@ -23,20 +20,4 @@ func (s *Store) Export(table string) map[string]json.RawMessage {
 		values[r.Key] = json.RawMessage(r.Value)
 	}
 	return values
-}
-
-// Import makes a table equal to an export. It writes only the difference.
-func (s *Store) Import(ctx context.Context, table string, values map[string]json.RawMessage) error {
-	t, old := Table[json.RawMessage](table), s.Export(table)
-	var changes []Change
-	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if !slices.Equal(old[key], values[key]) {
-			changes = append(changes, t.Put(key, values[key]))
-		}
-		delete(old, key)
-	}
-	for _, key := range slices.Sorted(maps.Keys(old)) {
-		changes = append(changes, t.Delete(key))
-	}
-	return s.WriteAll(ctx, changes...)
 }

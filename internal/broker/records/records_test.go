@@ -65,8 +65,8 @@ func TestNoUpdateIsLost(t *testing.T) {
 	require.Equal(t, 20, r.Value)
 }
 
-func TestALargeTableIsPagedAndCopied(t *testing.T) {
-	s, other, ctx := New(storetest.Open(t)), New(storetest.Open(t)), t.Context()
+func TestALargeTableIsPagedAndExported(t *testing.T) {
+	s, ctx := New(storetest.Open(t)), t.Context()
 	var keys []string
 	var changes []Change
 	for i := range 3 * page {
@@ -78,11 +78,5 @@ func TestALargeTableIsPagedAndCopied(t *testing.T) {
 	require.Equal(t, keys[8:], keysOf(texts.Ascend(s, keys[7])))
 	slices.Reverse(keys)
 	require.Equal(t, keys[8:], keysOf(texts.Descend(s, keys[7])))
-
-	require.NoError(t, other.Write(ctx, texts.Put("stale", "x")))
-	require.NoError(t, other.Import(ctx, "texts", s.Export("texts")))
-	require.Equal(t, keys, keysOf(texts.Descend(other, "")))
-	end := other.store.Shard.Applied()
-	require.NoError(t, other.Import(ctx, "texts", s.Export("texts")))
-	require.Equal(t, end, other.store.Shard.Applied(), "there was no difference")
+	require.Len(t, s.Export("texts"), len(keys))
 }

@@ -118,24 +118,23 @@ func (s *Store) WriteAll(ctx context.Context, changes ...Change) error {
 	return s.Write(ctx, changes[from:]...)
 }
 
-// Follow raises the format of a replica's folder when the first record arrives from the leader, and returns then or when ctx ends.
+// Follow raises the format of a replica's folder as records arrive from the leader, until ctx ends.
 func (s *Store) Follow(ctx context.Context) error {
 	for {
 		changed := s.store.Records.Changed("")
-		s.store.Shard.RLock()
-		used := s.store.Records.Changes() > 0
-		s.store.Shard.RUnlock()
-		if used {
-			err := s.store.Allow(entry.KindPutRecord)
-			if err == nil {
-				return nil
-			}
-			s.store.Log.Warn("the data folder does not name its format yet; that is tried again with the next record", "error", err)
+		var retry <-chan time.Time
+		if err := s.store.FollowFormat(); err != nil {
+			s.store.Log.Warn("the data folder does not name its format yet; that is tried again", "error", err)
+			retry = time.After(formatRetry)
 		}
 		select {
 		case <-changed:
+		case <-retry:
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
+
+// formatRetry is the pause between attempts to raise the format.
+const formatRetry = 10 * time.Second

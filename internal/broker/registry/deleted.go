@@ -30,7 +30,7 @@ func (reg *Registry) usedGroup(commands []entry.Command, name string) (entry.Gro
 	}
 	commands = append(commands, &entry.PutGroup{Group: d.Group})
 	for _, m := range d.Modes {
-		if _, ok := reg.store.Topic(m.Topic); ok {
+		if _, ok := reg.store.CatalogTopic(m.Topic); ok {
 			commands = append(commands, &m)
 		}
 	}

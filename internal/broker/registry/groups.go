@@ -91,7 +91,7 @@ func (reg *Registry) haveGroups(names []string) bool {
 	defer reg.store.Shard.RUnlock()
 	for _, name := range names {
 		g := reg.store.GroupOf([]byte(name))
-		if g == nil || !message.IsLight(name) && reg.store.Topics.Get([]byte(message.RetryTopic(name))) == nil {
+		if g == nil || !message.IsLight(name) && reg.store.TopicOf([]byte(message.RetryTopic(name))) == nil {
 			return false
 		}
 	}

@@ -8,10 +8,13 @@ import (
 // A name that a client uses becomes a topic or a group, so there are limits to both: max-topics and max-groups. They concern what is new. What is there
 // goes on, also above a limit that was lowered, with all that the broker makes for it: topics for retries and dead letters are counted, but not refused.
 
-// CheckTopics refuses a topic that would be one too many, besides more that are about to be made. REQUIRES: changing is held, and the topic is not there.
+// CheckTopics refuses a topic that would be one too many, besides more that are about to be made. REQUIRES: changing is held, and this shard lacks the topic.
 func (reg *Registry) CheckTopics(name string, more int) error {
 	if err := reg.checkGone(name); err != nil {
 		return err
+	}
+	if _, elsewhere := reg.store.CatalogTopic(name); elsewhere {
+		return nil
 	}
 	reg.store.Shard.RLock()
 	n := reg.store.Topics.Len()

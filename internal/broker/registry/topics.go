@@ -131,7 +131,7 @@ func (reg *Registry) EnsureQueues(ctx context.Context, name string, n int32) err
 func (reg *Registry) queueless() (commands []entry.Command) {
 	n := reg.store.Config().DefaultQueues
 	for name := range reg.store.Topics.Names() {
-		if t := reg.store.Topics.Get([]byte(name)).Topic; t.ReadQueues == 0 && t.WriteQueues == 0 {
+		if t := reg.store.Topics.Get([]byte(name)).Topic; t.ReadQueues == 0 && t.WriteQueues == 0 && !t.Absent() {
 			t.ReadQueues, t.WriteQueues = n, n
 			commands = append(commands, &entry.PutTopic{Topic: t, Actor: entry.ActorStart})
 		}

@@ -112,7 +112,7 @@ func sendForbidden(topic string) bool {
 }
 
 // AttributeShard names the one shard of a cluster that has a topic's queues. Without it each has some.
-const AttributeShard = "shard"
+const AttributeShard = entry.AttributeShard
 
 func (p *Pass) elsewhere(t *topic.Topic) bool {
 	home := t.Attributes[AttributeShard]

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"context"
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -16,8 +18,37 @@ type raised struct {
 
 // Allow makes sure that no program opens the data folder that would pass over a command. It may block: commands of new kinds are written by do, not
 // by passes.
-func (s *Store) Allow(kind entry.Kind) error {
-	format := int64(kind.Format())
+func (s *Store) Allow(kind entry.Kind) error { return s.allow(int64(kind.Format()), kind.String()) }
+
+// The record in which the control shard tells its followers the format that the cluster's data need. Part of the on-disk format.
+const formatTable, formatKey = "formats", "needed"
+
+// RequireFormat raises the format of this folder, and has the followers raise theirs. It fails with shard.ErrOlderMember while a node cannot read it.
+func (s *Store) RequireFormat(ctx context.Context, format int) error {
+	if err := s.allow(int64(format), "configure a single shard"); err != nil || s.recordedFormat() >= format {
+		return err
+	}
+	return s.Do(ctx, &entry.PutRecord{Table: formatTable, Key: formatKey, Value: strconv.Itoa(format)})
+}
+
+// FollowFormat raises the format of this folder to what the records of its log need.
+func (s *Store) FollowFormat() error { return s.allow(int64(s.recordedFormat()), "keep its records") }
+
+func (s *Store) recordedFormat() int {
+	s.Shard.RLock()
+	defer s.Shard.RUnlock()
+	if row := s.Records.Table(formatTable).Get([]byte(formatKey)); row != nil {
+		if format, err := strconv.Atoi(row.Value); err == nil {
+			return format
+		}
+	}
+	if s.Records.Changes() > 0 {
+		return entry.KindPutRecord.Format()
+	}
+	return 0
+}
+
+func (s *Store) allow(format int64, purpose string) error {
 	if format <= max(s.raised.format.Load(), 1) || s.opts.Raise == nil {
 		return nil
 	}
@@ -27,7 +58,7 @@ func (s *Store) Allow(kind entry.Kind) error {
 		return nil
 	}
 	if err := s.opts.Raise(int(format)); err != nil {
-		return fmt.Errorf("raise the format of the data folder to %d, which its log needs to %v: %w", format, kind, err)
+		return fmt.Errorf("raise the format of the data folder to %d, which its log needs to %s: %w", format, purpose, err)
 	}
 	s.raised.format.Store(format)
 	return nil

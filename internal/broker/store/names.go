@@ -19,10 +19,13 @@ func (s *Store) Group(name string) (entry.Group, bool) {
 	return g.Group, true
 }
 
-// TopicOf finds a topic; a light queue is one. REQUIRES: the state lock, shared.
+// TopicOf finds a topic that this shard has; a light queue is one. REQUIRES: the state lock, shared.
 func (s *Store) TopicOf(name []byte) *topic.Topic {
-	if t := s.Topics.Get(name); t != nil || !message.IsLight(name) {
+	if t := s.Topics.Get(name); t != nil && !t.Absent() {
 		return t
+	}
+	if !message.IsLight(name) {
+		return nil
 	}
 	q := s.Queues.Topic(name)
 	if q == nil {
@@ -41,13 +44,24 @@ func (s *Store) GroupOf(name []byte) *group.Group {
 	return &group.Group{Group: g}
 }
 
-// Topic finds a topic's configuration.
+// Topic finds the configuration of a topic that this shard has.
 func (s *Store) Topic(name string) (entry.Topic, bool) {
 	s.Shard.RLock()
 	defer s.Shard.RUnlock()
 	t := s.TopicOf([]byte(name))
 	if t == nil {
 		return entry.Topic{}, false
+	}
+	return t.Topic, true
+}
+
+// CatalogTopic is Topic, but on the control shard it also finds a topic that only other shards have.
+func (s *Store) CatalogTopic(name string) (entry.Topic, bool) {
+	s.Shard.RLock()
+	t := s.Topics.Get([]byte(name))
+	s.Shard.RUnlock()
+	if t == nil {
+		return s.Topic(name)
 	}
 	return t.Topic, true
 }

@@ -2,9 +2,10 @@ package shards
 
 import (
 	"context"
+	"errors"
+	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
@@ -27,38 +28,43 @@ func (h *Host) Settle(ctx context.Context) {
 	}
 }
 
-// settle has all shards copy, and then drops the tombstones that they have seen.
+// settle has all shards copy, and then drops the tombstones that every shard which they concern has seen.
 func (h *Host) settle(ctx context.Context) error {
 	control := h.opts.Control
-	var seen []records.Change
+	var keys []string
 	for row := range tombstones.Ascend(control.Records, "") {
-		seen = append(seen, tombstones.Delete(row.Key))
+		keys = append(keys, row.Key)
 	}
-	at := control.Shard().Applied()
-	var g errgroup.Group
-	for i, name := range Layout(control).Names() {
-		if i > 0 {
-			g.Go(func() error {
-				_, err := h.call(ctx, call{Shard: name, Sync: at})
-				return err
-			})
+	at, names := control.Shard().Applied(), Layout(control).Names()
+	errs := make([]error, len(names))
+	var calls sync.WaitGroup
+	for i := 1; i < len(names); i++ {
+		calls.Go(func() { _, errs[i] = h.call(ctx, call{Shard: names[i], Sync: at}) })
+	}
+	calls.Wait()
+	err := errors.Join(errs...)
+	var seen []records.Change
+	for _, key := range keys {
+		if i := slices.Index(names, registry.ParseTombstone(key).Shard); err == nil || i >= 0 && errs[i] == nil {
+			seen = append(seen, tombstones.Delete(key))
 		}
 	}
-	if err := g.Wait(); err != nil {
-		return err
-	}
-	return control.Records.WriteAll(ctx, seen...)
+	return errors.Join(err, control.Records.WriteAll(ctx, seen...))
 }
 
-// sweep completes the deletions that nobody waits for, until ctx ends.
+// sweep completes the deletions that nobody waits for, until ctx ends. It sleeps while there are none.
 func (h *Host) sweep(ctx context.Context) error {
 	for {
+		changed := tombstones.Changed(h.opts.Control.Records)
+		var due <-chan time.Time
+		if tombstones.Len(h.opts.Control.Records) > 0 {
+			changed, due = nil, time.After(time.Second)
+		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(time.Second):
-		}
-		if tombstones.Len(h.opts.Control.Records) > 0 {
+		case <-changed:
+		case <-due:
 			_ = h.settle(ctx) // they stay for the next round
 		}
 	}

@@ -37,7 +37,8 @@ func RemoteFlags(cmd *cobra.Command) *Remote {
 func (r *Remote) Run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.Client) error) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := admin.Connect(ctx, r.Server, admin.Options{Timeout: r.Timeout})
+	note := func(text string) { Done(cmd, "note: %s", text) }
+	c, err := admin.Connect(ctx, r.Server, admin.Options{Timeout: r.Timeout, Note: note})
 	if err != nil {
 		return fmt.Errorf("%w; is a server running there? --server says where, or else $METAQ_SERVER or $NAMESRV_ADDR", err)
 	}

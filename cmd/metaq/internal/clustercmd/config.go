@@ -23,7 +23,7 @@ func newConfig() *cobra.Command {
 		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config fileReservedTime=48\n  metaq cluster config fileReservedTime=unset",
 	}
 	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
-	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`")
+	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`; the shards of a cluster can differ in permission and retention")
 	sources := cmd.Flags().Bool("sources", false, "with --output json, list name, value and source of each setting")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		changes := map[string]string{}
@@ -48,10 +48,15 @@ func newConfig() *cobra.Command {
 			if len(changes) == 0 {
 				return showConfig(ctx, cmd, c, brokers, *output, *sources)
 			}
+			if *name == "" {
+				err = c.SetConfigOfAll(ctx, changes)
+			} else if err = c.SetConfig(ctx, brokers[0].Addr, changes); err != nil {
+				err = fmt.Errorf("broker %s: %w", *name, err)
+			}
+			if err != nil {
+				return err
+			}
 			for _, b := range brokers {
-				if err := c.SetConfig(ctx, b.Addr, changes); err != nil {
-					return fmt.Errorf("broker %s: %w", b.Name, err)
-				}
 				cli.Done(cmd, "settings of %s changed", b.Name)
 			}
 			return nil

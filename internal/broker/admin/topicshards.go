@@ -1,0 +1,179 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// NoteOlderMember tells the caller that a change for one shard was made on all.
+const NoteOlderMember = "the change applies to all shards, because a node of the cluster still runs an older release"
+
+// TopicEdit returns the configuration that a shard is to have, or nil to leave the shard as it is. old is nil if the shard does not have the topic.
+// The attributes of the result are changes: "+name" sets one, and "-name" removes one.
+type TopicEdit func(old *entry.Topic) (*entry.Topic, error)
+
+// named checks the shard that a request names. It returns "" for all shards, and on a server with a single shard.
+func (a *Admin) named(only string) (string, error) {
+	shards := a.f.Registry.Shards()
+	if len(shards) == 0 {
+		shards = []string{a.f.Store.Config().Name}
+	}
+	switch {
+	case only != "" && !slices.Contains(shards, only):
+		return "", refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", only, strings.Join(shards, ", "))
+	case len(shards) == 1:
+		return "", nil
+	}
+	return only, nil
+}
+
+// editShards changes a topic on one shard, or on each if only is empty. old is nil for a new topic. REQUIRES: Registry.Changing.
+func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) error {
+	shards, configs := a.f.Registry.Shards(), map[string]entry.Topic{}
+	if old != nil {
+		configs = old.Configs(shards)
+	}
+	var edited *entry.Topic
+	for _, on := range shards {
+		if only != "" && on != only {
+			continue
+		}
+		var before *entry.Topic
+		if config, ok := configs[on]; ok {
+			before = &config
+		}
+		t, err := a.edited(name, before, old != nil, edit)
+		if err == nil && t != nil && before == nil {
+			err = a.f.Registry.CheckRemoved(name, on)
+		}
+		if err != nil {
+			return err
+		}
+		if t != nil {
+			configs[on], edited = *t, t
+		}
+	}
+	if edited == nil {
+		return nil
+	}
+	if old == nil && HomeOf(edited) == "" && deduplicates(edited) {
+		setHome(edited, only)
+	}
+	row := entry.Combine(configs, shards)
+	if HomeOf(edited) != "" {
+		placed := &entry.Topic{Shards: configs}
+		if old == nil {
+			placed = nil
+		}
+		if err := a.checkHome(edited, placed); err != nil {
+			return err
+		}
+		row = *edited
+	}
+	if old != nil && len(configs) > 1 && deduplicates(edited) {
+		a.warnSeparateWindows(name)
+	}
+	return a.storeTopic(ctx, old, &row, edited)
+}
+
+// editOnShard is editShards for a request that names a shard. REQUIRES: Registry.Changing.
+func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (note string, err error) {
+	switch {
+	case old == nil || HomeOf(old) == "":
+		err = a.editShards(ctx, name, old, only, edit)
+	case HomeOf(old) == only:
+		err = a.editUniform(ctx, name, old, false, edit)
+	}
+	if errors.Is(err, shard.ErrOlderMember) {
+		return NoteOlderMember, a.editUniform(ctx, name, old, false, edit)
+	}
+	// Tools send a request for the whole cluster to each broker, so this is no error.
+	if t, _ := a.f.Store.CatalogTopic(name); err == nil && cmp.Or(HomeOf(&t), only) != only {
+		note = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(&t))
+	}
+	return note, err
+}
+
+// DeleteTopicOn removes a topic with its messages and offsets from one shard, or from all if only is empty.
+func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
+	only, err := a.named(only)
+	if err != nil {
+		return err
+	}
+	if err := a.checkDeletable(name); err != nil {
+		return err
+	}
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	ctx, done := a.auditTopic(ctx, name)
+	defer done()
+	old, exists := a.f.Store.CatalogTopic(name)
+	shards, light := a.f.Registry.Shards(), message.IsLight(name)
+	configs := old.Configs(shards)
+	_, there := configs[only]
+	switch {
+	case only == "" || !light && (!exists || there && len(configs) == 1):
+		defer a.f.Pulling.Forget("", name)
+		return a.f.Store.Do(ctx, a.f.Registry.WithTombstones(a.deletions(name))...)
+	case !there:
+		return nil
+	}
+	if err := a.requireShardFormat(ctx, "topic "+name, only); err != nil {
+		return err
+	}
+	var commands []entry.Command
+	if only == shards[0] {
+		defer a.f.Pulling.Forget("", name)
+		commands = a.clearing(name)
+	} else {
+		commands = append(commands, registry.Tombstone{Kind: registry.DeletedTopic, Name: name, Shard: only}.Put())
+	}
+	if !light {
+		delete(configs, only)
+		commands = append(commands, &entry.PutTopic{Topic: entry.Combine(configs, shards), Actor: a.caller.Actor()})
+	}
+	return a.f.Store.Do(ctx, commands...)
+}
+
+// requireShardFormat refuses a deletion on one shard as long as a node would carry it out on all.
+func (a *Admin) requireShardFormat(ctx context.Context, what, only string) error {
+	err := a.f.Store.RequireFormat(ctx, entry.FormatShardTopics)
+	if errors.Is(err, shard.ErrOlderMember) {
+		return refusal.New(refusal.Unavailable, "%s cannot be deleted on %s alone: %v. `metaq` and the HTTP API can delete on all shards now", what, only, err)
+	}
+	return err
+}
+
+// clearing returns the commands that delete this shard's messages and offsets of a topic and of its pop retries. They restore what the other shards
+// still need of the control shard, except for the row of the topic itself.
+func (a *Admin) clearing(name string) []entry.Command {
+	commands := a.deletions(name)
+	for _, c := range commands[1:] {
+		if d, ok := c.(*entry.DeleteTopic); ok {
+			retry, _ := a.f.Store.CatalogTopic(d.Name)
+			commands = append(commands, &entry.PutTopic{Topic: retry})
+		}
+	}
+	for _, mode := range a.PopModes() {
+		if mode.Topic == name {
+			commands = append(commands, &mode)
+		}
+	}
+	return commands
+}
+
+// onlyOn says whether no other shard has the topic.
+func onlyOn(t *entry.Topic, home string) bool {
+	return HomeOf(t) == home || slices.Equal(slices.Collect(maps.Keys(t.Shards)), []string{home})
+}

@@ -1,0 +1,138 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/message"
+)
+
+// CatalogTopic is Topic, but on the control shard it also finds a topic that only other shards have.
+func (b *Broker) CatalogTopic(name string) (entry.Topic, bool) { return b.store.CatalogTopic(name) }
+
+// CatalogChanged returns a channel that is closed at the next change of a topic, group, pop mode, record or override.
+func (b *Broker) CatalogChanged() <-chan struct{} { return b.store.Journal.Changed() }
+
+// RequireFormat raises the data format of the cluster. It fails with shard.ErrOlderMember while a node cannot read that format.
+func (b *Broker) RequireFormat(ctx context.Context, format int) error {
+	return b.store.RequireFormat(ctx, format)
+}
+
+// catalog is a snapshot of some rows that the shards share.
+type catalog struct {
+	topics     map[string]entry.Topic
+	groups     map[string]*entry.Group
+	modes      map[entry.PopMode]bool
+	tables     map[string]map[string]string
+	journalEnd int64
+}
+
+// mirroredTables are the tables of records that every shard copies, in the order in which it copies them.
+var mirroredTables = append([]string{registry.Tombstones}, records.Shared...)
+
+// allRows names every row that the shards share. REQUIRES: the state lock, shared.
+func (b *Broker) allRows() (rows []store.Change) {
+	st := b.store
+	for name := range st.Topics.Names() {
+		rows = append(rows, store.Change{Kind: entry.KindPutTopic, Name: name})
+	}
+	for name := range st.Groups.Names() {
+		rows = append(rows, store.Change{Kind: entry.KindPutGroup, Name: name})
+	}
+	b.pops.Modes(func(group, topic string, _ pop.Mode) {
+		rows = append(rows, store.Change{Kind: entry.KindPopMode, Scope: group, Name: topic})
+	})
+	for _, name := range mirroredTables {
+		t := st.Records.Table(name)
+		for _, r := range t.After("", t.Len()) {
+			rows = append(rows, store.Change{Kind: entry.KindPutRecord, Scope: name, Name: r.Key})
+		}
+	}
+	return rows
+}
+
+// catalog looks up rows, with the topics as a shard is to store them. REQUIRES: the state lock, shared.
+func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
+	st := b.store
+	c := &catalog{
+		topics: map[string]entry.Topic{}, groups: map[string]*entry.Group{}, modes: map[entry.PopMode]bool{}, tables: map[string]map[string]string{},
+		journalEnd: st.Journal.End(),
+	}
+	for _, name := range mirroredTables {
+		c.tables[name] = map[string]string{}
+	}
+	for _, row := range rows {
+		switch name := []byte(row.Name); row.Kind {
+		case entry.KindPutTopic:
+			if t := st.Topics.Get(name); t != nil {
+				c.topics[row.Name] = t.RowOn(shard)
+			}
+		case entry.KindPutGroup:
+			if g := st.Groups.Get(name); g != nil {
+				c.groups[row.Name] = &g.Group
+			}
+		case entry.KindPopMode:
+			if m, ok := b.pops.Mode(row.Scope, row.Name); ok {
+				c.modes[entry.PopMode{Group: row.Scope, Topic: row.Name, Pop: m.Pop, Share: m.Share, Actor: MirrorActor}] = true
+			}
+		case entry.KindPutRecord:
+			if r := st.Records.Table(row.Scope).Get(name); r != nil && c.tables[row.Scope] != nil {
+				c.tables[row.Scope][row.Name] = r.Value
+			}
+		default:
+		}
+	}
+	for _, name := range append(registry.OwnTopics(b.Config().Name), message.TopicAutoCreate, message.TopicSchedule) {
+		delete(c.topics, name) // each leader makes them by its settings
+	}
+	return c
+}
+
+// missingIn are the commands that give another shard these topics, groups and modes.
+func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
+	for name, t := range c.topics {
+		if has, ok := other.topics[name]; !t.Absent() && (!ok || !has.Equal(&t)) {
+			commands = append(commands, &entry.PutTopic{Topic: t, Actor: MirrorActor})
+		}
+	}
+	for name, g := range c.groups {
+		if has := other.groups[name]; has == nil || !has.Equal(g) {
+			commands = append(commands, &entry.PutGroup{Group: *g, Actor: MirrorActor})
+		}
+	}
+	for mode := range c.modes {
+		if !other.modes[mode] {
+			commands = append(commands, &mode)
+		}
+	}
+	return commands
+}
+
+// recordChanges returns the changes that make the records of another shard equal to these.
+func (c *catalog) recordChanges(other *catalog) (changes []records.Change) {
+	for _, name := range mirroredTables {
+		table, want, has := records.Table[json.RawMessage](name), c.tables[name], other.tables[name]
+		for _, key := range slices.Sorted(maps.Keys(want)) {
+			if has[key] != want[key] {
+				changes = append(changes, table.Put(key, json.RawMessage(want[key])))
+			}
+		}
+		for _, key := range slices.Sorted(maps.Keys(has)) {
+			if want[key] == "" {
+				changes = append(changes, table.Delete(key))
+			}
+		}
+	}
+	return changes
+}
+
+func (c *catalog) differs(other *catalog) bool {
+	return len(c.recordChanges(other)) > 0 || len(c.missingIn(other)) > 0
+}
