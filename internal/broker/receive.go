@@ -134,12 +134,23 @@ func (w *waitingPop) Retry(due bool) {
 }
 
 func (w *waitingPop) answer(got *popping.Popped) {
-	w.end()
+	if got.Taken() == 0 {
+		w.end()
+	} else if wakeNext := w.leave(); wakeNext != nil { // after Submit: a pop of another loop that reached the log first would not count
+		w.loop.after = append(w.loop.after, wakeNext)
+	}
 	w.loop.answerPop(w.to, got)
 }
 
 func (w *waitingPop) end() {
+	if wakeNext := w.leave(); wakeNext != nil {
+		wakeNext()
+	}
+}
+
+// leave ends the wait. See [popping.Waiting.Unpark] for wakeNext.
+func (w *waitingPop) leave() (wakeNext func()) {
 	w.loop.polls.Remove(&w.pop.Poll)
-	w.pop.Unpark()
 	w.vacate()
+	return w.pop.Unpark()
 }

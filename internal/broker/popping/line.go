@@ -10,45 +10,47 @@ type lineKey struct {
 }
 
 // enterLine appends a pop to its line. Ordered pops stay outside, because the answer depends on their attempt ID; so do those that take nothing.
-func (p *popper) enterLine(w *Waiting) {
-	r := &w.Request
+func (w *popper) enterLine(pop *Waiting) {
+	r := &pop.Request
 	if r.Order || r.Only != Take {
 		return
 	}
-	w.line = lineKey{max(r.QueueID, -1), string(r.ExpressionType), string(r.Expression)}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if first := p.lines[w.line]; first != nil {
-		w.prev, w.next = first.prev, first
-		w.prev.next, first.prev = w, w
-		w.behind.Store(true)
+	pop.line = lineKey{max(r.QueueID, -1), string(r.ExpressionType), string(r.Expression)}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if first := w.lines[pop.line]; first != nil {
+		pop.prev, pop.next = first.prev, first
+		pop.prev.next, first.prev = pop, pop
+		pop.behind.Store(true)
 		return
 	}
-	if p.lines == nil {
-		p.lines = map[lineKey]*Waiting{}
+	if w.lines == nil {
+		w.lines = map[lineKey]*Waiting{}
 	}
-	p.lines[w.line], w.prev, w.next = w, w, w
+	w.lines[pop.line], pop.prev, pop.next = pop, pop, pop
 }
 
-// leaveLine takes a pop out of its line, if it is in one. Arrivals wake it from then on.
-func (p *popper) leaveLine(w *Waiting) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	next := w.next
+// leaveLine takes a pop out of its line, if it is in one. Arrivals wake it from then on. If another pop has become the first, wakeNext
+// has it look for the messages that are left; otherwise wakeNext is nil.
+func (w *popper) leaveLine(pop *Waiting) (wakeNext func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	next := pop.next
 	if next == nil {
-		return
+		return nil
 	}
-	w.prev.next, next.prev = next, w.prev
-	w.prev, w.next = nil, nil
-	switch wasBehind := w.behind.Swap(false); {
+	pop.prev.next, next.prev = next, pop.prev
+	pop.prev, pop.next = nil, nil
+	switch wasBehind := pop.behind.Swap(false); {
 	case wasBehind:
-	case next == w:
-		delete(p.lines, w.line)
+	case next == pop:
+		delete(w.lines, pop.line)
 	default:
-		p.lines[w.line] = next
+		w.lines[pop.line] = next
 		next.behind.Store(false)
-		next.Notify() // messages may be left
+		return next.Notify
 	}
+	return nil
 }
 
 // arrived is called when a message arrives in one of the pop's queues.
@@ -61,5 +63,7 @@ func (w *Waiting) arrived() {
 // Pause has the pop ignore arrivals until Resume, and lets the pops behind it go first.
 func (w *Waiting) Pause() {
 	w.Paused = true
-	w.by.leaveLine(w)
+	if wakeNext := w.by.leaveLine(w); wakeNext != nil {
+		wakeNext()
+	}
 }

@@ -55,13 +55,13 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 // Left is how long it may still wait.
 func (w *Waiting) Left() time.Duration { return time.Until(w.until) }
 
-// Unpark takes it out of the lists of its queues.
-func (w *Waiting) Unpark() {
+// Unpark takes it out of the lists of its queues. The caller has to call wakeNext, unless that is nil: it wakes the next pop of the line.
+func (w *Waiting) Unpark() (wakeNext func()) {
 	w.by.waits(max(w.Request.QueueID, -1), -1)
-	w.by.leaveLine(w)
 	for i := range w.queues {
 		w.queues[i].Leave()
 	}
+	return w.by.leaveLine(w)
 }
 
 // Nothing is an answer without messages. With more it says that there may be some, so that the client asks again at once.
