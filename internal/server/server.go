@@ -244,7 +244,8 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 
 // doorOptions are those that the doors of all shards have.
 func (n *Server) doorOptions(shard string) remotingdoor.Options {
-	o := remotingdoor.Options{NameServer: nameDoor{n.names}, Describe: n.describe, Started: n.started, Log: n.log}
+	o := remotingdoor.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, Started: n.started, Log: n.log}
+	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
 		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
 	}
@@ -281,7 +282,7 @@ func (n *Server) open(data string) (err error) {
 	door := n.doorOptions(s.Shard)
 	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
 	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
-	door.Settings = func() map[string]string { return n.settings().RocketMQ() }
+	door.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
 	n.door = remotingdoor.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	if err := n.openAlarms(); err != nil {

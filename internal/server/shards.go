@@ -32,7 +32,7 @@ func (n *Server) shardDoor(shard string) remotingdoor.Options {
 		return netip.AddrPortFrom(first.Addr(), first.Port()+uint16(own.Port)-n.addresses.bound.Port())
 	}
 	o.Settings = func() map[string]string {
-		s := n.settings()
+		s := n.settingsOf(shard)
 		s.Shard, s.BrokerPort = shard, own.Port
 		return s.RocketMQ()
 	}

@@ -44,7 +44,7 @@ func (c *LayoutCache) Get(control *broker.Broker) placement.Layout {
 // SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.
 func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout) error {
 	for _, name := range l.Names()[1:] {
-		if _, taken := control.Topic(name); taken && Layout(control).Find(name) == nil {
+		if _, taken := control.CatalogTopic(name); taken && Layout(control).Find(name) == nil {
 			return fmt.Errorf("there is a topic %s, and the new shard needs that name for its own: delete the topic first", name)
 		}
 	}
