@@ -115,13 +115,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 		}
 		g.Attributes[sign+k] = v
 	}
-	body := protocol.AppendJSON(nil, g)
-	for _, b := range brokers {
-		if _, err := c.call(ctx, b.Addr, protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, body); err != nil {
-			return fmt.Errorf("put group %s on %s: %w", name, b.Name, err)
-		}
-	}
-	return nil
+	return c.change(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
 }
 
 // DeleteGroup deletes a group from all brokers, with its offsets if they are to be cleaned. Errors: ErrNotThere.
@@ -130,17 +124,16 @@ func (c *Client) DeleteGroup(ctx context.Context, name string, cleanOffsets bool
 	if err != nil {
 		return err
 	}
+	var brokers []Broker
 	for _, on := range g.Brokers {
-		brokers, err := c.brokersNamed(ctx, on.Broker)
+		named, err := c.brokersNamed(ctx, on.Broker)
 		if err != nil {
 			return err
 		}
-		h := &protocol.DeleteSubscriptionGroupRequest{GroupName: name, CleanOffset: cleanOffsets}
-		if _, err := c.call(ctx, brokers[0].Addr, protocol.ReqDeleteSubscriptiongroup, h, nil); err != nil {
-			return fmt.Errorf("delete group %s on %s: %w", name, on.Broker, err)
-		}
+		brokers = append(brokers, named[0])
 	}
-	return nil
+	h := &protocol.DeleteSubscriptionGroupRequest{GroupName: name, CleanOffset: cleanOffsets}
+	return c.change(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
 }
 
 // Membership is who consumes for a group, and how.
@@ -221,12 +214,12 @@ type QueueProgress struct {
 	Committed int64 `json:"committed"` // offset of the next message to be consumed
 	Max       int64 `json:"max"`       // offset of the next message to be stored
 	Lag       int64 `json:"lag"`
-	Lost      int64 `json:"lost,omitempty"` // of the lag: given up by retention, so they will not be consumed
+	Lost      int64 `json:"lost,omitempty"` // deleted by retention before they were consumed; only Apache RocketMQ counts them as lag
 	InFlight  int64 `json:"in_flight"`      // given to members and not committed
 	Last      int64 `json:"last,omitempty"` // when the last consumed message was stored, ms since 1970
 }
 
-// Progress tells how far a group is in all queues that it has offsets in.
+// Progress tells how far a group is in all queues of the topics that it consumes.
 func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -254,8 +247,8 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 			}
 			progress = append(progress, QueueProgress{
 				Queue:     Queue{Topic: c.ns.Unwrap(q.Topic), Broker: cmp.Or(q.BrokerName, b.Name), ID: q.QueueId, addr: b.Addr},
-				Committed: o.ConsumerOffset, Max: o.BrokerOffset, Lag: o.BrokerOffset - o.ConsumerOffset,
-				Lost:     max(0, topics[q.Topic].OffsetTable[q].MinOffset-o.ConsumerOffset),
+				Committed: o.Committed(), Max: o.BrokerOffset, Lag: o.BrokerOffset - o.ConsumerOffset,
+				Lost:     max(0, topics[q.Topic].OffsetTable[q].MinOffset-o.Committed()),
 				InFlight: max(0, o.PullOffset-o.ConsumerOffset), Last: o.LastTimestamp,
 			})
 		}

@@ -76,7 +76,7 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 	}
 	for q, o := range stats.OffsetTable {
 		if q.Topic == c.ns.Wrap(m.Topic) && q.QueueId == m.Queue.ID && (q.BrokerName == "" || q.BrokerName == m.Broker) {
-			t.Committed, t.Pulled = o.ConsumerOffset, max(o.PullOffset, o.ConsumerOffset)
+			t.Committed, t.Pulled = o.Committed(), max(o.PullOffset, o.Committed())
 		}
 	}
 	wanted := true

@@ -148,7 +148,7 @@ func (s suite) TestC156C157C158OffsetsGoWithTheirTopic(t *testing.T) {
 		require.Equal(t, int64(i), c.mustSend("T", 0, "y", ""))
 	}
 	requireStatus(t, c.pull("G", "T", 0, 0), pulling.Found) // no reset is left
-	require.Equal(t, admin.QueueProgress{Topic: "T", Max: 5}, r.progress())
+	require.Equal(t, admin.QueueProgress{Topic: "T", Max: 5, Lag: 5}, r.progress())
 	r.restart() // C158
 	require.Len(t, r.client().read("T", 0, 0), 5)
 }

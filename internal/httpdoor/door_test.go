@@ -150,7 +150,7 @@ func TestMetrics(t *testing.T) {
 	differ(t, b, "Split")
 	b.Stats.RefusedFor[refusal.Busy].Add(2)
 	b.Stats.TimePulls(3*time.Microsecond, 4)
-	d := newDoor(b, Config{MaxLags: 1})
+	d := newDoor(b, Config{MaxLags: 2})
 	w := ask(d, http.MethodGet, "/metrics")
 	require.Equal(t, http.StatusOK, w.Code)
 	text := w.Body.String()
@@ -165,7 +165,8 @@ func TestMetrics(t *testing.T) {
 		`metaq_group_lag_messages{group="G",shard="broker-a",topic="T"} 2`,
 		`metaq_group_members{group="G",shard="broker-a"} 0`,
 		`metaq_group_lags_left_out{shard="broker-a"} 1`,
-		`metaq_group_lags_limit{shard="broker-a"} 1`,
+		`metaq_group_lags_limit{shard="broker-a"} 2`,
+		`metaq_group_lag_messages{group="Split",shard="broker-a",topic="T"} 3`, // it subscribes, and has no offset yet
 		`metaq_log_segments{shard="broker-a"} 1`,
 		`metaq_log_ring_bytes{shard="broker-a"} 1.048576e+06`,
 		`metaq_connections{listener="broker"} 3`,

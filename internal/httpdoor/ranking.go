@@ -178,8 +178,13 @@ type lag struct {
 	order int // by name
 }
 
-// uncommitted is the lag behind the group's offsets.
-func (l lag) uncommitted() int64 { return l.Lag - l.Popped }
+// uncommitted is the subscription's part of the group's lag.
+func (l lag) uncommitted() int64 {
+	if l.Dropped {
+		return 0
+	}
+	return l.Lag
+}
 
 // rankLags chooses the subscriptions that are furthest behind.
 func (s *scrape) rankLags() {
@@ -187,7 +192,7 @@ func (s *scrape) rankLags() {
 	for i := range s.reading.Groups {
 		g := &s.reading.Groups[i]
 		for k := range g.Topics {
-			if g.Topics[k].Committed {
+			if t := &g.Topics[k]; t.Committed || !t.Dropped && t.Lag > 0 {
 				committed = append(committed, lag{&g.Topics[k], g, len(committed)})
 			}
 			if !g.Deleted && !g.Topics[k].Dropped {

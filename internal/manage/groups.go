@@ -88,11 +88,6 @@ func (m *Service) consumers(ctx context.Context, c *broker.Caller, groups ...str
 		for _, p := range parts {
 			topics = append(topics, p[i]...)
 		}
-		for _, topic := range topics {
-			if t, ok := m.opts.Broker.Topic(message.PopRetryTopicV2(name, topic)); ok {
-				topics = append(topics, t.Name)
-			}
-		}
 		list[i] = consumer{name, distinct(topics)}
 	}
 	return list, err

@@ -63,7 +63,13 @@ type OffsetWrapper struct {
 	ConsumerOffset int64 `json:"consumerOffset"`
 	LastTimestamp  int64 `json:"lastTimestamp"` // store time of the last consumed message, ms
 	PullOffset     int64 `json:"pullOffset"`
+	// CommittedAhead is MetaQ's: the committed offset minus ConsumerOffset, which is BrokerOffset minus the lag. Unacknowledged pops make it positive,
+	// and messages that retention has deleted negative.
+	CommittedAhead int64 `json:"committedAhead,omitempty"`
 }
+
+// Committed is the offset that the group has committed.
+func (o OffsetWrapper) Committed() int64 { return o.ConsumerOffset + o.CommittedAhead }
 
 // ConsumeStatsList is the body of 317: a map with one group in each element.
 type ConsumeStatsList struct {

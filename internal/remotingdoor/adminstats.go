@@ -48,8 +48,9 @@ func allConsumeStats(ctx context.Context, r *request) *protocol.Command {
 		list := body.ConsumeStatsList[len(body.ConsumeStatsList)-1]
 		list[group] = append(list[group], r.consumeStats(g.Queues, g.Rate))
 		for _, q := range g.Queues {
-			body.TotalDiff += int64(q.Max - q.Consumed)
-			body.TotalInflightDiff += int64(max(q.Pulled-q.Consumed, 0))
+			o := offsetsOf(&q)
+			body.TotalDiff += q.Lag
+			body.TotalInflightDiff += o.PullOffset - o.ConsumerOffset
 		}
 	}
 	return r.json(protocol.AppendJSON(nil, &body))
@@ -59,11 +60,18 @@ func allConsumeStats(ctx context.Context, r *request) *protocol.Command {
 func (r *request) consumeStats(progress []admin.QueueProgress, rate float64) protocol.ConsumeStats {
 	body := protocol.ConsumeStats{ConsumeTps: rate, OffsetTable: map[protocol.MessageQueue]protocol.OffsetWrapper{}}
 	for _, p := range progress {
-		body.OffsetTable[r.queue(p.Topic, p.Queue)] = protocol.OffsetWrapper{
-			BrokerOffset: int64(p.Max), ConsumerOffset: int64(p.Consumed), PullOffset: int64(p.Pulled), LastTimestamp: p.LastConsumed,
-		}
+		body.OffsetTable[r.queue(p.Topic, p.Queue)] = offsetsOf(&p)
 	}
 	return body
+}
+
+// offsetsOf describes a queue so that tools, which subtract the consumer's offset from the broker's, show its lag.
+func offsetsOf(p *admin.QueueProgress) protocol.OffsetWrapper {
+	consumed := int64(p.Max) - p.Lag
+	return protocol.OffsetWrapper{
+		BrokerOffset: int64(p.Max), ConsumerOffset: consumed, PullOffset: max(int64(p.Pulled), consumed), LastTimestamp: p.LastConsumed,
+		CommittedAhead: int64(p.Consumed) - consumed,
+	}
 }
 
 // GET_ALL_PRODUCER_INFO (328): the connected producers of all groups.

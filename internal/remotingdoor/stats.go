@@ -50,11 +50,10 @@ func consumeStats(ctx context.Context, r *request) *protocol.Command {
 	}
 	var counted []string // progress names a topic once for each queue
 	for _, p := range progress {
-		if !slices.Contains(counted, p.Topic) {
-			counted = append(counted, p.Topic)
-		}
+		counted = append(counted, p.Topic)
 	}
-	body := r.consumeStats(progress, r.d.b.Meters.GetRate(h.ConsumerGroup, counted))
+	slices.Sort(counted)
+	body := r.consumeStats(progress, r.d.b.Meters.GetRate(h.ConsumerGroup, slices.Compact(counted)))
 	return r.json(protocol.AppendJSON(nil, &body))
 }
 

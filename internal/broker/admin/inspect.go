@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/sampling"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -57,21 +58,13 @@ func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) in
 	return stored
 }
 
-// Consumes lists the topics in which a group has offsets or, while it has members, those that they divide among them, and its retries.
+// Consumes lists the topics that count for the lag of a group: see [sampling.LagTopics.Of].
 func (a *Admin) Consumes(group string) []string {
-	topics, members := a.f.Store.TopicsOf(group), a.f.Clients.Members(group)
-	if len(members) > 0 {
-		topics = slices.DeleteFunc(topics, func(t string) bool { return !message.IsRetryTopic(t) })
-	}
-	for _, m := range members {
-		for _, s := range m.Consumer.Subscriptions {
-			if m.Consumer.Model != clients.Broadcasting {
-				topics = append(topics, s.Topic)
-			}
-		}
-	}
-	slices.Sort(topics)
-	return slices.Compact(topics)
+	return a.lagTopics().Of(group, a.f.Clients.Members(group))
+}
+
+func (a *Admin) lagTopics() sampling.LagTopics {
+	return sampling.LagTopics{Store: a.f.Store, Pulling: a.f.Pulling, Leases: a.f.Popping}
 }
 
 // Broadcasters lists the client ids of the members of a group whose progress the server keeps.

@@ -8,7 +8,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -50,33 +49,24 @@ type QueueProgress struct {
 	Max          message.QueueOffset
 	Consumed     message.QueueOffset // the next to be consumed; 0 when nothing was committed
 	Pulled       message.QueueOffset // everything before was given to members; Consumed at least
+	Lag          int64               // as in Backlog: with unacknowledged pops, without what retention has deleted
 	LastConsumed int64               // ms, when the last consumed message was stored; 0 when there is none
 }
 
-// Progress tells how far a group is in topics; without topics, in those it has
-// offsets in (and, if it is connected, subscribes), its retry topic included.
+// Progress tells how far a group is in topics; without topics, in those that count for its lag.
 func (a *Admin) Progress(_ context.Context, group string, topics []string) ([]QueueProgress, error) {
 	if len(topics) == 0 {
 		topics = a.topicsOfGroup(group)
 	}
 	var out []QueueProgress
 	for _, topic := range topics {
-		t, ok := a.f.Store.Topic(topic)
-		if !ok {
-			continue
-		}
-		for id := range t.ReadQueues {
+		for _, b := range a.Backlog(group, topic) {
+			id := b.Queue
 			w, ok := a.f.Store.Window(topic, id)
 			if !ok {
 				continue
 			}
-			p := QueueProgress{Topic: topic, Queue: id, Max: w.High}
-			a.f.Store.Shard.RLock()
-			at := a.f.Store.Offsets.Of([]byte(group), []byte(topic)).At(id)
-			a.f.Store.Shard.RUnlock()
-			if at != offset.None {
-				p.Consumed = at
-			}
+			p := QueueProgress{Topic: topic, Queue: id, Max: b.Max, Consumed: max(b.Offset, 0), Lag: b.Messages}
 			p.Pulled = min(max(p.Consumed, a.f.Pulling.Pulled(group, topic, id)), max(p.Max, p.Consumed))
 			if last := p.Consumed - 1; last >= w.Low && last < w.High {
 				var err error
@@ -91,14 +81,7 @@ func (a *Admin) Progress(_ context.Context, group string, topics []string) ([]Qu
 }
 
 func (a *Admin) topicsOfGroup(group string) []string {
-	topics := a.f.Store.TopicsOf(group)
-	members := a.f.Clients.Members(group)
-	if len(members) == 0 {
-		return topics
-	}
-	return slices.DeleteFunc(topics, func(topic string) bool { // a topic that no member subscribes any more does not count
-		return !slices.ContainsFunc(members, func(m clients.Member) bool { return m.Consumer.Of([]byte(topic)) != nil })
-	})
+	return a.lagTopics().InShard(group, a.f.Clients.Members(group))
 }
 
 // GroupsOf lists the groups that have offsets in a topic or whose members subscribe it.
@@ -122,8 +105,7 @@ type GroupProgress struct {
 	Rate         float64 // messages a second that it got in the last minute
 }
 
-// AllProgress tells how far all groups are in all topics in which they have offsets, or only in the ordered
-// ones. Topics that no connected member of a group subscribes are left out.
+// AllProgress tells how far all groups are in the topics that count for their lag, or only in the ordered ones.
 func (a *Admin) AllProgress(ctx context.Context, ordered bool) (out []GroupProgress, err error) {
 	groups, _, _ := a.f.Registry.Groups()
 	for _, g := range groups {

@@ -22,6 +22,9 @@ const (
 	Broadcasting = "BROADCASTING"
 )
 
+// ConsumeActively is the type of a consumer whose application pulls by itself.
+const ConsumeActively = "CONSUME_ACTIVELY"
+
 // Client is a connected client that has sent a heartbeat.
 type Client struct {
 	ID       string

@@ -92,7 +92,7 @@ func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err erro
 	}
 	for _, n := range h.Consumers {
 		g := t.store.GroupOf([]byte(n.Group))
-		if g == nil || !message.IsLight(n.Group) && t.store.Topics.Get([]byte(message.RetryTopic(n.Group))) == nil {
+		if g == nil || !message.IsLight(n.Group) && t.store.TopicOf([]byte(message.RetryTopic(n.Group))) == nil {
 			needs = append(needs, n.Group)
 		}
 	}

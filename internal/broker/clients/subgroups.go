@@ -22,7 +22,6 @@ import (
 // A message that several subgroups want goes to one of them: see package pulling.
 
 const (
-	subgroupMark = "subscription-"
 	// maxSubgroups bounds the work for each message of a split group. Members beyond it are treated as if it were not split.
 	maxSubgroups = 64
 	// subgroupAbsence is how long a subgroup without members keeps its offsets while the rest of its group is connected.
@@ -80,7 +79,7 @@ func (c *Consumer) subgroupName() string {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(strings.Join(c.wishes(), "\x00")))
-	return store.MemberName(c.Group, fmt.Sprintf("%s%x", subgroupMark, sum[:8]))
+	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupMark, sum[:8]))
 }
 
 // regroup finds the subgroups of a group whose members have changed. REQUIRES: mu.
@@ -164,7 +163,7 @@ func (t *Table) resumeGroups() {
 	defer t.start.Store(s)
 	for _, name := range t.store.Offsets.Groups() {
 		s.groups[name] = true
-		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, subgroupMark) {
+		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, store.SubgroupMark) {
 			t.splits[group] = &Split{append(t.splits[group].All(), Subgroup{Name: name, left: time.Now()})}
 		}
 	}

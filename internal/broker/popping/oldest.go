@@ -10,6 +10,11 @@ func (s *Service) Oldest(group, topic string, queue int32) (first message.QueueO
 	return s.pops.Oldest(group, topic, queue)
 }
 
+// Unacknowledged is [pop.View.Unacknowledged]. REQUIRES: the state lock, shared.
+func (s *Service) Unacknowledged(group, topic string) (leased, inOrder int, oldest message.Position) {
+	return s.pops.Unacknowledged(group, topic)
+}
+
 // Lent says whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
 func (s *Service) Lent(group string, r *message.Record) bool {
 	return s.pops.Held([]byte(group), r.Topic, r.QueueID, r.QueueOffset, 0) != pop.NotHeld

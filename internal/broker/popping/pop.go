@@ -236,6 +236,9 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		return
 	}
 	if start >= from.End() {
+		if at == offset.None && kind == PopTopic && q.Only == Take && c.flying == 0 { // the group is not new in this queue when messages arrive
+			p.tx.Forward(q.group.Name, d.Config.Name, id, start)
+		}
 		return
 	}
 	if q.Only == Ask {

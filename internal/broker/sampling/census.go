@@ -5,13 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/sample"
 	"github.com/metaqio/metaq/internal/view/offset"
 	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/message"
 )
 
 // perLock is how many topics are read before the fold gets its turn.
@@ -50,7 +48,7 @@ func (c *census) list() {
 	for names := range slices.Chunk(all, perLock) {
 		c.Store.Shard.RLock()
 		for _, name := range names {
-			if config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name)); config != nil && queues != nil {
+			if config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name)); config != nil && !config.Absent() && queues != nil {
 				t := sample.Topic{Name: name, Type: config.Attributes[sending.AttributeMessageType], Queues: int(max(config.ReadQueues, config.WriteQueues))}
 				c.topics = append(c.topics, topic{t, queues})
 			}
@@ -133,16 +131,16 @@ func (c *census) listGroups(r *sample.Reading) int {
 }
 
 func (c *census) readGroup(g *sample.Group) {
-	members, listed := c.Clients.Members(g.Name), g.Topics
+	members := c.Clients.Members(g.Name)
+	counted := LagTopics{c.Store, c.Pulling, c.Pops}.InShard(g.Name, members)
+	listed := withTopics(g.Topics, counted)
 	g.Members, g.Topics = len(members), listed[:0]
 	for _, s := range listed {
-		wanted := slices.ContainsFunc(members, func(m clients.Member) bool {
-			return m.Consumer.Model != clients.Broadcasting && (message.IsRetryTopic(s.Topic) || m.Consumer.Of([]byte(s.Topic)) != nil)
-		})
-		if !c.readLag(g.Name, &s, wanted) {
+		_, counts := slices.BinarySearch(counted, s.Topic)
+		if !c.readLag(g.Name, &s, counts, counts && len(members) > 0) {
 			continue
 		}
-		if s.Dropped = !wanted && s.Popped == 0 && (len(members) > 0 || !s.Committed); !s.Dropped {
+		if s.Dropped = !counts; counts {
 			s.LagAge, s.ReadyAge = c.ages.found()
 			g.Lag, g.InFlight, g.LagAge = g.Lag+s.Lag, g.InFlight+s.InFlight, max(g.LagAge, s.LagAge)
 		}
@@ -150,12 +148,26 @@ func (c *census) readGroup(g *sample.Group) {
 	}
 }
 
+// withTopics adds the topics that a sorted list of subscriptions lacks.
+func withTopics(list []sample.Subscription, topics []string) []sample.Subscription {
+	known := list
+	for _, topic := range topics {
+		if _, ok := slices.BinarySearchFunc(known, topic, func(s sample.Subscription, topic string) int { return strings.Compare(s.Topic, topic) }); !ok {
+			list = append(list, sample.Subscription{Topic: topic})
+		}
+	}
+	if len(list) > len(known) {
+		slices.SortFunc(list, func(a, b sample.Subscription) int { return strings.Compare(a.Topic, b.Topic) })
+	}
+	return list
+}
+
 // readLag counts what a group has not acknowledged, and shows c.ages where that begins. It is false for a topic that is gone.
-func (c *census) readLag(group string, s *sample.Subscription, wanted bool) bool {
+func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bool) bool {
 	c.Store.Shard.RLock()
 	defer c.Store.Shard.RUnlock()
 	t, offsets := c.Store.Queues.Topic([]byte(s.Topic)), c.Store.Offsets.Named(group, s.Topic)
-	if s.Committed = offsets != nil; t == nil || !s.Committed && !wanted {
+	if s.Committed = offsets != nil; t == nil || !s.Committed && !counts {
 		return t != nil
 	}
 	leased, inOrder, oldest := c.Pops.Unacknowledged(group, s.Topic)
@@ -165,7 +177,11 @@ func (c *census) readLag(group string, s *sample.Subscription, wanted bool) bool
 	if leased > 0 {
 		c.ages.lag.position = oldest
 	}
-	for _, q := range t.Queues {
+	readable := len(t.Queues)
+	if config := c.Store.TopicOf([]byte(s.Topic)); config != nil {
+		readable = min(readable, int(config.ReadQueues))
+	}
+	for _, q := range t.Queues[:readable] {
 		at := offsets.At(q.ID())
 		if at != offset.None {
 			s.Lost += int64(max(q.Min()-at, 0))

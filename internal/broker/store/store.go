@@ -105,6 +105,9 @@ func (s *Store) Now() int64 { return s.Clock.Now() }
 
 // Do writes commands as one entry and waits for it.
 func (s *Store) Do(ctx context.Context, commands ...entry.Command) error {
+	if err := s.startAddedQueues(ctx, commands); err != nil {
+		return err
+	}
 	var batch shard.Batch
 	for _, c := range commands {
 		if err := s.Allow(c.Kind()); err != nil {

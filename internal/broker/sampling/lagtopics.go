@@ -1,0 +1,87 @@
+package sampling
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/message"
+)
+
+// Leases tells how many messages of a topic a group has popped and not acknowledged. REQUIRES: the state lock, shared.
+type Leases interface {
+	Unacknowledged(group, topic string) (leased, inOrder int, oldest message.Position)
+}
+
+// LagTopics decides which topics count for the lag of a group, for samples and for all tools.
+type LagTopics struct {
+	Store   *store.Store
+	Pulling *pulling.Service
+	Leases  Leases
+}
+
+// Of lists, in order, the topics that the members subscribe, those with offsets in any shard unless the members have turned to others, and the pop
+// retry topics of them all. Broadcast members have no part in the group's lag. The caller must hold no state lock.
+func (l LagTopics) Of(group string, members []clients.Member) []string {
+	committed := l.Store.TopicsOf(group)
+	if conf := l.Store.Config(); conf.Others != nil {
+		committed = append(committed, conf.Others.TopicsOf(conf.Name, group)...)
+	}
+	if len(committed)+len(members) == 0 {
+		return nil
+	}
+	topics := map[string]bool{}
+	var clustering, pulls, assigns bool
+	for _, m := range members {
+		if c := m.Consumer; c.Model != clients.Broadcasting {
+			clustering, pulls, assigns = true, pulls || c.Type == clients.ConsumeActively, assigns || len(c.Subscriptions) == 0
+			for i := range c.Subscriptions {
+				topics[c.Subscriptions[i].Topic] = true
+			}
+		}
+	}
+	l.Store.Shard.RLock()
+	defer l.Store.Shard.RUnlock()
+	for _, topic := range committed {
+		if topics[topic] || len(members) == 0 || assigns || clustering && message.IsRetryTopic(topic) || pulls && l.pulled(group, topic) || l.popped(group, topic) {
+			topics[topic] = true
+		}
+	}
+	for _, topic := range committed {
+		if retry := message.PopRetryTopicV2(group, topic); topics[topic] && l.Store.TopicOf([]byte(retry)) != nil {
+			topics[retry] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(topics))
+}
+
+// InShard is Of without the topics that have neither readable queues nor offsets of the group in this shard.
+func (l LagTopics) InShard(group string, members []clients.Member) []string {
+	topics := l.Of(group, members)
+	l.Store.Shard.RLock()
+	defer l.Store.Shard.RUnlock()
+	return slices.DeleteFunc(topics, func(topic string) bool {
+		t := l.Store.TopicOf([]byte(topic))
+		return t == nil || l.Store.ReadQueues(&t.Topic) == 0 && l.Store.Offsets.Named(group, topic) == nil
+	})
+}
+
+// pulled says whether a connected member pulls a queue of the topic, as one may that both subscribes and assigns. REQUIRES: the state lock, shared.
+func (l LagTopics) pulled(group, topic string) bool {
+	if t := l.Store.Queues.Topic([]byte(topic)); t != nil {
+		for _, q := range t.Queues {
+			if l.Pulling.Holder(group, topic, q.ID()) != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// popped says whether the group holds leases in the topic; pops need no membership. REQUIRES: the state lock, shared.
+func (l LagTopics) popped(group, topic string) bool {
+	leased, _, _ := l.Leases.Unacknowledged(group, topic)
+	return leased > 0
+}
