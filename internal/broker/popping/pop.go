@@ -236,9 +236,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		return
 	}
 	if start >= from.End() {
-		if at == offset.None && kind == PopTopic && q.Only == Take && c.flying == 0 { // the group is not new in this queue when messages arrive
-			p.tx.Forward(q.group.Name, d.Config.Name, id, start)
-		}
+		p.beginEmpty(q, kind, id, at, start)
 		return
 	}
 	if q.Only == Ask {
@@ -279,6 +277,13 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	c.flying++
 	if q.split != nil { // others may have stopped in front of these
 		q.by.waiters.NotifyAll()
+	}
+}
+
+// beginEmpty commits where a group without an offset starts in an empty queue, so that it is not new there when messages arrive.
+func (p *Pass) beginEmpty(q *attempt, kind Kind, id int32, at, start message.QueueOffset) {
+	if at == offset.None && kind == PopTopic && q.Only == Take && q.by.cursor(kind, id).flying == 0 {
+		p.tx.Forward(q.group.Name, q.dest.Config.Name, id, start)
 	}
 }
 
