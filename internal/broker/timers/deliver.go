@@ -28,8 +28,7 @@ const (
 // Pauses of who delivers. The clock may be set while it sleeps, so that is never long.
 const (
 	timerSleep    = time.Second
-	timerFollows  = 100 * time.Millisecond // before it looks again whether this node leads
-	timerTroubled = time.Second            // after an entry that failed
+	timerTroubled = time.Second // after an entry that failed
 )
 
 // deliverer is the leader's duty for delayed messages: each has one outcome, because one goroutine decides all of them, within
@@ -61,7 +60,7 @@ func (s *Service) Run(ctx context.Context) error {
 	t := s.deliverer
 	wait := time.NewTimer(0)
 	defer wait.Stop()
-	for {
+	for elected := s.store.Shard.StatusChanged(); ; {
 		var asked []*recall
 		var done clock.Round
 		select {
@@ -72,6 +71,8 @@ func (s *Service) Run(ctx context.Context) error {
 		case r := <-s.recalls:
 			asked = append(asked, r)
 		case <-wait.C:
+		case <-elected:
+			elected = s.store.Shard.StatusChanged()
 		}
 		pause, err := t.tend(ctx, asked)
 		done.Done()
@@ -98,7 +99,7 @@ func (t *deliverer) tend(ctx context.Context, asked []*recall) (time.Duration, e
 		if t.term == 0 {
 			answer(s.moreRecalls(asked), errNoRecalls)
 			s.next.Store(0)
-			return timerFollows, nil
+			return timerSleep, nil
 		}
 		if err := t.agenda.At(s.store.Now); err != nil {
 			answer(asked, err)

@@ -69,13 +69,14 @@ func (s *Service) Run(ctx context.Context) error {
 
 // untilCheck is how long nobody is to be asked, a second at the most: producers may come, and the clock may be set.
 func (s *Service) untilCheck() time.Duration {
-	next, now := int64(1<<62), s.store.Now()
-	for _, g := range s.groupsToAsk(now + time.Second.Milliseconds()) {
+	now := s.store.Now()
+	next := now + time.Second.Milliseconds()
+	for _, g := range s.groupsToAsk(next) {
 		if s.clients.Produces(g.name) {
 			next = min(next, g.next)
 		}
 	}
-	return min(max(time.Duration(next-now)*time.Millisecond, checkPause), time.Second)
+	return max(time.Duration(next-now)*time.Millisecond, checkPause)
 }
 
 // groupToAsk is a group of producers with transactions to be asked about from a time on.
