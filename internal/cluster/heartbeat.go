@@ -6,17 +6,12 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/metaqio/metaq/internal/raftlog"
-	"github.com/metaqio/metaq/internal/shard"
 )
 
-// A node has one clock for the raft groups of all its shards, and sends each other node one heartbeat for all that are idle: see [raftlog.Beat]. Its
-// payload has, for each shard, the name's length and the name, then the fork, the term, the index and whether the sender leads, as varints.
-
-// ticksPerBeat is the period of those heartbeats.
-const ticksPerBeat = 2
+// A node sends each other node one heartbeat for all shards that are idle: see [raftlog.Beat]. Its payload has, for each shard, the name's length and the
+// name, then the fork, the term, the index and whether the sender leads, as varints.
 
 // shardBeat is one shard's part of a heartbeat.
 type shardBeat struct {
@@ -55,35 +50,8 @@ func parseBeat(payload []byte) (b shardBeat, rest []byte, err error) {
 	return b, rest, nil
 }
 
-// runClock ticks the shards that run, until ctx ends. They have to be opened with ExternalClock.
-func (n *Node) runClock(ctx context.Context) {
-	tick := time.NewTicker(shard.TickTime)
-	defer tick.Stop()
-	for count, seen := 0, uint64(0); ; count++ {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		replicas, changes := n.attached(), uint64(0)
-		for _, r := range replicas {
-			if s := r.shard.Load(); s.Running() {
-				s.Tick()
-				changes += s.StatusChanges()
-			}
-		}
-		if changes != seen {
-			seen = changes
-			n.Refresh()
-		}
-		if count%ticksPerBeat == 0 {
-			n.sendBeats(replicas)
-		}
-	}
-}
-
-func (n *Node) sendBeats(replicas []*Replica) {
-	self := n.Self().ID
+func (n *Node) sendBeats() {
+	self, replicas := n.Self().ID, n.attached()
 	for id, p := range n.view.Load().peers {
 		if id == self || !p.tellsLinks() {
 			continue
@@ -107,6 +75,7 @@ func (n *Node) receiveBeats(from uint64, c net.Conn) {
 		for in, d := bufio.NewReader(c), new(decoder); ; {
 			m, err := d.read(in)
 			if err == nil {
+				n.advanceClock() // ticks that were left for later precede the beats
 				err = n.hearBeats(from, m.Payload())
 			}
 			if err != nil {

@@ -63,6 +63,7 @@ type Node struct {
 	view     atomic.Pointer[view]   // replaced under mu
 	join     atomic.Pointer[[]string]
 	control  *Replica
+	clock    raftClock
 	stopping atomic.Bool
 	stranded atomic.Bool
 	needs    atomic.Int64  // see neededFormat

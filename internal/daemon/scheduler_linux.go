@@ -13,7 +13,7 @@ const (
 	// nap bounds how long the garbage collector waits for the spare processor if its signal does not arrive.
 	nap = 10 * time.Millisecond
 	// A process is busy while its threads go to sleep more often than busySwitches in a busyPeriod. Keeping the spare processor causes about 100 of them.
-	busyPeriod, busySwitches = 250 * time.Millisecond, 500
+	busyPeriod, busySwitches = 200 * time.Millisecond, 400
 )
 
 // QuietScheduler keeps the monitor thread of Go's scheduler from waking every 20 µs, until stop is called. The monitor falls back to that pace whenever all

@@ -23,7 +23,7 @@ func (n *Node) idle() bool {
 
 // beatLately says that a valid beat about the last entry has arrived.
 func (n *Node) beatLately(b heardBeat) bool {
-	return b.term == n.term && b.index == n.st.last() && n.clock.now-b.at <= beatTicks
+	return b.term != 0 && b.term == n.term && b.index == n.st.last() && n.clock.now-b.at <= beatTicks
 }
 
 // heardBeat is the last beat of another replica that agreed with this one.
@@ -42,6 +42,16 @@ func (n *Node) quiescent() bool {
 		}
 	}
 	return n.Leading() && n.idle()
+}
+
+// Quiescent says that beats have taken the place of heartbeats, so that no timer of this replica is about to expire. Any goroutine.
+func (n *Node) Quiescent() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.leader {
+		return n.quiescent()
+	}
+	return n.beatLately(n.beats[n.rn.BasicStatus().Lead])
 }
 
 // Beat is what this replica has to tell another node, if anything. A follower only answers: its beats prove that the leader's arrive. Any goroutine.
