@@ -344,7 +344,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
 	if n.cluster != nil {
-		c.Logs, c.Shards = n.logs, n.Shards
+		c.Logs, c.Shards, c.Others = n.logs, n.Shards, otherShards{n}
 	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {
