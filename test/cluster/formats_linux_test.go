@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -65,6 +66,10 @@ func (n *node) requireRecords(format int) {
 		"audit user":                      "ada",
 	} {
 		n.awaitAnswer(text, append(strings.Fields(line), "--token-file", n.path("session"))...)
+	}
+	if format >= 6 {
+		require.Equal(t, []place{{queue{"broker-b", 0}, 0}}, slices.Collect(maps.Keys(n.read("partial"))))
+		n.awaitAnswer("87601", "cluster", "config", "--broker=broker-c")
 	}
 }
 

@@ -28,7 +28,7 @@ def lock_queue(host: str) -> None:
 
 
 def add_records(program: str, host: str, number: int) -> None:
-    """Adds what came with format 5, and keeps the administrator's password."""
+    """Adds what came with formats 5 and 6, and keeps the administrator's password."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
@@ -37,6 +37,10 @@ def add_records(program: str, host: str, number: int) -> None:
     run("cluster rebalance --shards 3 --yes")
     run("topic create spread --queues 1")
     run("message send --topic spread --body spread --count 6")
+    if number >= 6:
+        run("topic create partial --queues 2 --broker broker-b")
+        run("message send --topic partial --body partial")
+        run("cluster config fileReservedTime=87601 --broker broker-c")
     password = run("access init")
     (HERE / f"format{number}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
