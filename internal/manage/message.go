@@ -17,6 +17,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -166,7 +167,10 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
 	case notOffsetID == nil:
 		page.Items, page.Missing, err = messageOp.All(ctx, m, c, int64(position))
-		page.Items = slices.DeleteFunc(page.Items, func(found Message) bool { return !strings.EqualFold(found.OffsetID, id) })
+		page.Items = slices.DeleteFunc(page.Items, func(found Message) bool {
+			stored, at, err := message.ParseOffsetID(found.OffsetID)
+			return err != nil || !search.SameOffsetID(id, stored, at, m.opts.Cluster != nil)
+		})
 	}
 	if len(page.Items) > 0 {
 		return page.Items[0], nil

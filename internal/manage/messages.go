@@ -96,14 +96,14 @@ func (q *scan) at(s Shard) (*admin.Scan, error) {
 	return a, err
 }
 
-func (q *scan) wants(r *message.Record) bool {
+func (q *scan) wants(s Shard, r *message.Record) bool {
 	for name, want := range q.Equal {
 		if want != "" && property(r, name) != want {
 			return false
 		}
 	}
 	return (q.Key == "" || slices.Contains(strings.Split(property(r, message.PropertyKeys), " "), q.Key)) &&
-		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || strings.EqualFold(q.ID, string(message.AppendOffsetID(nil, r.StoreHost, r.Position))))
+		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.m.opts.Cluster != nil))
 }
 
 func property(r *message.Record, name string) string {
@@ -120,7 +120,7 @@ var scanOp = Define("scan", func(ctx context.Context, s Shard, q *scan) (part[Me
 	}
 	ended := false
 	res, err := s.admin().Scan(ctx, a, func(r *message.Record) bool {
-		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; !ended && q.wants(r) {
+		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; !ended && q.wants(s, r) {
 			p.Items = append(p.Items, d.message(r))
 		}
 		return !ended && len(p.Items) < q.limit() && !d.full()
@@ -150,7 +150,7 @@ var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p 
 	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
 		var r message.Record
 		n, err = r.Parse(rest)
-		if err == nil && q.wants(&r) && a.Filter.MatchProperties(r.Properties) && r.QueueOffset >= a.FromOffset && r.QueueOffset < a.UntilOffset &&
+		if err == nil && q.wants(s, &r) && a.Filter.MatchProperties(r.Properties) && r.QueueOffset >= a.FromOffset && r.QueueOffset < a.UntilOffset &&
 			(len(q.Queue) == 0 || slices.Contains(q.Queue, r.QueueID)) {
 			p.Items = append(p.Items, d.message(&r))
 		}

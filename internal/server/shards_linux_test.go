@@ -265,6 +265,8 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	require.Contains(t, b.answers(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "3", "+shard=broker-c")...).Remark, "may have messages")
 	require.Contains(t, b.answers(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("U", "3", "+shard=other")...).Remark, "there is no shard")
 
+	requireChangesForOneShard(t, all)
+	requireToolsSeeTheLeader(t, all)
 }
 
 func TestAServerGrowsToFiveNodesWithThreeShardsAndShrinks(t *testing.T) {

@@ -57,6 +57,8 @@ type Meters struct {
 	tallies map[meterKey]*tally
 	meters  map[meterKey]*stats.Meter
 	last    map[string]stats.Reading // of topics, at the last tick; nil before the first one
+	groups  map[string]bool          // that existed then
+	applied message.Position         // of the log, when those two were read
 	ticked  int64                    // ms, the last tick
 
 	latencies map[string]*Latencies // by group
@@ -97,24 +99,23 @@ func statKey(topic, group string) string { return topic + "@" + group }
 func (m *Meters) Tick() {
 	m.sample()
 	now := m.store.Now()
-	puts, groups := m.topicReadings(now)
 	totals := m.totals(now)
+	m.mu.Lock()
+	puts, groups, applied := m.last, m.groups, m.applied
+	m.mu.Unlock()
+	idle := puts != nil && applied == m.store.Shard.Applied() // the readings change only with the log
+	if !idle {
+		puts, groups, applied = m.topicReadings(now)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.meters == nil {
 		m.meters = map[meterKey]*stats.Meter{}
 	}
-	for topic, r := range puts {
-		before, known := m.last[topic]
-		k := meterKey{StatTopicPuts, topic}
-		switch {
-		case m.last == nil || known && before.Count == r.Count && m.meters[k] == nil:
-			continue // nothing has come since the start
-		case !known || before.Count > r.Count: // made, or made anew, since the last tick
-			before = stats.Reading{At: m.ticked}
-			delete(m.meters, k)
-		}
-		m.take(k, before, r)
+	if idle {
+		m.repeatPuts(now)
+	} else {
+		m.takePuts(puts)
 	}
 	for k, t := range m.tallies {
 		topic, group, _ := strings.Cut(k.key, "@")
@@ -133,8 +134,34 @@ func (m *Meters) Tick() {
 	for _, r := range totals {
 		m.take(r.meterKey, stats.Reading{}, r.Reading)
 	}
-	m.last, m.ticked = puts, now
+	m.last, m.groups, m.applied, m.ticked = puts, groups, applied, now
 	m.forget(puts)
+}
+
+// takePuts gives new readings to the meters of topics. A topic gets a meter with its first message. REQUIRES: m.mu.
+func (m *Meters) takePuts(puts map[string]stats.Reading) {
+	for topic, r := range puts {
+		before, known := m.last[topic]
+		k := meterKey{StatTopicPuts, topic}
+		if !known || before.Count > r.Count { // made, or made anew, since the last tick
+			before = stats.Reading{}
+			delete(m.meters, k)
+		}
+		if before.At = m.ticked; m.last != nil && (before.Count != r.Count || m.meters[k] != nil) {
+			m.take(k, before, r)
+		}
+	}
+}
+
+// repeatPuts gives the meters of topics their last readings again. REQUIRES: m.mu.
+func (m *Meters) repeatPuts(now int64) {
+	for k, meter := range m.meters {
+		if k.set == StatTopicPuts {
+			r := m.last[k.key]
+			r.At = now
+			meter.Take(r)
+		}
+	}
 }
 
 // take gives a reading to a meter; a new one gets the reading before, too.
@@ -174,10 +201,11 @@ func (m *Meters) totals(at int64) [2]total {
 }
 
 // topicReadings reads what was ever put into each topic, as far as the process knows: all messages, and the bytes since it
-// began. It also tells which groups there are.
-func (m *Meters) topicReadings(at int64) (puts map[string]stats.Reading, groups map[string]bool) {
+// began. It also tells which groups there are, and up to where the log was applied.
+func (m *Meters) topicReadings(at int64) (puts map[string]stats.Reading, groups map[string]bool, applied message.Position) {
 	m.store.Shard.RLock()
 	defer m.store.Shard.RUnlock()
+	applied = m.store.Shard.Applied()
 	puts, groups = make(map[string]stats.Reading, m.store.Topics.Len()), make(map[string]bool, m.store.Groups.Len())
 	for name := range m.store.Topics.Names() {
 		puts[name] = m.topicReading(name, at)
@@ -185,7 +213,7 @@ func (m *Meters) topicReadings(at int64) (puts map[string]stats.Reading, groups 
 	for name := range m.store.Groups.Names() {
 		groups[name] = true
 	}
-	return puts, groups
+	return puts, groups, applied
 }
 
 // topicReading is topicReadings for one topic. REQUIRES: the state lock, shared.

@@ -52,3 +52,17 @@ func counterOf(m *Meters) Gets {
 	defer tx.Pause()
 	return m.Gets(tx)
 }
+
+func TestATickReadsNoTopicsWhileTheLogStandsStill(t *testing.T) {
+	st := storetest.Open(t)
+	m := New(st)
+	m.Tick()
+	require.NoError(t, st.Do(t.Context(), storetest.Topic("Empty")))
+	m.Tick()
+	require.Contains(t, m.last, "Empty")
+	require.NotContains(t, m.meters, meterKey{StatTopicPuts, "Empty"})
+
+	delete(m.last, "Empty")
+	m.Tick()
+	require.NotContains(t, m.last, "Empty", "the topics were not read again")
+}

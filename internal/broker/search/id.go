@@ -2,7 +2,7 @@ package search
 
 import (
 	"context"
-	"strings"
+	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/view/key"
@@ -19,11 +19,18 @@ func (s *Service) findID(ctx context.Context, q *Query, index *key.Search) ([]me
 	}
 	if _, pos, err := message.ParseOffsetID(q.Key); err == nil {
 		raw, r, err := s.store.RecordAt(pos)
-		if err == nil && q.inTopic(&r) && strings.EqualFold(string(message.AppendOffsetID(nil, r.StoreHost, pos)), q.Key) {
+		if err == nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
 			return []message.Position{pos}, s.store.Budget.Spend(ctx, len(raw))
 		}
 	}
 	return nil, nil
+}
+
+// SameOffsetID says whether an offset ID names the record with a store host and position. In a cluster the ID may hold the address of another
+// node, because RocketMQ's tools are told the current leader's; the port identifies the shard.
+func SameOffsetID(id string, stored netip.AddrPort, at message.Position, clustered bool) bool {
+	host, position, err := message.ParseOffsetID(id)
+	return err == nil && position == at && host.Port() == stored.Port() && (clustered || host.Addr().Unmap() == stored.Addr().Unmap())
 }
 
 // inTopic says whether a record is in the query's topic, or was delayed for it.
