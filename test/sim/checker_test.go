@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -123,7 +122,7 @@ type burst struct {
 func (c *client) watchBurst(q *queue) *burst {
 	b := &burst{node: c.conn.Remote(), began: time.Now()}
 	b.probe = time.AfterFunc(hold*3/4, func() {
-		conn, err := remoting.Dial(context.Background(), b.node.String(), remoting.ClientOptions{Dial: c.w.outside.dial, Timeout: callTime})
+		conn, err := c.w.dial(context.Background(), b.node.String())
 		if err != nil {
 			return
 		}
@@ -199,6 +198,7 @@ func (w *world) audit() {
 			}
 		}
 	}
+	w.judging.Wait()
 }
 
 // insist repeats a request until a leader answers.

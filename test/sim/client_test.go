@@ -3,7 +3,9 @@ package sim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
@@ -46,20 +48,44 @@ func refused(a *protocol.Command, err error) error {
 	return unless(a.Code == protocol.RespSuccess, "code %d: %s", a.Code, a.Remark)
 }
 
-// ask sends a request to any node.
-func (w *world) ask(request *protocol.Command) (*protocol.Command, error) {
-	conn, err := remoting.Dial(context.Background(), pick(w, w.nodes...).String(), remoting.ClientOptions{Dial: w.outside.dial})
+func (w *world) dial(ctx context.Context, address string) (*remoting.Client, error) {
+	return remoting.Dial(ctx, address, remoting.ClientOptions{Dial: w.outside.dial, Timeout: callTime})
+}
+
+// askAt sends a request over a connection of its own. A refusal is an error.
+func (w *world) askAt(ctx context.Context, address string, request *protocol.Command) (*protocol.Command, error) {
+	conn, err := w.dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	a, err := conn.Call(context.Background(), request)
+	a, err := conn.Call(ctx, request)
 	return a, refused(a, err)
+}
+
+// askEveryBroker sends a request to each shard in turn, as `mqadmin -c` does. It fails unless all shards have accepted it.
+func (w *world) askEveryBroker(request func() *protocol.Command) error {
+	a, err := w.askAt(context.Background(), pick(w, w.nodes...).String(), command(protocol.ReqGetBrokerClusterInfo, nil))
+	if err != nil {
+		return err
+	}
+	var info protocol.ClusterInfo
+	check(protocol.ParseJSON(a.Body, &info))
+	for _, shard := range slices.Sorted(maps.Keys(info.BrokerAddrTable)) {
+		if _, err := w.askAt(context.Background(), info.BrokerAddrTable[shard].BrokerAddrs[0], request()); err != nil {
+			return fmt.Errorf("%s: %w", shard, err)
+		}
+	}
+	return unless(len(info.BrokerAddrTable) == w.wanted, "only %d of %d shards are listed", len(info.BrokerAddrTable), w.wanted)
 }
 
 // route is the addresses of a topic's shards, by name.
 func (w *world) route(topic string) (map[string]string, error) {
-	a, err := w.ask(command(protocol.ReqGetRouteinfoByTopic, nil, "topic", topic))
+	return w.routeAt(context.Background(), pick(w, w.nodes...), topic)
+}
+
+func (w *world) routeAt(ctx context.Context, m *machine, topic string) (map[string]string, error) {
+	a, err := w.askAt(ctx, m.String(), command(protocol.ReqGetRouteinfoByTopic, nil, "topic", topic))
 	if err != nil {
 		return nil, err
 	}
@@ -98,6 +124,12 @@ func (c *client) connect() error {
 		_, err = c.call(command(protocol.ReqHeartBeat, protocol.AppendJSON(nil, &beat)))
 	}
 	return err
+}
+
+func (c *client) close() {
+	if c.conn != nil {
+		c.conn.Close()
+	}
 }
 
 // call returns an answer, which may be a refusal.

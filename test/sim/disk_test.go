@@ -21,23 +21,19 @@ func emptyDisk() *vfs.MemFS {
 	return d
 }
 
-// disk is a machine's disk as one process sees it.
+// mount gives the machine's disk as one process sees it.
+func (p *process) mount() vfs.FS {
+	p.volume = newVolume(p)
+	return disk{errorfs.Wrap(p.volume, errorfs.InjectorFunc(p.access)), p.volume}
+}
+
+// disk reports its usage without delay or error.
 type disk struct {
 	vfs.FS
-	p *process
+	volume *volume
 }
 
-func (p *process) mount() vfs.FS {
-	return disk{errorfs.Wrap(p.files, errorfs.InjectorFunc(p.access)), p}
-}
-
-func (d disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	const size = 1 << 40
-	if d.p.full > 0 && !d.p.dead() {
-		return vfs.DiskUsage{TotalBytes: size, UsedBytes: size}, nil
-	}
-	return vfs.DiskUsage{TotalBytes: size, AvailBytes: size}, nil
-}
+func (d disk) GetDiskUsage(name string) (vfs.DiskUsage, error) { return d.volume.GetDiskUsage(name) }
 
 // access comes before each operation on the disk. It takes the operation's time, and may fail it.
 func (p *process) access(op errorfs.Op) error {
@@ -59,6 +55,7 @@ func (p *process) access(op errorfs.Op) error {
 	for (syncs || op.Kind == errorfs.OpFileWriteAt) && p.stalled > 0 && !p.dead() {
 		sleep(100 * time.Millisecond)
 	}
+	p.awaitThaw()
 	if trap := p.trap; trap != nil && !p.dead() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && w.oneIn(6) {
 		trap()
 	}

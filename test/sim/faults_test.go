@@ -22,6 +22,7 @@ const (
 	forgets                // with async durability, a node loses what it has confirmed
 	operation              // the operator does one thing at a time
 	retires                // a voter is gone for good
+	places                 // shards may move to other nodes
 	survivable             // if nothing else is wrong, the cluster goes on serving
 )
 
@@ -29,6 +30,8 @@ var faults = []fault{
 	{"partition", survivable, func(w *world, m *machine) { w.cut(slices.Concat(w.around(m))) }},
 	{"one-way partition", survivable, func(w *world, m *machine) { in, out := w.around(m); w.cut(pick(w, in, out)) }},
 	{"partial partition", survivable, (*world).cutOneLink},
+	{"one-way broken link", survivable, func(w *world, m *machine) { w.cut([]*link{pick(w, slices.Concat(w.around(m))...)}) }},
+	{"frozen node", survivable, func(w *world, m *machine) { w.hold(&m.frozen) }},
 	{"loss", 0, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.lossy }) }},
 	{"duplication", survivable, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.echoing }) }},
 	{"delay", 0, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.slow }) }},
@@ -41,12 +44,13 @@ var faults = []fault{
 	{"full disk", kills | survivable, func(w *world, m *machine) { w.hold(&m.full) }},
 	{"failing disk", kills | forgets, func(w *world, m *machine) { w.hold(&m.failing) }},
 	{"moved lead", 0, (*world).moveLead},
-	{"rebalancing", operation, (*world).rebalance},
+	{"rebalancing", operation | places, (*world).rebalance},
+	{"added shard", operation | places, (*world).addShard},
 	{"rolling restart", operation, (*world).roll},
 	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
 	{"absence beyond retention", operation | kills | forgets, (*world).strand},
-	{"added node", operation | retires, (*world).add},
-	{"removed node", operation | retires, (*world).shrink},
+	{"added node", operation | retires | places, (*world).add},
+	{"removed node", operation | retires | places, (*world).shrink},
 }
 
 // episode injects a fault and up to three that overlap it, and waits until the cluster has recovered.
@@ -60,6 +64,9 @@ func (w *world) episode(first fault) {
 		}
 	}
 	w.mustServe = len(chosen) == 1 && traits&survivable != 0
+	if traits&places != 0 {
+		w.voters = nil
+	}
 	var acting sync.WaitGroup
 	for _, f := range chosen {
 		acting.Go(func() {
@@ -74,8 +81,7 @@ func (w *world) episode(first fault) {
 		})
 	}
 	acting.Wait()
-	w.await(patience, w.healthy)
-	w.awaitService(patience)
+	w.recover()
 	w.victim = nil
 }
 
@@ -103,7 +109,18 @@ func (w *world) around(m *machine) (in, out []*link) {
 	return in, out
 }
 
-func (w *world) cut(links []*link) { w.holdLinks(links, func(l *link) *int { return &l.cut }) }
+func (w *world) cut(links []*link) { w.cutFor(links, func() { w.hold() }) }
+
+// cutFor breaks links until wait returns.
+func (w *world) cutFor(links []*link, wait func()) {
+	for _, l := range links {
+		l.cut, l.wasCut = l.cut+1, true
+	}
+	wait()
+	for _, l := range links {
+		l.cut--
+	}
+}
 
 func (w *world) cutOneLink(m *machine) {
 	in, out := w.around(m)
@@ -113,12 +130,8 @@ func (w *world) cutOneLink(m *machine) {
 
 // disturb acts on all links of a node, those to the clients too.
 func (w *world) disturb(m *machine, counter func(*link) *int) {
-	w.holdLinks(append(slices.Concat(w.around(m)), w.link(m, w.outside.machine), w.link(w.outside.machine, m)), counter)
-}
-
-func (w *world) holdLinks(links []*link, counter func(*link) *int) {
 	var counters []*int
-	for _, l := range links {
+	for _, l := range append(slices.Concat(w.around(m)), w.link(m, w.outside.machine), w.link(w.outside.machine, m)) {
 		counters = append(counters, counter(l))
 	}
 	w.hold(counters...)
@@ -165,9 +178,14 @@ func (w *world) moveLead(m *machine) {
 	w.logf("move-leader: %q, %v", outcome, err)
 }
 
-// rebalance spreads the shards. A cluster that has only one may get a second.
+// addShard adds one, up to four in all: each makes the simulation slower.
+func (w *world) addShard(*machine) {
+	w.wanted = min(w.wanted+1, 4)
+	w.rebalance(nil)
+}
+
+// rebalance spreads the shards, and starts clients for new ones.
 func (w *world) rebalance(*machine) {
-	w.wanted = max(w.wanted, pick(w, 1, 1, 1, 2))
 	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
 		return o.Rebalance(ctx, w.wanted, false)
 	})
@@ -195,10 +213,11 @@ func (w *world) strand(m *machine) {
 	w.outage(m, pick(w, m.crash, m.cutPower))
 }
 
+// roll restarts the nodes in turn, and waits for /readyz in between, as the manual says.
 func (w *world) roll(*machine) {
 	for _, m := range w.nodes {
 		m.down(m.terminate)()
-		w.await(patience, w.healthy)
+		w.await(patience, m.ready)
 	}
 }
 
@@ -219,8 +238,12 @@ func (w *world) add(old *machine) {
 	}
 }
 
-// shrink removes nodes until three are left. A cluster of three gets a fourth first.
+// shrink removes nodes until three are left. A cluster of three gets a fourth first; one that began with five replaces the node instead.
 func (w *world) shrink(m *machine) {
+	if w.size == 5 {
+		w.add(m)
+		return
+	}
 	if len(w.nodes) == 3 {
 		w.add(nil)
 		w.await(patience, w.healthy)

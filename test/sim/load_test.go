@@ -22,6 +22,7 @@ func (w *world) startLoad() {
 	w.await(patience, func() error { return w.createTopic(mainTopic, "") })
 	w.await(patience, func() error { return w.createTopic(floodTopic, "") })
 	w.loadShards()
+	go w.watchService()
 	q, c := w.newQueue(w.shards[0], dedupTopic, 0), &client{w: w, shard: w.shards[0]}
 	w.repeat(3*time.Second, func() { c.sendTwice(q) })
 	w.repeat(10*time.Second, func() {
@@ -40,12 +41,13 @@ func (w *world) loadShards() {
 		return cmp.Or(err, unless(len(route) == w.wanted, "the route is %v", route))
 	})
 	for _, shard := range slices.Sorted(maps.Keys(route))[len(w.shards):] {
-		w.shards = append(w.shards, shard)
+		w.shards, w.services[shard] = append(w.shards, shard), &service{excused: time.Now()}
 		plain, later := w.newQueue(shard, mainTopic, 0), w.newQueue(shard, mainTopic, 1)
 		sender, timer, producer := &client{w: w, shard: shard}, &client{w: w, shard: shard}, &client{w: w, shard: shard, onCheck: w.answerCheck}
 		w.repeat(time.Second, func() { sender.sendBurst(plain) })
 		w.repeat(3*time.Second, func() { timer.sendTimer(later) })
 		w.repeat(3*time.Second, func() { producer.transact(later) })
+		w.repeat(3*time.Second, func() { w.seek(plain) })
 		go func() { // checks need a producer after the last send too
 			for w.writers.Wait(); ; sleep(time.Second) {
 				producer.connect()
@@ -73,9 +75,10 @@ func (w *world) repeat(pause time.Duration, f func()) {
 }
 
 func (w *world) createTopic(name, attributes string) error {
-	_, err := w.ask(command(protocol.ReqUpdateAndCreateTopic, nil,
-		"topic", name, "readQueueNums", 2, "writeQueueNums", 2, "perm", 6, "topicFilterType", "SINGLE_TAG", "attributes", attributes))
-	return err
+	return w.askEveryBroker(func() *protocol.Command {
+		return command(protocol.ReqUpdateAndCreateTopic, nil,
+			"topic", name, "readQueueNums", 2, "writeQueueNums", 2, "perm", 6, "topicFilterType", "SINGLE_TAG", "attributes", attributes)
+	})
 }
 
 func (s *send) command(flag int32, properties ...any) *protocol.Command {
@@ -208,6 +211,9 @@ func (c *client) pull(q *queue, group string, from int, wait time.Duration) (got
 	const suspend, subscribe = 2, 4
 	a, err := c.call(q.command(protocol.ReqPullMessage, group, "queueOffset", from, "maxMsgNums", 256, "sysFlag", suspend|subscribe,
 		"suspendTimeoutMillis", wait.Milliseconds(), "commitOffset", 0, "subscription", "*", "subVersion", 0, "expressionType", "TAG"))
+	if err == nil {
+		c.w.checkPosition(q, group, from, a)
+	}
 	if err == nil && a.Code == protocol.RespPullNotFound {
 		return nil, nil
 	}

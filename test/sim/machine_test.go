@@ -28,6 +28,7 @@ type machine struct {
 	ip      netip.Addr
 	port    uint16 // the last that it has handed out
 	files   *vfs.MemFS
+	volume  *volume // of the newest process
 	skew    time.Duration
 	running *process // nil: none
 	off     bool     // it has no power
@@ -36,7 +37,9 @@ type machine struct {
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
-	held, slow, stalled, full, failing int // how many faults make it so
+	recovered bool // it has been ready since its last fault
+
+	held, frozen, slow, stalled, full, failing int // how many faults make it so
 }
 
 // process is one run of a server. Goroutines cannot be killed, so a dead one shuts down unseen: without a network, on a disk that nobody reads again.
@@ -57,6 +60,13 @@ func (w *world) newMachine() *machine {
 func (m *machine) String() string { return m.ip.String() + ":10911" }
 
 func (p *process) dead() bool { return p.running != p }
+
+// awaitThaw blocks while the machine is frozen. Every operation on the disk or the network calls it.
+func (p *process) awaitThaw() {
+	for p.frozen > 0 && !p.dead() {
+		sleep(50 * time.Millisecond)
+	}
+}
 
 // Write takes a line of the server's log.
 func (p *process) Write(line []byte) (int, error) {
@@ -84,13 +94,14 @@ func (m *machine) start() {
 	values["learner"] = strconv.FormatBool(m.learner)
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{machine: m, ports: map[uint16]*listener{}, stop: stop}
-	m.running, m.off = p, false
+	m.running, m.off, m.recovered = p, false, false
 	o := server.Options{
 		Settings: must(server.Settings(values)), Disk: p.mount(), Listen: p.listen, Dial: p.dial, NoLoop: true, Boot: strconv.Itoa(m.boots),
 		Now: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.NewTextHandler(p, nil)),
 	}
-	o.Settings.SegmentBytes, o.Settings.RetentionBytes = segmentBytes, retentionBytes
+	o.Settings.SegmentBytes, o.Settings.RetentionBytes = segmentBytes, m.w.retention
 	go func() { p.exit(server.Run(ctx, o)) }()
+	go p.watchReadiness()
 }
 
 func (p *process) exit(err error) {

@@ -19,8 +19,11 @@ const (
 	keepAlive  = 150 * time.Second      // until TCP finds that a machine is gone
 )
 
-// link is the way from one machine to another. Its fields count the faults that act on it.
-type link struct{ cut, lossy, slow, echoing int }
+// link is the way from one machine to another.
+type link struct {
+	cut, lossy, slow, echoing int  // how many faults make it so
+	wasCut                    bool // in this episode: TCP may take long to retransmit
+}
 
 func (w *world) link(from, to *machine) *link {
 	key := [2]netip.Addr{from.ip, to.ip}
@@ -82,7 +85,7 @@ func netError(op string, err error) error { return &net.OpError{Op: op, Net: "tc
 
 func (c *conn) Read(b []byte) (int, error) {
 	for {
-		switch {
+		switch c.owner.awaitThaw(); {
 		case c.closed:
 			return 0, netError("read", net.ErrClosed)
 		case passed(c.readBy):
@@ -138,7 +141,7 @@ func (c *conn) reset() {
 
 func (c *conn) Write(b []byte) (int, error) {
 	for len(b) > 0 {
-		if c.peer.closed && !c.peer.owner.off && c.peer.from.cut == 0 {
+		if c.owner.awaitThaw(); c.peer.closed && !c.peer.owner.off && c.peer.owner.frozen == 0 && c.peer.from.cut == 0 {
 			c.reset()
 		}
 		switch {
@@ -187,7 +190,11 @@ func (c *conn) nextSegment() *segment {
 }
 
 func (c *conn) CloseWrite() error {
-	if !c.closed {
+	switch {
+	case c.closed:
+	case c.owner.frozen > 0: // timers run on, but a frozen process sends nothing
+		go func() { c.owner.awaitThaw(); c.peer.expect(nil, io.EOF) }()
+	default:
 		c.peer.expect(nil, io.EOF)
 	}
 	return nil
@@ -213,6 +220,7 @@ func (c *conn) SetReadDeadline(t time.Time) error  { c.readBy = t; c.schedule();
 
 // listener is an open port. One goroutine accepts at a time.
 type listener struct {
+	owner    *process
 	address  netip.AddrPort
 	backlog  []*conn
 	deadline time.Time
@@ -228,7 +236,7 @@ func (p *process) listen(_, address string) (net.Listener, error) {
 	if l := p.ports[port]; l != nil && !l.closed {
 		return nil, netError("listen", syscall.EADDRINUSE)
 	}
-	p.ports[port] = &listener{address: netip.AddrPortFrom(p.ip, port), wake: time.NewTimer(0)}
+	p.ports[port] = &listener{owner: p, address: netip.AddrPortFrom(p.ip, port), wake: time.NewTimer(0)}
 	return p.ports[port], nil
 }
 
@@ -239,7 +247,7 @@ func (m *machine) freePort() uint16 {
 
 func (l *listener) Accept() (net.Conn, error) {
 	for ; ; <-l.wake.C {
-		switch {
+		switch l.owner.awaitThaw(); {
 		case l.closed:
 			return nil, netError("accept", net.ErrClosed)
 		case passed(l.deadline):
@@ -279,7 +287,7 @@ func (p *process) dial(ctx context.Context, _, address string) (net.Conn, error)
 			return nil, netError("dial", ctx.Err())
 		case <-time.After(wait):
 		}
-		if out.cut+back.cut == 0 && !to.off {
+		if p.awaitThaw(); out.cut+back.cut == 0 && !to.off {
 			break
 		}
 	}

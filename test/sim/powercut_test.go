@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -19,15 +18,13 @@ const syncInterval = 200 * time.Millisecond
 const lostMessages = "acknowledged messages lost"
 
 func TestAPowerCutOfAllNodesTakesOnlyTheLastMoments(t *testing.T) {
-	enter(t, (*world).playPowerCut)
-	total, first := result{Effects: map[string]int{}, Faults: map[string]int{}, Checked: map[string]int{}}, *firstSeed+*firstSeed%2
+	enter(t, nil, (*world).playPowerCut)
+	total, first := newResult(), *firstSeed+*firstSeed%2
 	runs := max(3, *seconds/2000)
 	for i := range uint64(runs) {
 		seed := first + 2*i // even ones have async durability
 		r := spawn(t, seed)()
-		if n := len(r.Violations); n > 0 {
-			t.Errorf("%d violations; repeat with: test/sim/run -run PowerCut -seed %d -logs /tmp\n%s", n, seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
-		}
+		r.report(t, seed)
 		total.add(r)
 	}
 	t.Logf("%d seeds from %d: %d simulated seconds\neffects: %s\nchecked: %s", runs, first, total.Seconds, list(total.Effects), list(total.Checked))

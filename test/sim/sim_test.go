@@ -10,6 +10,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -23,19 +24,20 @@ import (
 )
 
 var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seconds   = flag.Int("seconds", 1, "play further seeds until so much time is simulated")
-	repeats   = flag.Int("repeat", 1, "how many of the seeds are played twice, and compared")
-	logs      = flag.String("logs", "", "a folder for the log of each seed")
-	child     = flag.Bool("child", false, "play one seed in this process (internal)")
+	firstSeed  = flag.Uint64("seed", 1, "the first seed")
+	seconds    = flag.Int("seconds", 1, "play further seeds until so much time is simulated")
+	repeats    = flag.Int("repeat", 1, "how many of the seeds are played twice, and compared")
+	storySeeds = flag.Int("stories", 1, "how many seeds each story is played with")
+	logs       = flag.String("logs", "", "a folder for the log of each seed")
+	child      = flag.Bool("child", false, "play one seed in this process (internal)")
 )
 
 // usualSeconds is about how much time a seed simulates.
 const usualSeconds = 550
 
 func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
-	enter(t, (*world).play)
-	total, seed, repeated := result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}}, *firstSeed, 0
+	enter(t, nil, (*world).play)
+	total, seed, repeated := newResult(), *firstSeed, 0
 	var ahead []func() result // runs that have begun, from seed on
 	for ; total.Seconds < *seconds; seed++ {
 		for len(ahead) == 0 || len(ahead) < 2*runtime.NumCPU() && total.Seconds+len(ahead)*usualSeconds < *seconds {
@@ -49,9 +51,7 @@ func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
 		r := ahead[0]()
 		ahead = ahead[1:]
 		t.Logf("seed %d: %d s, digest %08x", seed, r.Seconds, r.Digest)
-		if n := len(r.Violations); n > 0 {
-			t.Errorf("%d violations; repeat with: test/sim/run -seed %d -logs /tmp\n%s", n, seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
-		}
+		r.report(t, seed)
 		if again != nil && again().Digest != r.Digest {
 			t.Errorf("seed %d does not repeat its run", seed)
 		}
@@ -60,14 +60,14 @@ func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
 	t.Logf("seeds %d to %d (%d played twice): %d simulated seconds, %d violations\nfaults: %s\neffects: %s\nchecked: %s",
 		*firstSeed, seed-1, repeated, total.Seconds, len(total.Violations), list(total.Faults), list(total.Effects), list(total.Checked))
 	require.Len(t, total.Faults, len(faults))
-	require.Subset(t, slices.Collect(maps.Keys(total.Checked)), promises)
+	require.Subset(t, slices.Collect(maps.Keys(total.Checked)), append([]string{"service", "readiness", "seek"}, promises...))
 }
 
 // promises are the kinds of acknowledgements that the checker knows.
 var promises = []string{"message", "deduplicated message", "offset", "timer", "transaction", "topic"}
 
 func TestTheCheckerFindsAPlantedLoss(t *testing.T) {
-	enter(t, (*world).playLoss)
+	enter(t, nil, (*world).playLoss)
 	found := strings.Join(spawn(t, 3)().Violations, "\n")
 	for _, kind := range promises {
 		require.Regexp(t, "(?m)^"+kind+": .* is lost", found)
@@ -75,7 +75,7 @@ func TestTheCheckerFindsAPlantedLoss(t *testing.T) {
 }
 
 // enter plays a story and exits, if this process was spawned for that.
-func enter(t *testing.T, story func(*world)) {
+func enter(t *testing.T, prepare, story func(*world)) {
 	if os.Getenv("METAQ_SIM_RUNTIME") == "" {
 		t.Skip("needs the deterministic runtime of test/sim/run")
 	}
@@ -86,7 +86,7 @@ func enter(t *testing.T, story func(*world)) {
 	cryptotest.SetGlobalRandom(t, *firstSeed)
 	runtime.GC() // starts the collector's goroutines
 	synctest.Test(t, func(*testing.T) {
-		w := newWorld(*firstSeed)
+		w := newWorld(*firstSeed, prepare)
 		story(w)
 		w.finish()
 	})
@@ -107,7 +107,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 		err := cmd.Wait()
 		out := bytes.TrimSpace(must(os.ReadFile(log.Name())))
 		if *logs != "" {
-			require.NoError(t, os.WriteFile(fmt.Sprintf("%s/%s-%d.log", *logs, t.Name(), seed), out, 0o600))
+			require.NoError(t, os.WriteFile(fmt.Sprintf("%s/%s-%d.log", *logs, path.Base(t.Name()), seed), out, 0o600))
 		}
 		if err != nil {
 			at := max(0, bytes.Index(out, []byte("\ngoroutine "))-500)
@@ -115,6 +115,14 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 		}
 		require.NoError(t, json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &r))
 		return r
+	}
+}
+
+// report fails the test if the run had violations.
+func (r *result) report(t *testing.T, seed uint64) {
+	t.Helper()
+	if n := len(r.Violations); n > 0 {
+		t.Errorf("%d violations; repeat with: test/sim/run -run %s -seed %d -logs /tmp\n%s", n, t.Name(), seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
 	}
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -33,6 +34,10 @@ type result struct {
 	Violations []string
 }
 
+func newResult() result {
+	return result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}}
+}
+
 // world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
 type world struct {
 	result
@@ -42,6 +47,10 @@ type world struct {
 	settings map[string]string
 	syncTime time.Duration
 
+	size      int   // nodes at the start
+	capacity  int64 // of each disk
+	retention int64 // the setting retention-bytes
+
 	machines  map[netip.Addr]*machine
 	links     map[[2]netip.Addr]*link
 	nodes     []*machine // the members
@@ -49,39 +58,50 @@ type world struct {
 	mustServe bool       // during the current fault
 	victim    *machine   // of that fault, if so
 
-	wanted  int                  // shards
-	shards  []string             // that have clients
-	served  map[string]time.Time // when each has last acknowledged a send
-	ledger  ledger
-	writers sync.WaitGroup
-	waves   int  // of floods so far
-	quiet   bool // clients write no more
+	wanted   int                  // shards
+	shards   []string             // that have clients
+	served   map[string]time.Time // when each has last acknowledged a send
+	services map[string]*service
+	voters   map[string][]string // addresses, by shard; nil while shards move
+	ledger   ledger
+	judging  sync.WaitGroup // checks that wait for the cluster's status
+	writers  sync.WaitGroup
+	waves    int  // of floods so far
+	quiet    bool // clients write no more
 }
 
-func newWorld(seed uint64) *world {
+// newWorld starts a cluster and its load. prepare, unless it is nil, may change what the seed has chosen.
+func newWorld(seed uint64, prepare func(*world)) *world {
 	w := &world{
-		result: result{Faults: map[string]int{}, Effects: map[string]int{}, Checked: map[string]int{}},
-		rng:    rand.New(rand.NewPCG(seed, 0)), began: time.Now(), digest: crc32.NewIEEE(),
+		result: newResult(), capacity: 1 << 30, retention: retentionBytes, services: map[string]*service{},
+		rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), digest: crc32.NewIEEE(),
 		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
 	}
 	w.syncTime = pick(w, 500*time.Microsecond, 5*time.Millisecond, 30*time.Millisecond)
-	w.wanted = []int{3, 1, 1}[seed%3]
+	w.size, w.wanted = []int{3, 3, 5}[seed%3], []int{3, 1, 3}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
 		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
 		"retention-follower-wait": "5s", "snapshot-bytes-per-second": pick(w, "256KiB", "0"),
-		"shards": fmt.Sprint(w.wanted), "disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
+		"disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 	}
-	w.logf("seed %d: syncs take %s, %v", seed, w.syncTime, w.settings)
+	if prepare != nil {
+		prepare(w)
+	}
+	w.settings["shards"] = fmt.Sprint(w.wanted)
+	w.logf("seed %d: %d nodes, syncs take %s, %v", seed, w.size, w.syncTime, w.settings)
 	w.outside = &process{machine: w.newMachine()}
 	w.outside.running = w.outside
-	w.nodes = []*machine{w.newMachine(), w.newMachine(), w.newMachine()}
+	for range w.size {
+		w.nodes = append(w.nodes, w.newMachine())
+	}
 	go collectGarbage()
 	for _, m := range w.nodes {
 		time.AfterFunc(w.between(0, time.Second), m.start)
 	}
 	w.await(patience, w.healthy)
 	w.startLoad()
+	w.recover()
 	return w
 }
 
@@ -136,14 +156,57 @@ func (w *world) operator(m *machine) cluster.Operator {
 
 func (w *world) healthy() error { return w.consistsOf(w.nodes) }
 
+// node is the member at an address.
+func (w *world) node(address string) *machine {
+	return w.nodes[slices.IndexFunc(w.nodes, func(m *machine) bool { return m.String() == address })]
+}
+
+// status asks one of these nodes.
+func (w *world) status(nodes []*machine) (cluster.Status, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), callTime)
+	defer cancel()
+	return w.operator(pick(w, nodes...)).Status(ctx)
+}
+
+// recover waits until the cluster is whole, every node is ready and every shard serves. It notes where the shards are.
+func (w *world) recover() {
+	w.await(patience, w.healthy)
+	for _, m := range w.nodes {
+		w.await(patience, m.ready)
+	}
+	w.awaitService(patience)
+	for _, l := range w.links {
+		l.wasCut = false
+	}
+	if w.voters != nil {
+		return
+	}
+	sleep(serviceLimit) // a new node gets its shards a moment after its vote
+	w.await(patience, func() error {
+		s, err := w.status(w.nodes)
+		if err := cmp.Or(err, w.whole(s, w.nodes)); err != nil {
+			return err
+		}
+		w.voters = map[string][]string{}
+		for _, shard := range s.Shards {
+			for _, n := range shard.Nodes {
+				w.voters[shard.Name] = append(w.voters[shard.Name], n.Address)
+			}
+		}
+		return nil
+	})
+}
+
 // consistsOf is nil if the cluster has just these nodes, and each shard its leader and all its voters.
 func (w *world) consistsOf(nodes []*machine) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	s, err := w.operator(pick(w, nodes...)).Status(ctx)
+	s, err := w.status(nodes)
 	if err != nil {
 		return err
 	}
+	return w.whole(s, nodes)
+}
+
+func (w *world) whole(s cluster.Status, nodes []*machine) error {
 	for _, shard := range s.Shards {
 		if shard.Leader == "" || shard.Waiting != "" || len(shard.Nodes) < 3 || slices.ContainsFunc(shard.Nodes, func(n cluster.NodeStatus) bool { return !n.InSync() }) {
 			return fmt.Errorf("a shard has not recovered: %+v", shard)

@@ -1,0 +1,229 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/protocol"
+)
+
+// stories are sequences of events that random faults would rarely produce. All checks apply to them.
+var stories = []struct {
+	name    string
+	prepare func(*world)
+	play    func(*world)
+}{
+	{"LinkBetweenLeaders", severalShards, (*world).playBrokenLink},
+	{"AbandonedDeletion", severalShards, (*world).playAbandonedDeletion},
+	{"RestartsByReadiness", severalShards, (*world).playRestarts},
+	{"LostFounder", severalShards, (*world).playLostFounder},
+	{"FillingDisks", smallDisks, (*world).playFillingDisks},
+	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
+}
+
+func TestOrdinaryOperationsStopNothing(t *testing.T) {
+	for _, story := range stories {
+		t.Run(story.name, func(t *testing.T) {
+			enter(t, story.prepare, func(w *world) {
+				go func() { // a broken cluster is slow to simulate
+					for range time.Tick(serviceLimit) {
+						w.stopIfViolated()
+					}
+				}()
+				sleep(readyLag)
+				story.play(w)
+				w.recover()
+				w.stopLoad()
+				w.audit()
+			})
+			total := newResult()
+			for i := range uint64(*storySeeds) {
+				seed := *firstSeed + i
+				r := spawn(t, seed)()
+				r.report(t, seed)
+				total.add(r)
+			}
+			t.Logf("%d seeds from %d: %d simulated seconds\nchecked: %s", *storySeeds, *firstSeed, total.Seconds, list(total.Checked))
+		})
+	}
+}
+
+// severalShards gives every node a shard to lead.
+func severalShards(w *world) { w.wanted = w.size }
+
+func defaultDiskUse(w *world) {
+	severalShards(w)
+	delete(w.settings, "disk-max-use")
+}
+
+// smallDisks leaves retention to disk-max-use alone.
+func smallDisks(w *world) {
+	defaultDiskUse(w)
+	w.capacity, w.retention = 96*segmentBytes, 0
+}
+
+// leaders waits until each shard is led by its preferred node, and lists these in the order of the shards.
+func (w *world) leaders() (list []*machine) {
+	w.await(patience, func() error {
+		status, err := w.status(w.nodes)
+		list = nil
+		for _, s := range status.Shards {
+			if s.Leader == "" || s.Leader != s.Preferred {
+				return fmt.Errorf("%s is led by %q, not by %s", s.Name, s.Leader, s.Preferred)
+			}
+			list = append(list, w.node(s.Leader))
+		}
+		return err
+	})
+	return list
+}
+
+// playBrokenLink breaks the link between the leaders of the control shard and of another shard: both ways, then each way alone.
+func (w *world) playBrokenLink() {
+	for ways := range 3 {
+		leaders := w.leaders()
+		a, b := leaders[0], pick(w, leaders[1:]...)
+		links := [][]*link{{w.link(a, b), w.link(b, a)}, {w.link(a, b)}, {w.link(b, a)}}[ways]
+		w.logf("FAULT %d broken links between %s and %s", len(links), a.ip, b.ip)
+		w.cutFor(links, func() { sleep(2 * readyLag) })
+		w.logf("OVER")
+		w.recover()
+	}
+}
+
+// playAbandonedDeletion sends a deletion to a frozen leader and hangs up. The operator repeats it elsewhere and creates the topic again.
+// The thawed node must not delete the new topic.
+func (w *world) playAbandonedDeletion() {
+	const name = "recreated"
+	deletion := func() *protocol.Command { return command(protocol.ReqDeleteTopicInBroker, nil, "topic", name) }
+	w.await(patience, func() error { return w.createTopic(name, "") })
+	m := w.leaders()[0]
+	tool := must(w.dial(context.Background(), m.String()))
+	check(refused(tool.Call(context.Background(), command(protocol.ReqGetTopicConfig, nil, "topic", name))))
+	w.logf("FAULT frozen leader %s", m.ip)
+	m.frozen++
+	_, err := tool.Call(context.Background(), deletion())
+	w.logf("the tool gives up: %v", err)
+	tool.Close()
+	w.await(patience, func() error { return w.askEveryBroker(deletion) })
+	w.await(patience, func() error { return w.createTopic(name, "") })
+	var queues []*queue
+	for _, shard := range w.shards {
+		q, c := w.newQueue(shard, name, 0), &client{w: w, shard: shard}
+		w.await(patience, func() error { c.sendBurst(q); return unless(len(q.at) > 0, "%s accepts no send", q) })
+		queues = append(queues, q)
+	}
+	m.frozen--
+	w.logf("OVER")
+	sleep(serviceLimit)
+	for _, q := range queues {
+		if a := (&client{w: w, shard: q.shard}).insist(q.command(protocol.ReqGetMaxOffset, "audit")); a.Code != protocol.RespSuccess || number(a, "offset") < len(q.at) {
+			w.violate("message", "%s had %d acknowledged messages before %s thawed, and now ends at %q %s", q, len(q.at), m.ip, field(a, "offset"), a.Remark)
+		}
+	}
+}
+
+// playRestarts keeps a node away until it needs a slow snapshot of a shard. Then it restarts the others as soon as /readyz allows it.
+func (w *world) playRestarts() {
+	shard := pick(w, w.shards[1:]...)
+	m := w.node(pick(w, w.voters[shard]...))
+	up := m.down(m.terminate)
+	w.flood(shard)
+	sleep(readyLag)
+	up()
+	w.await(patience, m.ready)
+	w.roll(nil)
+}
+
+// playLostFounder replaces the disk of a node at the moment when it begins to found a new shard.
+func (w *world) playLostFounder() {
+	shard := placement.Layout{}.Grow(w.shards[0], w.wanted+1).Shards[w.wanted].Name
+	w.wanted, w.voters = w.wanted+1, nil
+	go w.rebalanceOnce(w.wanted)
+	founder := -1
+	for end := time.Now().Add(patience); founder < 0; sleep(time.Millisecond) {
+		founder = slices.IndexFunc(w.nodes, func(m *machine) bool { _, err := m.files.Stat(folder + "/" + shard); return err == nil })
+		if passed(end) {
+			w.violate("liveness", "no node founds %s", shard)
+			w.finish()
+		}
+	}
+	m := w.nodes[founder]
+	w.logf("FAULT replaced disk at %s", m.ip)
+	up := m.down(func() { m.kill(emptyDisk()) })
+	sleep(w.between(0, 2*serviceLimit))
+	up()
+	w.await(patience, w.healthy)
+	w.loadShards()
+}
+
+func (w *world) rebalanceOnce(shards int) error {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	outcome, err := w.operator(pick(w, w.nodes...)).Rebalance(ctx, shards, false)
+	w.logf("the operator is told %q, %v", outcome, err)
+	return err
+}
+
+func (w *world) fullest() *machine {
+	return slices.MaxFunc(w.nodes, func(a, b *machine) int { return int(a.volume.used - b.volume.used) })
+}
+
+// checkDiskUse requires that no disk is so full that it refuses sends, and returns the highest use.
+func (w *world) checkDiskUse() int64 {
+	m := w.fullest()
+	if m.diskUse() >= diskStopUse {
+		w.violate("disk", "%s is %d %% full, above disk-stop-use, with %d shards in the cluster", m.ip, m.diskUse(), w.wanted)
+		w.finish()
+	}
+	w.Checked["disk use"]++
+	return m.diskUse()
+}
+
+// playFillingDisks sends evenly to all shards, fast until a disk is nearly at disk-max-use, and then for long enough to fill the rest twice.
+func (w *world) playFillingDisks() {
+	filler := &send{queue: &queue{topic: floodTopic}, size: 16 << 10}
+	var clients []*client
+	for _, shard := range w.shards {
+		clients = append(clients, &client{w: w, shard: shard})
+	}
+	for slow := 0; slow < 120; {
+		for _, c := range clients {
+			c.insist(filler.command(0))
+		}
+		if use := w.checkDiskUse(); slow == 0 && use < 75 {
+			w.waves++
+			continue
+		}
+		slow++
+		sleep(time.Second)
+	}
+}
+
+// playTooManyShards asks for the most shards on disks that are two thirds full. The command may refuse for lack of space; nothing may stop.
+func (w *world) playTooManyShards() {
+	for _, shard := range w.shards {
+		w.flood(shard)
+	}
+	sleep(readyLag)
+	w.capacity = w.fullest().volume.used * 3 / 2
+	sleep(serviceLimit) // until the nodes have told each other
+	before := w.wanted
+	w.wanted, w.voters = placement.MaxShards, nil
+	switch err := w.rebalanceOnce(w.wanted); {
+	case err == nil:
+		w.checkDiskUse()
+		w.loadShards()
+	case strings.Contains(err.Error(), "disk"):
+		w.wanted = before
+	default:
+		w.violate("operator", "adding shards neither succeeds nor names the disk: %v", err)
+	}
+	sleep(readyLag)
+	w.checkDiskUse()
+}
