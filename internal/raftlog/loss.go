@@ -31,7 +31,7 @@ func (n *Node) founding(term uint64) bool { return n.st.last() == 0 && (n.fresh 
 func (n *Node) appendFirst(e *raftpb.Entry) error {
 	term, members := e.GetTerm(), n.replica.members
 	others := slices.ContainsFunc(slices.Concat(members.Voters, members.Outgoing), func(id uint64) bool { return id != n.opts.ID })
-	if !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
+	if n.opts.Refounded && n.st.last() == 0 || !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
 		n.noteLoss(term)
 	}
 	if n.loss.term != term {

@@ -46,8 +46,10 @@ type Options struct {
 	Voters []uint64
 	// Founder says that no replica with this ID has ever had this log. An empty one has then forgotten nothing, and does not begin in doubt.
 	Founder bool
-	Log     *commitlog.Log
-	FS      vfs.FS
+	// Refounded says that the log replaces one that is lost altogether. Its first entry records that.
+	Refounded bool
+	Log       *commitlog.Log
+	FS        vfs.FS
 	// StatePath is the file of term and vote.
 	StatePath string
 	Base      Base

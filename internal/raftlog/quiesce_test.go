@@ -3,7 +3,6 @@ package raftlog
 import (
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 )
 
@@ -83,17 +82,4 @@ func TestALeaderKnowsWhichFollowersTrail(t *testing.T) {
 	c.run(10, c.nodes)
 	require.Empty(t, first.Trailing())
 	require.Empty(t, c.nodes[1].Trailing(), "only a leader knows")
-}
-
-func TestFoundersNeedOnlyAMajority(t *testing.T) {
-	for founder, elected := range map[bool]bool{true: true, false: false} {
-		c := &group{t: t, founders: []uint64{1, 2, 3}}
-		for i := range c.founders {
-			c.disks[i], c.nodes = vfs.NewCrashableMem(), append(c.nodes, nil)
-			require.NoError(t, c.open(i, func(o *Options) { o.Founder = founder }))
-		}
-		c.run(100, c.nodes[:2])
-		require.Equal(t, elected, leader(c.nodes) != nil)
-		c.requireAgreement()
-	}
 }

@@ -225,3 +225,30 @@ func TestOneBrokenLinkStopsNoShard(t *testing.T) {
 	between.set(false)
 	awaitPlaces(t, all)
 }
+
+func TestAShardWithoutAnyReplicaBeginsEmpty(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	all[0].at("broker-c").sends(t, "T")
+	stopAll(all)
+	for _, m := range all {
+		require.NoError(t, os.RemoveAll(filepath.Join(m.data, "broker-c")))
+	}
+	startMembers(t, all...)
+	defer stopAll(all)
+	o := all[0].cluster.Operator()
+	o.Shard = "broker-c"
+	until(t, func() error {
+		_, err := o.Rebalance(t.Context(), 0, false)
+		return unless(err != nil && strings.Contains(err.Error(), "metaq cluster recover --shard broker-c"), err)
+	})
+	require.Contains(t, operate(t, func(ctx context.Context) (string, error) { return o.RecoverShard(ctx, "", true) }), "ALL its messages are missing")
+	until(t, func() error {
+		_, err := o.RecoverShard(t.Context(), "", false)
+		return unless(err == nil || strings.Contains(err.Error(), "is led by"), err)
+	})
+	awaitPlaces(t, all)
+	require.Equal(t, "0", all[1].at("broker-c").stored(t, "T"))
+	all[2].at("broker-c").sends(t, "T")
+	all[0].awaitStatus(t, func(s cluster.Status) bool { return len(s.Losses) == 1 && s.Losses[0].Shard == "broker-c" })
+}

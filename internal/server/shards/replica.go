@@ -128,7 +128,7 @@ func (u *unit) open(place *placement.Shard) (err error) {
 	node, o := u.opts.Node, u.opts.Broker(u.name)
 	r := &replica{link: node.NewReplica(u.name), failed: make(chan error, 1)}
 	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = place.Founders, r.link.Send, func(err error) { r.failed <- err }
-	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(place)
+	o.Config, o.Log, o.Shard.Founder, o.Shard.Refounded = u.config(), u.log, node.Founds(place), place.Epoch > 1
 	if r.broker, _, err = broker.Open(o); err != nil {
 		r.link.Close()
 		return err

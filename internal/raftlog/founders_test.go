@@ -1,0 +1,37 @@
+package raftlog
+
+import (
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+)
+
+// emptyTrio has had no election yet.
+func emptyTrio(t *testing.T, change func(*Options)) *group {
+	c := &group{t: t, founders: []uint64{1, 2, 3}}
+	for i := range c.founders {
+		c.disks[i], c.nodes = vfs.NewCrashableMem(), append(c.nodes, nil)
+		require.NoError(t, c.open(i, change))
+	}
+	return c
+}
+
+func TestFoundersNeedOnlyAMajority(t *testing.T) {
+	for _, founder := range []bool{false, true} {
+		c := emptyTrio(t, func(o *Options) { o.Founder = founder })
+		c.run(100, c.nodes[:2])
+		require.Equal(t, founder, leader(c.nodes) != nil)
+		c.requireAgreement()
+	}
+}
+
+func TestAShardThatBeginsAnewRecordsTheLoss(t *testing.T) {
+	for _, refounded := range []bool{false, true} {
+		c := emptyTrio(t, func(o *Options) { o.Founder, o.Refounded = true, refounded })
+		c.requireAgreement()
+		first := leader(c.nodes)
+		require.Equal(t, refounded, first.Status().Loss != Loss{})
+		require.Zero(t, first.Status().Loss.Written(first.opts.Log))
+	}
+}
