@@ -121,6 +121,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ClockStep:            replica(sample.Replica{ClockStep: -time.Minute}),
 		NodeDown:             {Down: map[string]string{"n": "refused"}},
 		ReplicaBehind:        replica(sample.Replica{Behind: 1}),
+		ReplicaFailed:        replica(sample.Replica{Failure: "input/output error", Behind: 1}),
 		Expiry:               {},
 		ReceiverFailing:      {},
 	}
