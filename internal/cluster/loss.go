@@ -26,7 +26,7 @@ type Loss struct {
 // String is a sentence for the operator.
 func (l Loss) String() string {
 	const form = "2006-01-02T15:04:05.000Z07:00"
-	text := fmt.Sprintf("%s may have lost messages: on %s all voters chose the most complete log. It ended at position %d", l.Shard, l.Elected.Format(form), l.Position)
+	text := fmt.Sprintf("%s may have lost messages: on %s it went on with the most complete log that was left. That ended at position %d", l.Shard, l.Elected.Format(form), l.Position)
 	if !l.Written.IsZero() {
 		text += ", written " + l.Written.Format(form)
 	}
