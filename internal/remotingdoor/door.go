@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -65,12 +66,15 @@ type Door struct {
 	ctx    context.Context // ends with the door
 	cancel context.CancelFunc
 
+	parsers sync.WaitGroup // of large heartbeats
+	parsing chan struct{}  // taken by the one that runs
+
 	replica *replica // nil: the node is alone
 }
 
 // New makes a door.
 func New(o Options) *Door {
-	d := &Door{opts: o, b: o.Broker}
+	d := &Door{opts: o, b: o.Broker, parsing: make(chan struct{}, 1)}
 	if d.opts.Log == nil {
 		d.opts.Log = slog.New(slog.DiscardHandler)
 	}
@@ -90,6 +94,7 @@ func New(o Options) *Door {
 // Close ends what cold requests are still doing, and the streams to other nodes.
 func (d *Door) Close() {
 	d.cancel()
+	d.parsers.Wait()
 	if d.replica != nil {
 		d.replica.running.Wait()
 	}
