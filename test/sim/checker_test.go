@@ -60,6 +60,7 @@ type queue struct {
 	read         int           // its consumer's next offset
 	polled       time.Time     // when that has last had an answer
 	commits      []commit      // acknowledged
+	moved        bool          // a consumer was sent to another offset
 }
 
 type commit struct {

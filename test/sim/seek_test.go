@@ -63,6 +63,10 @@ func (w *world) checkPosition(q *queue, group string, from int, a *protocol.Comm
 
 // moved is a violation unless the cluster's status reports a loss in the queue's shard. The report may follow the election by a moment.
 func (w *world) moved(q *queue, format string, args ...any) {
+	if q.moved { // a recorded loss stays in the status, so one verdict holds for the run
+		return
+	}
+	q.moved = true
 	text := fmt.Sprintf("%s at %.4f: ", q, w.now().Seconds()) + fmt.Sprintf(format, args...)
 	w.judging.Go(func() {
 		sleep(serviceLimit)
