@@ -15,7 +15,7 @@ import (
 // * takes effect at once; the answer waits for groups and retry topics that have to be made
 // * version 2: subscriptions may be left out when they are the same; IS_SUB_CHANGE asks for all of them
 func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
-	data, err := protocol.ParseHeartbeat(c.Body)
+	data, err := w.parseHeartbeat(conn.Session, c.Body)
 	if err == nil && data.ClientID == "" {
 		err = &protocol.FieldError{Field: "clientID", Why: "is missing"}
 	}

@@ -20,11 +20,11 @@ type lastBeat struct {
 }
 
 // note looks at a request on its way to the leader.
-func (l *lastBeat) note(code int32, frame []byte) {
-	switch code {
+func (p *proxy) note(code int32, frame []byte) {
+	switch l := &p.beat; code {
 	case protocol.ReqHeartBeat:
 		c := decoded(frame)
-		data, err := protocol.ParseHeartbeat(c.Body)
+		data, err := p.w.parseHeartbeat(p.s, c.Body)
 		if err != nil || data.ClientID == "" {
 			return
 		}

@@ -112,7 +112,7 @@ func (p *proxy) serve(c *protocol.Command) {
 		r.bound = p.bound()
 		p.sent.add(r)
 	}
-	p.beat.note(c.Code, p.s.Frame())
+	p.note(c.Code, p.s.Frame())
 	w.dispatch(p.local, c)
 }
 
@@ -286,7 +286,7 @@ func (p *proxy) pass(r *pending) {
 		p.refuse(r, refusal.ErrAbandoned)
 		return
 	}
-	p.beat.note(r.code, r.frame)
+	p.note(r.code, r.frame)
 	free := r.size()
 	if !r.inDoubt {
 		r.bound = p.bound()

@@ -67,9 +67,14 @@ type guest struct {
 
 // Serve implements remoting.Worker.
 func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
-	if w.loop.Crowded(true) && w.pauses(s, c) {
-		return
+	if isLargeBeat(c) {
+		w.serveLargeBeat(s, c, w.serve)
+	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
+		w.serve(s, c)
 	}
+}
+
+func (w *replicaWorker) serve(s *remoting.Session, c *protocol.Command) {
 	if s.Attachment == nil {
 		s.Attachment = w.newProxy(s)
 	}

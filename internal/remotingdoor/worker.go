@@ -14,6 +14,8 @@ type worker struct {
 	driver remoting.Driver
 	loop   *broker.Loop
 
+	largeBeats map[*remoting.Session]*parsedBeat
+
 	// Memory for the request or the answer at hand.
 	props   []byte // unescaped
 	send    protocol.SendMessageRequest
@@ -40,7 +42,9 @@ func (w *worker) Begin() { w.loop.Begin() }
 
 // Serve implements remoting.Worker.
 func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
-	if !w.loop.Crowded(true) || !w.pauses(s, c) {
+	if isLargeBeat(c) {
+		w.serveLargeBeat(s, c, func(s *remoting.Session, c *protocol.Command) { w.dispatch(w.conn(s), c) })
+	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
 		w.dispatch(w.conn(s), c)
 	}
 }
@@ -100,6 +104,7 @@ func (w *worker) Flush() {
 
 // Closed implements remoting.Worker.
 func (w *worker) Closed(s *remoting.Session) {
+	delete(w.largeBeats, s)
 	if w.d.opts.NameServer != nil {
 		w.d.opts.NameServer.Closed(s)
 	}
