@@ -67,12 +67,13 @@ func (n *Node) advanceClock() (next time.Time, quiescent bool) {
 	c.quiescent = true
 	for _, r := range n.attached() {
 		s := r.shard.Load()
-		for range ticks {
-			if s.Running() {
+		if s.Running() && !s.TickQuiescent(ticks) {
+			c.quiescent = false
+			for range ticks {
 				s.Tick()
 			}
 		}
-		changes, c.quiescent = changes+s.StatusChanges(), c.quiescent && s.Quiescent()
+		changes += s.StatusChanges()
 	}
 	if changes != c.changes {
 		c.changes = changes

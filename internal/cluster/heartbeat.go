@@ -71,7 +71,7 @@ func (n *Node) sendBeats() {
 
 // receiveBeats gives the beats of a stream to their shards.
 func (n *Node) receiveBeats(from uint64, c net.Conn) {
-	n.control.consume(c, func(context.Context) error {
+	n.control.consume(from, c, func(_ context.Context, c net.Conn) error {
 		for in, d := bufio.NewReader(c), new(decoder); ; {
 			m, err := d.read(in)
 			if err == nil {

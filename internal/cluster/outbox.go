@@ -27,6 +27,7 @@ type outbox struct {
 	due      bool              // messages are to be written now
 	lingers  bool              // endLinger is to come
 	direct   direct
+	since    time.Time // the first message after the last pulse; zero: there was none
 }
 
 // direct lets who has a few bytes write them while the connection's writer is idle: that is cheaper than waking it.
@@ -49,6 +50,9 @@ func (d *direct) Write(b []byte) (int, error) {
 func (o *outbox) put(m raftlog.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.since.IsZero() {
+		o.since = time.Now()
+	}
 	if last := len(o.messages) - 1; last >= 0 && m.Supersedes(&o.messages[last]) {
 		o.queued -= weight(&o.messages[last])
 		o.messages = o.messages[:last]
@@ -62,6 +66,16 @@ func (o *outbox) put(m raftlog.Message) {
 		o.lingers = true
 		time.AfterFunc(lingerTime, o.endLinger)
 	}
+}
+
+// unconfirmedSince is when the first message came that no pulse has followed; zero if there is none. pulsed says that one has just arrived.
+func (o *outbox) unconfirmedSince(pulsed bool) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if pulsed {
+		o.since = time.Time{}
+	}
+	return o.since
 }
 
 func (o *outbox) endLinger() {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/eventloop"
-	"github.com/metaqio/metaq/internal/period"
 	"github.com/metaqio/metaq/internal/raftlog"
 )
 
@@ -22,8 +21,6 @@ const (
 	bufferBytes   = 64 << 10
 
 	redialPause = 50 * time.Millisecond
-	// The receiver sends a byte each pulseTime; without one for silenceTime the sender connects anew. TCP alone may take minutes after a partition.
-	pulseTime, silenceTime = 2 * time.Second, 4 * time.Second
 )
 
 // route names a connection. Heartbeats have their own, so that they never wait behind frames.
@@ -60,7 +57,7 @@ func (r *Replica) deliver(to uint64, purpose string, o *outbox) {
 		}
 		c, err := r.node.Dial(r.life, to, purpose)
 		if err == nil {
-			err = write(r.life, c, o)
+			err = write(r.life, c, o, r.node.hearsSameProcess(to))
 		}
 		r.node.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)
 		for o.take() != nil {
@@ -69,14 +66,14 @@ func (r *Replica) deliver(to uint64, purpose string, o *outbox) {
 	}
 }
 
-// write sends messages until the connection breaks or ctx ends, and closes it.
-func write(ctx context.Context, c net.Conn, o *outbox) error {
+// write sends messages until the connection breaks or ctx ends, and closes it. heard is as in hearPulses.
+func write(ctx context.Context, c net.Conn, o *outbox, heard func() bool) error {
 	var listening sync.WaitGroup
 	defer listening.Wait()
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	context.AfterFunc(ctx, func() { c.Close() })
-	listening.Go(func() { end(hearPulse(c)) })
+	listening.Go(func() { end(hearPulses(c, o, heard)) })
 	var e encoder
 	offer := eventloop.Offerer(c)
 	defer o.reclaim()
@@ -100,33 +97,24 @@ func write(ctx context.Context, c net.Conn, o *outbox) error {
 	}
 }
 
-func hearPulse(c net.Conn) (err error) {
-	for b := make([]byte, 16); err == nil; {
-		c.SetReadDeadline(time.Now().Add(silenceTime))
-		_, err = c.Read(b)
-	}
-	return err
-}
-
 // receive gives the messages of a stream to the shard.
 func (r *Replica) receive(from uint64, c net.Conn) {
-	r.consume(c, func(ctx context.Context) error { return r.read(ctx, from, bufio.NewReaderSize(c, bufferBytes)) })
+	r.consume(from, c, func(ctx context.Context, c net.Conn) error {
+		return r.read(ctx, from, bufio.NewReaderSize(c, bufferBytes))
+	})
 }
 
 // consume sends the pulses of a stream of messages while read runs, and closes the stream.
-func (r *Replica) consume(c net.Conn, read func(context.Context) error) {
+func (r *Replica) consume(from uint64, stream net.Conn, read func(context.Context, net.Conn) error) {
+	c := &countedConn{Conn: stream}
 	defer c.Close()
 	ctx, end := context.WithCancel(r.life)
 	defer end()
 	r.spawn(func() {
 		defer end()
-		for pause(ctx, period.Until(pulseTime)) {
-			if _, err := c.Write([]byte{0}); err != nil {
-				return
-			}
-		}
+		sendPulses(ctx, c, func() bool { return r.node.view.Load().peers[from].tellsLinks() })
 	})
-	if err := read(ctx); errors.Is(err, raftlog.ErrMessage) {
+	if err := read(ctx, c); errors.Is(err, raftlog.ErrMessage) {
 		r.node.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)
 	}
 }

@@ -30,7 +30,7 @@ func TestANodeThatReadsNothingCostsBoundedMemory(t *testing.T) {
 		o, m := &outbox{filled: make(chan struct{}, 1)}, appending(t, make([]byte, 1<<20))
 		ours, theirs := net.Pipe()
 		ended := make(chan error)
-		go func() { ended <- write(t.Context(), ours, o) }()
+		go func() { ended <- write(t.Context(), ours, o, func() bool { return true }) }()
 		for range 1000 {
 			o.put(m)
 			synctest.Wait()
@@ -149,7 +149,7 @@ func TestMessagesKeepTheirOrderWhoeverWritesThem(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, ours.(*net.TCPConn).SetWriteBuffer(64<<10)) // so that it often takes a part
 	o, ended := &outbox{filled: make(chan struct{}, 1)}, make(chan error)
-	go func() { ended <- write(t.Context(), ours, o) }()
+	go func() { ended <- write(t.Context(), ours, o, func() bool { return true }) }()
 	frame := func(i int) []byte {
 		return bytes.Repeat([]byte{byte(i)}, []int{1, copyBytes, 100, copyBytes + 1, 7}[i%5])
 	}

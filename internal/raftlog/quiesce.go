@@ -29,6 +29,7 @@ func (n *Node) beatLately(b heardBeat) bool {
 // heardBeat is the last beat of another replica that agreed with this one.
 type heardBeat struct {
 	term, index uint64
+	leads       bool
 	at          int // clock.now
 }
 
@@ -44,14 +45,30 @@ func (n *Node) quiescent() bool {
 	return n.Leading() && n.idle()
 }
 
-// Quiescent says that beats have taken the place of heartbeats, so that no timer of this replica is about to expire. Any goroutine.
-func (n *Node) Quiescent() bool {
+// TickQuiescent advances the clock of a replica for which beats have taken the place of heartbeats, so that no timer is about to expire. For any
+// other it returns false, and Tick has to be called. Any goroutine.
+func (n *Node) TickQuiescent(ticks int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.leader {
-		return n.quiescent()
+	switch {
+	case n.leader && n.quiescent():
+	case !n.leader && n.followsByBeats() && n.idle():
+		n.clock.silent += ticks
+	default:
+		return false
 	}
-	return n.beatLately(n.beats[n.rn.BasicStatus().Lead])
+	n.clock.now += ticks
+	return true
+}
+
+// followsByBeats says that the beats of a leader arrive.
+func (n *Node) followsByBeats() bool {
+	for _, id := range n.replica.members.Voters {
+		if b := n.beats[id]; b.leads && n.beatLately(b) {
+			return true
+		}
+	}
+	return false
 }
 
 // Beat is what this replica has to tell another node, if anything. A follower only answers: its beats prove that the leader's arrive. Any goroutine.
@@ -83,5 +100,5 @@ func (n *Node) HearBeat(from uint64, b Beat) {
 	default:
 		return
 	}
-	n.beats[from] = heardBeat{b.Term, b.Index, n.clock.now}
+	n.beats[from] = heardBeat{b.Term, b.Index, b.Leads, n.clock.now}
 }

@@ -32,7 +32,7 @@ func TestAnIdleShardSendsNoMessagesAndKeepsItsLeader(t *testing.T) {
 		require.Zero(t, c.runWithBeats(200, c.nodes))
 		for _, n := range c.nodes {
 			require.Equal(t, last, n.st.applied)
-			require.True(t, n.Quiescent())
+			require.True(t, n.TickQuiescent(0))
 			require.Equal(t, Summary{Term: term, Leader: 1}, n.Summary())
 		}
 	}

@@ -13,6 +13,7 @@ type events struct {
 	changes          atomic.Uint64
 	running          atomic.Bool
 	leaderless       atomic.Bool
+	quiescent        atomic.Bool
 
 	mu   sync.Mutex // guards last
 	last replicaSummary

@@ -45,8 +45,14 @@ func (s *Shard) Beat(to uint64) (raftlog.Beat, bool) {
 // HearBeat takes this shard's part of another node's heartbeat.
 func (s *Shard) HearBeat(from uint64, b raftlog.Beat) { s.node.HearBeat(from, b) }
 
-// Quiescent says that Tick may be called late: see [raftlog.Node.Quiescent].
-func (s *Shard) Quiescent() bool { return s.node.Quiescent() }
+// TickQuiescent is a cheaper Tick, for several steps. It does nothing and returns false unless the shard is quiescent.
+func (s *Shard) TickQuiescent(ticks int) bool {
+	quiescent := s.Failure() == nil && s.node.TickQuiescent(ticks)
+	if s.events.quiescent.Swap(quiescent) != quiescent { // the status does not change in between
+		s.announceStatus()
+	}
+	return quiescent
+}
 
 // Trailing lists the members that this leader does not know to be in sync.
 func (s *Shard) Trailing() []uint64 { return s.node.Trailing() }
