@@ -37,11 +37,11 @@ func (n *Node) runClock(ctx context.Context) {
 			return
 		case <-timer.C:
 		}
-		tick, quiescent := n.advanceClock()
-		if !time.Now().Before(beat) {
+		if !time.Now().Before(beat) { // before a tick, which gives a leader work
 			n.sendBeats()
 			beat = time.Now().Add(period.Until(beatPeriod))
 		}
+		tick, quiescent := n.advanceClock()
 		if quiescent || beat.Before(tick) {
 			tick = beat
 		}

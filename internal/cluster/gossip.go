@@ -73,9 +73,14 @@ func (n *Node) gossip(ctx context.Context) {
 	}
 }
 
-// heard lists the nodes in the view, and this one.
+// heard lists the nodes in the view, and this one. The first release with clusters streams no state, so its nodes are taken to be heard.
 func (n *Node) heard() []uint64 {
 	ids := slices.AppendSeq([]uint64{n.Self().ID}, maps.Keys(n.view.Load().peers))
+	for _, m := range n.record.Load().Known {
+		if m.Format == 0 {
+			ids = append(ids, m.ID)
+		}
+	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }

@@ -41,9 +41,7 @@ func (n *Node) Tick() (ready bool) {
 		n.tickElection()
 		return n.rn.HasReady()
 	}
-	if n.clock.silent = 0; n.quiescent() {
-		return false
-	}
+	n.clock.silent = 0
 	if n.trackLags(); !n.hangs() {
 		n.sendHeartbeats()
 	} else if to := n.bestSuccessor(); !hung && to != 0 {

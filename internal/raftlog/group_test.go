@@ -104,7 +104,9 @@ func (c *group) run(ticks int, talking []*Node) {
 	}
 	for range ticks {
 		for _, n := range c.nodes {
-			n.Tick()
+			if !n.TickQuiescent(1) {
+				n.Tick()
+			}
 		}
 		for range 4 {
 			for i, n := range c.nodes {

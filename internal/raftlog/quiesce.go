@@ -46,7 +46,7 @@ func (n *Node) quiescent() bool {
 }
 
 // TickQuiescent advances the clock of a replica for which beats have taken the place of heartbeats, so that no timer is about to expire. For any
-// other it returns false, and Tick has to be called. Any goroutine.
+// other it returns false, and Tick has to be called. So it has while the tail is held: only Tick notices a disk that hangs. Any goroutine.
 func (n *Node) TickQuiescent(ticks int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -88,11 +88,11 @@ func (n *Node) HearBeat(from uint64, b Beat) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	status := n.rn.BasicStatus()
-	if b.Term != status.GetTerm() || b.Index != n.st.last() || !n.idle() {
+	if b.Term != status.GetTerm() || b.Index != n.st.last() || n.hangs() {
 		return
 	}
 	switch f := n.followers[from]; {
-	case b.Leads && status.Lead == from:
+	case b.Leads && status.Lead == from && n.idle():
 		n.clock.silent, n.clock.timeout = 0, n.firstTimeout(from)
 	case !b.Leads && status.RaftState == raft.StateLeader && f != nil && f.term == b.Term && f.doubt == 0 && n.match(from) == b.Index:
 		f.heard = n.clock.now

@@ -65,14 +65,12 @@ func TestAFailedReplicaIsReportedAndOpenedAgain(t *testing.T) {
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	sick := all[2]
 	var failing atomic.Bool
-	sick.change = func(o *Options) {
-		o.Disk = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if failing.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && strings.Contains(op.Path, "broker-c/log") {
-				return syscall.EIO
-			}
-			return nil
-		}))
-	}
+	sick.disk = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if failing.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && strings.Contains(op.Path, "broker-c/log") {
+			return syscall.EIO
+		}
+		return nil
+	}))
 	startMembers(t, all...)
 	defer stopAll(all)
 	awaitPlaces(t, all)
@@ -93,6 +91,33 @@ func TestAFailedReplicaIsReportedAndOpenedAgain(t *testing.T) {
 	failing.Store(false)
 	awaitPlaces(t, all)
 	sick.says(t, "/metrics", "\nmetaq_failed_replicas 0\n")
+}
+
+func TestAnIdleLeaderWhoseDiskHangsGivesUpTheLead(t *testing.T) {
+	t.Parallel()
+	all := []*member{newMember(t), newMember(t), newMember(t)}
+	var hanging atomic.Pointer[member]
+	released := make(chan struct{})
+	for _, m := range all {
+		m.disk = errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if hanging.Load() == m && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && strings.Contains(op.Path, "broker-c/log") {
+				<-released
+			}
+			return nil
+		}))
+	}
+	startMembers(t, all...)
+	defer stopAll(all)
+	defer close(released)
+	leader := memberAt(all, awaitPlaces(t, all).Shards[2].Leader)
+	b, release := leader.Borrow("broker-c")
+	defer release()
+	until(t, func() error { return unless(b.Shard().TickQuiescent(0)) })
+
+	hanging.Store(leader)
+	other := all[(slices.Index(all, leader)+1)%len(all)]
+	other.at("broker-c").sends(t, "T")
+	require.NotEqual(t, leader.cluster.Self().ID, other.Leader("broker-c").ID)
 }
 
 func TestOneShardIsRecoveredWhileTheOthersServe(t *testing.T) {

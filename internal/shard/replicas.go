@@ -47,7 +47,10 @@ func (s *Shard) HearBeat(from uint64, b raftlog.Beat) { s.node.HearBeat(from, b)
 
 // TickQuiescent is a cheaper Tick, for several steps. It does nothing and returns false unless the shard is quiescent.
 func (s *Shard) TickQuiescent(ticks int) bool {
-	quiescent := s.Failure() == nil && s.node.TickQuiescent(ticks)
+	s.mu.Lock()
+	free := !s.held && s.stopped == nil
+	s.mu.Unlock()
+	quiescent := free && s.node.TickQuiescent(ticks)
 	if s.events.quiescent.Swap(quiescent) != quiescent { // the status does not change in between
 		s.announceStatus()
 	}

@@ -60,7 +60,8 @@ func (s *Service) Run(ctx context.Context) error {
 	t := s.deliverer
 	wait := time.NewTimer(0)
 	defer wait.Stop()
-	for elected := s.store.Shard.StatusChanged(); ; {
+	var elected <-chan struct{} // nil while this node leads
+	for {
 		var asked []*recall
 		var done clock.Round
 		select {
@@ -72,19 +73,22 @@ func (s *Service) Run(ctx context.Context) error {
 			asked = append(asked, r)
 		case <-wait.C:
 		case <-elected:
-			elected = s.store.Shard.StatusChanged()
 		}
+		elected = s.store.Shard.StatusChanged()
 		pause, err := t.tend(ctx, asked)
-		done.Done()
+		if done.Done(); t.term != 0 {
+			elected = nil
+		}
 		switch {
 		case err == nil:
+			pause = period.Align(pause, timerSleep)
 		case ctx.Err() != nil || s.store.Shard.Failure() != nil:
 			return nil
 		default:
 			s.store.Log.Warn("delayed messages wait", "error", err)
 			pause = timerTroubled
 		}
-		wait.Reset(period.Align(pause, timerSleep))
+		wait.Reset(pause)
 	}
 }
 
