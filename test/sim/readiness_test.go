@@ -16,8 +16,10 @@ import (
 
 // The check that a node whose /readyz answers 200 has caught up. The evidence is the node's disk, not the cluster's own status.
 
-// readyLag is how long a running node may take to notice that it trails a leader.
-const readyLag = 10 * time.Second
+const (
+	inSyncLag = 3 * time.Second  // a leader counts a follower as in sync that is 2 s behind, and that verdict has to travel
+	readyLag  = 10 * time.Second // how long a running node may take to notice that it trails a leader
+)
 
 // watchReadiness polls /readyz for as long as the process lives: often while the node recovers, because a short wrong answer is wrong too.
 func (p *process) watchReadiness() {
@@ -25,7 +27,7 @@ func (p *process) watchReadiness() {
 		asked, impaired := time.Now(), p.impaired()
 		if p.ready() == nil && !p.dead() {
 			p.recovered = p.recovered || !impaired
-			if !p.checkCaughtUp(asked, max(started.Sub(asked), -readyLag)) {
+			if !p.checkCaughtUp(asked, -min(max(asked.Sub(started), inSyncLag), readyLag)) {
 				return
 			}
 		}
