@@ -47,12 +47,13 @@ func requireChangesForOneShard(t *testing.T, all []*member) {
 		})
 	}
 
-	require.Empty(t, b.does(t, protocol.ReqUpdateBrokerConfig, "brokerPermission=4\nfileReservedTime=1").Remark)
+	require.Empty(t, b.does(t, protocol.ReqUpdateBrokerConfig, "brokerPermission=4\nfileReservedTime=1\ndisk-max-use=88").Remark)
 	require.Equal(t, map[string]string{"broker-b": "2/4", "broker-c": "5/6"}, a.queues(t, "Part"))
 	require.Equal(t, map[string]string{"broker-a": "1/6", "broker-b": "1/4", "broker-c": "1/6"}, a.queues(t, "%RETRY%unknown"))
 	everywhere(t, all, func(b *broker.Broker) bool {
 		c := b.Config()
-		return (c.Name == "broker-b") == (c.Permission == 4) && (c.Name == "broker-b") == (c.RetentionTime == time.Hour)
+		named := c.Name == "broker-b"
+		return named == (c.Permission == 4) && named == (c.RetentionTime == time.Hour) && named == (c.DiskMaxUse == 0.88)
 	})
 	require.Contains(t, string(b.does(t, protocol.ReqGetBrokerConfig, "").Body), "brokerPermission=4")
 	require.Contains(t, string(a.does(t, protocol.ReqGetBrokerConfig, "").Body), "brokerPermission=6")
@@ -71,7 +72,7 @@ func requireChangesForOneShard(t *testing.T, all []*member) {
 		return unless(err == nil && len(topic.Shards) == 2, topic, err)
 	})
 	require.EqualValues(t, 5, topic.ShardConfigs["broker-c"].WriteQueues)
-	b.does(t, protocol.ReqUpdateBrokerConfig, "brokerPermission=unset\nfileReservedTime=unset")
+	b.does(t, protocol.ReqUpdateBrokerConfig, "brokerPermission=unset\nfileReservedTime=unset\ndisk-max-use=unset")
 
 	b.sends(t, "Part")
 	c.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "Part")

@@ -20,7 +20,7 @@ import (
 )
 
 // shardSettings are the settings that a request to one broker changes for that shard only: see config.ShardSettings.
-var shardSettings = []string{"broker-permission", "retention-bytes", "retention-time"}
+var shardSettings = []string{"broker-permission", "compaction-lag", "disk-max-use", "retention-bytes", "retention-time"}
 
 // overrides are the values that administrators have set over the network, by the name of a setting. Those of a single shard are stored as
 // SETTING@SHARD, which is part of the on-disk format. There the value daemon.Unset exempts the shard from the cluster's override.
