@@ -71,9 +71,9 @@ func TestWhatIsTooLargeIsNotRetriedAndCostsNoOtherMessage(t *testing.T) {
 	srv := serverWith(t, 1)
 	c := patient(t, srv.Addr())
 	p := producer(t, c, client.Linger(time.Hour, 1<<20))
-	for _, size := range []int{32_000, 40_000} {
+	for _, size := range []int{32_680, 40_000} { // the server refuses the first, for it has to add properties for the delay
 		good := sending(p, toT("good"))
-		bad := sending(p, &client.Message{Topic: "T", Properties: map[string]string{"p": strings.Repeat("x", size)}})
+		bad := sending(p, &client.Message{Topic: "T", Delay: time.Hour, Properties: map[string]string{"p": strings.Repeat("x", size)}})
 		require.NoError(t, p.Flush(within(t)))
 		require.NoError(t, <-good)
 		err := <-bad

@@ -14,9 +14,6 @@ import (
 // Of the replicas of a shard only the leader serves. For its features, taking over is what a start is for a single node: they forget what they had in
 // memory and read the views anew, and clients say again who they are.
 
-// watchPeriod bounds the pause of a wait for the control shard.
-const watchPeriod = 25 * time.Millisecond
-
 // Leader is who leads the shard, as far as a replica knows.
 type Leader struct {
 	ID   uint64 // 0: nobody is known to, or this node has not taken over yet

@@ -48,6 +48,14 @@ func TestALeaderStopsWheneverItIsAskedTo(t *testing.T) {
 						hung = time.AfterFunc(time.Minute, func() { panic("the leader waits for duties that nobody has ended") })
 					}
 				}
+				if b.Shard().Leads() && looks < at { // nothing else makes an idle leader look again
+					time.AfterFunc(time.Millisecond, func() {
+						select {
+						case b.replica.wake <- struct{}{}:
+						default:
+						}
+					})
+				}
 			}}))
 			hung.Stop()
 			require.False(t, b.Leader().Here)

@@ -59,7 +59,7 @@ func TestClientsWaitWhileProbesAndPeersAreServed(t *testing.T) {
 
 func TestPeersGetInWhenClientsHaveAllConnections(t *testing.T) {
 	peers := make(chan net.Conn, 1)
-	ts := start(t, driverCase{name: "goroutines"}, Options{MaxConns: 1, Peer: func(c net.Conn) { peers <- c }})
+	ts := start(t, driverCases[0], Options{MaxConns: 1, Peer: func(c net.Conn) { peers <- c }})
 	ts.dial()
 	eventually(t, func() bool { return ts.srv.Stats().Listeners[0].Open == 1 }, "the client is accepted")
 
