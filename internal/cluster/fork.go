@@ -55,10 +55,13 @@ func (n *Node) recoverShard(ctx context.Context, r request) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := n.CheckFormat(forkFormat); err != nil { // a node cannot be removed while one of its shards has no leader
+		return "", fmt.Errorf("%w. If that node is gone for good, stop all nodes and run `metaq cluster recover DIR` instead", err)
+	}
 	next := n.fork(l, i, source, found)
 	statement := describeFork(&next.Shards[i], status, found)
 	if r.DryRun {
-		return outcome(statement, "%s would be recovered", r.Shard), n.CheckFormat(forkFormat)
+		return outcome(statement, "%s would be recovered", r.Shard), nil
 	}
 	if err := n.saveFork(ctx, l, next); err != nil {
 		return "", err

@@ -2,11 +2,11 @@ package doortest
 
 import (
 	"bytes"
+	"errors"
 	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -45,9 +45,11 @@ func (n *network) update(change func()) {
 
 func (n *network) send(m raftlog.Message) {
 	header, err := m.AppendHeader(nil)
-	assert.NoError(n.t, err)
-	received, err := raftlog.ParseHeader(header)
-	assert.NoError(n.t, err)
+	received, parseErr := raftlog.ParseHeader(header)
+	if err = errors.Join(err, parseErr); err != nil {
+		n.t.Error(err) // not on the test's goroutine
+		return
+	}
 	for i, frame := range m.Frames {
 		received.Frames[i] = bytes.Clone(frame)
 	}
