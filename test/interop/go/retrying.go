@@ -104,9 +104,9 @@ func (r *rig) deadLetterOf(group string) *primitive.MessageExt {
 	return letters[0]
 }
 
-// largest has the largest message that the server takes retried, and parked as a dead letter.
+// largest has the largest message that the server takes delivered, and parked as a dead letter. With 1 KiB less it is retried first.
 func largest(r *rig) {
-	p, topic, group, in := r.producer(), r.topic(1), r.unique("cg"), newInbox()
+	p, topic := r.producer(), r.topic(1)
 	sized := func(tag string, n int) *primitive.Message {
 		m := message(topic, tag, "largest")
 		m.WithProperty("big", strings.Repeat("v", n))
@@ -116,23 +116,28 @@ func largest(r *rig) {
 		_, err := p.SendSync(context.Background(), sized("TagB", n+1))
 		return err != nil
 	})
-	r.check(size > 30_000, "a property of %d bytes is refused", size+1)
-	r.push(group, topic, consumer.MessageSelector{Type: consumer.TAG, Expression: "TagA"}, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		in.add(messages...)
-		if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
-			c.DelayLevelWhenNextConsume = 1
-		}
-		return consumer.ConsumeRetryLater, nil
-	}, consumer.WithMaxReconsumeTimes(1))
-	body := make([]byte, 4<<20-4096) // compression makes it larger
-	_, _ = rand.Read(body)
-	m := sized("TagA", size)
-	m.Body = body
-	r.send(p, m)
-	r.reach("wait for two tries")
-	r.check(in.await(retryLimit, func() bool { return in.size() >= 2 }), "want two tries, got %d", in.size())
-	r.equal(topic, in.all()[1].GetProperty(primitive.PropertyRetryTopic), "source of the retry")
-	letter := r.deadLetterOf(group)
-	r.check(bytes.Equal(body, letter.Body), "the dead letter has another body")
-	r.equal(size, len(letter.GetProperty("big")), "size of its property")
+	r.check(size > 32_400, "a property of %d bytes is refused", size+1)
+	failUntilDead := func(tag string, size, tries int) *primitive.MessageExt {
+		group, in := r.unique("cg"), newInbox()
+		r.push(group, topic, consumer.MessageSelector{Type: consumer.TAG, Expression: tag}, func(ctx context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+			in.add(messages...)
+			if c, ok := primitive.GetConcurrentlyCtx(ctx); ok {
+				c.DelayLevelWhenNextConsume = 1
+			}
+			return consumer.ConsumeRetryLater, nil
+		}, consumer.WithMaxReconsumeTimes(1))
+		body := make([]byte, 4<<20-4096) // compression makes it larger
+		_, _ = rand.Read(body)
+		m := sized(tag, size)
+		m.Body = body
+		r.send(p, m)
+		r.reach("wait for the tries")
+		r.check(in.await(retryLimit, func() bool { return in.size() >= tries }), "want %d tries, got %d", tries, in.size())
+		letter := r.deadLetterOf(group)
+		r.check(bytes.Equal(body, letter.Body), "the dead letter has another body")
+		r.equal(size, len(letter.GetProperty("big")), "size of its property")
+		return in.all()[tries-1].MessageExt
+	}
+	r.equal(topic, failUntilDead("TagA", size-1024, 2).GetProperty(primitive.PropertyRetryTopic), "source of the retry")
+	r.equal(size, len(failUntilDead("TagC", size, 1).GetProperty("big")), "size of the delivered property")
 }

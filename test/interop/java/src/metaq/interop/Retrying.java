@@ -117,7 +117,7 @@ final class Retrying {
         Check.that(inbox.staysAt(3, Duration.ofSeconds(2)), "a dead letter was delivered");
     }
 
-    /** The largest message that the server takes is delayed, retried, parked as a dead letter and found by its key. */
+    /** The largest message that the server takes is delayed, delivered, parked as a dead letter and found by its key. With 1 KiB less it is retried first. */
     private static void largest(Rig rig) throws Exception {
         DefaultMQProducer producer = rig.producer(p -> p.setCompressMsgBodyOverHowmuch(Integer.MAX_VALUE));
         String topic = rig.topic(producer, 1);
@@ -130,24 +130,31 @@ final class Retrying {
                 Check.equal(13, e.getResponseCode(), "code for too many properties");
             }
         }
-        Check.that(size > 30_000, "a property of %d bytes is refused", size + 1);
+        Check.that(size > 32_400, "a property of %d bytes is refused", size + 1);
+        Check.equal(topic, failUntilDead(rig, producer, topic, "TagA", size - 1024, 2).getProperty("RETRY_TOPIC"), "source of the retry");
+        Check.equal(size, failUntilDead(rig, producer, topic, "TagC", size, 1).getProperty("big").length(), "size of the delivered property");
+    }
+
+    /** Sends a message with a property of a size, and fails it until it is a dead letter. Returns the delivery with the given number. */
+    private static MessageExt failUntilDead(Rig rig, DefaultMQProducer producer, String topic, String tag, int size, int delivery) throws Exception {
         String group = rig.unique("cg");
         Inbox inbox = new Inbox();
-        rig.push(group, topic, "TagA", (MessageListenerConcurrently) (messages, context) -> {
+        rig.push(group, topic, tag, (MessageListenerConcurrently) (messages, context) -> {
             inbox.addAll(messages);
             context.setDelayLevelWhenNextConsume(1);
             return ConsumeConcurrentlyStatus.RECONSUME_LATER;
         }, c -> c.setMaxReconsumeTimes(1));
         byte[] body = new byte[4 << 20];
         new Random(1).nextBytes(body);
-        Message message = sized(topic, "TagA", size);
+        Message message = sized(topic, tag, size);
         message.setBody(body);
         producer.send(message);
-        Check.equal(topic, inbox.awaitCount(2, LIMIT).get(1).message().getProperty("RETRY_TOPIC"), "source of the retry");
+        MessageExt delivered = inbox.awaitCount(delivery, LIMIT).get(delivery - 1).message();
         MessageExt dead = deadLetterOf(rig, group);
         Check.that(Arrays.equals(body, dead.getBody()), "the dead letter has another body");
         Check.equal(size, dead.getProperty("big").length(), "size of its property");
         Check.equal(1, producer.queryMessage("%DLQ%" + group, "key-largest", 8, 0, Long.MAX_VALUE).getMessageList().size(), "found by key");
+        return delivered;
     }
 
     private static Message sized(String topic, String tag, int size) {
