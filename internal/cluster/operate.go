@@ -113,7 +113,8 @@ func (n *Node) without(l placement.Layout, address string) placement.Layout {
 		return l
 	}
 	l.Leaving = append(slices.Clone(l.Leaving), id)
-	return n.plan(l, 0)
+	v := n.view.Load()
+	return n.plan(l, 0).Avoid(l, func(node string) bool { return v.peers[n.voterAt(node)].state == nil })
 }
 
 // rebalance adds shards, and spreads replicas and leads evenly.
