@@ -37,7 +37,8 @@ type machine struct {
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
-	recovered bool // it has been ready since its last fault
+	recovered  bool      // it has been ready since its last fault
+	firstReady time.Time // since it may have lost entries, by a power cut or a disk error; zero: not yet
 
 	held, frozen, slow, stalled, full, failing int // how many faults make it so
 }
@@ -137,7 +138,7 @@ func (m *machine) crash() {
 // cutPower keeps a random part of what was not synced, and closes no connection.
 func (m *machine) cutPower() {
 	m.w.logf("%s has no power", m.ip)
-	m.off, m.boots = true, m.boots+1
+	m.off, m.boots, m.firstReady = true, m.boots+1, time.Time{}
 	m.kill(m.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 45 * m.w.rng.IntN(3), RNG: m.w.rng}))
 }
 

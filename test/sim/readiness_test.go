@@ -26,7 +26,9 @@ func (p *process) watchReadiness() {
 	for started := time.Now(); !p.dead(); {
 		asked, impaired := time.Now(), p.impaired()
 		if p.ready() == nil && !p.dead() {
-			p.recovered = p.recovered || !impaired
+			if p.recovered = p.recovered || !impaired; p.recovered && p.firstReady.IsZero() {
+				p.firstReady = time.Now()
+			}
 			if !p.checkCaughtUp(asked, -min(max(asked.Sub(started), inSyncLag), readyLag)) {
 				return
 			}

@@ -102,6 +102,11 @@ const maxNodes = 6
 type connectivity [maxNodes]uint8
 
 func (w *world) connectivity() (c connectivity) {
+	for _, m := range w.nodes {
+		if m.failing > 0 {
+			m.recovered, m.firstReady = false, time.Time{}
+		}
+	}
 	for i, m := range w.nodes {
 		if m.slow+m.failing > 0 {
 			return connectivity{}
@@ -130,6 +135,12 @@ func (m *machine) works() bool {
 	return m.recovered
 }
 
+// inDoubt says that the node may have lost entries of a shard, and no leader has sent them since. Its vote then counts only if all voters agree.
+// Readiness does not tell, because a shard without a leader makes no node unready.
+func (m *machine) inDoubt(shard string) bool {
+	return !m.w.services[shard].lastAck().After(m.firstReady)
+}
+
 // hasMajority says whether a majority of the shard's voters all reach each other. While shards move, any three nodes may be the voters.
 func (w *world) hasMajority(c connectivity, shard string) bool {
 	voters, needed := uint8(0), len(w.nodes)-1
@@ -143,8 +154,8 @@ func (w *world) hasMajority(c connectivity, shard string) bool {
 	}
 	for set := voters; set != 0; set = (set - 1) & voters {
 		connected := bits.OnesCount8(set) >= needed
-		for i := range w.nodes {
-			connected = connected && (set&(1<<i) == 0 || c[i]&set == set)
+		for i, m := range w.nodes {
+			connected = connected && (set&(1<<i) == 0 || c[i]&set == set && (set == voters || !m.inDoubt(shard)))
 		}
 		if connected {
 			return true
