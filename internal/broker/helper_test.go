@@ -45,6 +45,13 @@ func (p *testPass) End() bool {
 	return true
 }
 
+// store is End for a test that looks at the outcome: End does not wait for it if another goroutine still holds the tail.
+func (p *testPass) store(t *testing.T) error {
+	batch := p.finish()
+	require.False(t, batch.Empty())
+	return p.b.Shard().Do(t.Context(), batch)
+}
+
 func (b *Broker) mustSend(t testing.TB, r *sending.Request) sending.Sent {
 	t.Helper()
 	sent, err := b.Send(t.Context(), tester, r)
