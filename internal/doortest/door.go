@@ -77,15 +77,19 @@ type suite struct {
 // Run runs each scenario as a parallel subtest, with a broker of its own behind the door. A door that has only some operations names
 // the scenarios that apply by their beginnings, without "Test".
 func Run(t *testing.T, door Door, only ...string) {
-	suite{door: door, durability: shard.Async}.run(t, only)
+	runScenarios(t, suite{door: door, durability: shard.Async}, only)
 }
 
 // RunReplicated is [Run] on a shard with three replicas. The door serves the leader.
 func RunReplicated(t *testing.T, door Door, durability shard.Durability, only ...string) {
-	suite{door: door, replicated: true, durability: durability}.run(t, only)
+	runScenarios(t, replicatedSuite{suite{door: door, replicated: true, durability: durability}}, only)
 }
 
-func (s suite) run(t *testing.T, only []string) {
+// replicatedSuite adds the scenarios that need other replicas.
+type replicatedSuite struct{ suite }
+
+// runScenarios runs the exported methods of a suite.
+func runScenarios(t *testing.T, s any, only []string) {
 	scenarios := reflect.ValueOf(s)
 	unused := slices.Clone(only)
 	for i := range scenarios.NumMethod() {

@@ -51,10 +51,7 @@ func (s suite) TestOneResetOfAGroupReplaysOnce(t *testing.T) {
 }
 
 // A commit is visible at once, and acknowledged when a majority has it, also if it repeats what a pull has committed.
-func (s suite) TestACommitIsAcknowledgedWhenTheReplicasHaveIt(t *testing.T) {
-	if !s.replicated {
-		t.Skip("a single server has no replicas to wait for")
-	}
+func (s replicatedSuite) TestACommitIsAcknowledgedWhenTheReplicasHaveIt(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.fill("T", 0, 9, "x")
 	c.join("c1", "G", "T")
