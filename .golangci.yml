@@ -1,4 +1,4 @@
-# What the compiler, vet and internal/archtest do not see. Run with `make lint`.
+# What the compiler, vet and internal/testing/archtest do not see. Run with `make lint`.
 version: "2"
 
 run:
@@ -26,17 +26,17 @@ linters:
     depguard:
       rules:
         raft:
-          files: ["!**/internal/raftlog/**"]
+          files: ["!**/internal/storage/raftlog/**"]
           deny:
-            - {pkg: go.etcd.io/raft/v3, desc: raft stays behind the door of internal/raftlog}
+            - {pkg: go.etcd.io/raft/v3, desc: raft stays behind the door of internal/storage/raftlog}
         pebble:
-          files: ["!**/internal/kv/**"]
+          files: ["!**/internal/storage/kv/**"]
           deny:
-            - {pkg: github.com/cockroachdb/pebble/v2$, desc: the key-value store stays behind the door of internal/kv}
+            - {pkg: github.com/cockroachdb/pebble/v2$, desc: the key-value store stays behind the door of internal/storage/kv}
         prometheus:
-          files: ["!**/internal/httpdoor/**", "!**/client/prom/**"]
+          files: ["!**/internal/protocols/httpserver/**", "!**/client/prom/**"]
           deny:
-            - {pkg: github.com/prometheus, desc: rooms count with internal/stats; internal/httpdoor makes metrics of it, and client/prom of what a client counts}
+            - {pkg: github.com/prometheus, desc: rooms count with internal/base/stats; internal/protocols/httpserver makes metrics of it, and client/prom of what a client counts}
         program:
           files: ["!**/cmd/**"]
           deny:
@@ -48,7 +48,7 @@ linters:
             - {pkg: github.com/knadh/koanf, desc: configuration is read in internal/daemon}
             - {pkg: go.yaml.in/yaml, desc: configuration is read in internal/daemon}
         properties:
-          files: ["!**/internal/daemon/**", "!**/internal/remotingdoor/**"]
+          files: ["!**/internal/daemon/**", "!**/internal/protocols/classic/**"]
           deny:
             - {pkg: github.com/magiconair/properties, desc: configuration is read in internal/daemon; the classic protocol sends changes of it in this form}
         assertions:
@@ -65,7 +65,7 @@ linters:
         - (net.Conn).SetReadDeadline
         - (net.Conn).SetWriteDeadline
         - (net.Listener).Close
-        - (*github.com/metaqio/metaq/internal/remoting.Client).Close
+        - (*github.com/metaqio/metaq/internal/transport/remoting.Client).Close
         # Of what was only read, or has its changes on the disk already.
         - (*database/sql.Conn).Close
         - (*database/sql.Rows).Close
@@ -104,7 +104,7 @@ linters:
         linters: [errcheck]
       - path: example_test\.go         # what examples print is checked
         linters: [forbidigo]
-      - path: internal/protocol/gen/  # a generator is a program
+      - path: internal/transport/protocol/gen/  # a generator is a program
         linters: [forbidigo]
 
 formatters:

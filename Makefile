@@ -12,7 +12,7 @@ BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
 # What test and race look at; "work" is every package of the modules in go.work.
 PACKAGES ?= work
-LISTED    = $(filter-out %/internal/archtest,$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $(PACKAGES)))
+LISTED    = $(filter-out %/internal/testing/archtest,$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $(PACKAGES)))
 # These mostly wait, so they start first, while the others are compiled.
 WAITING  := %/test/ops
 TESTED    = $(filter $(WAITING),$(LISTED)) $(filter-out $(WAITING),$(LISTED))
@@ -45,7 +45,7 @@ vet: ## go vet alone; make lint has it too
 	$(GO) vet work
 
 arch: # first and alone, since its messages explain what other tests would only trip over
-	$(GO) test -vet=off -count=1 ./internal/archtest
+	$(GO) test -vet=off -count=1 ./internal/testing/archtest
 
 generated:
 	@scripts/generated-check

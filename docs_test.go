@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq"
-	"github.com/metaqio/metaq/internal/doctest"
 	"github.com/metaqio/metaq/internal/filter/sql"
+	"github.com/metaqio/metaq/internal/testing/doctest"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

@@ -14,8 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/metaqio/metaq"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

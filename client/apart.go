@@ -12,7 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/client/internal/compress"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // TopicBodies is where bodies lie that are too large for a message, in pieces. See [LargeBodies].

@@ -15,7 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Client is one application at one cluster. Producers and consumers are made from it and share its connections.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a

@@ -13,7 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 func seekBack(t *testing.T, addr string) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Consumer is a member of a consumer group whose handler gets the messages of the queues that are its own.

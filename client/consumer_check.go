@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // named makes an option that the tables below can speak of.

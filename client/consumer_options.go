@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // ConsumerOption is a setting of a [Consumer], a [Puller] or a [Receiver]. One that means nothing to it, or contradicts another one, is

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // What can go wrong. Errors of this package match one or more of these, or the context's error, by errors.Is. What a server cannot do

@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

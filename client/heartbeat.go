@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // beat tells all connected brokers which groups we are in; again, or only those who do not know the present state.

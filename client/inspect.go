@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // inspected answers administrators who ask, through the server, how a member does, or have it consume a message now.

@@ -1,6 +1,6 @@
 package client
 
-import "github.com/metaqio/metaq/internal/protocol"
+import "github.com/metaqio/metaq/internal/transport/protocol"
 
 // An ordered queue has one handler at a time in the whole group, also when it is given away, or its lock lost, while a handler is at work that does not
 // look at its context. Then the queue is held until the handler has ended: its lock is renewed, and we do not begin with it anew.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 

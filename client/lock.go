@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Locks of ordered queues: servers keep them for 60 s. We believe in one for half of that, and renew it three times meanwhile.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // stored gives the committed offset, or −1. With young, a group that has none is told 0 if the queue's first message is young.

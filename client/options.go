@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/namespace"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 

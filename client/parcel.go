@@ -10,8 +10,8 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/compress"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // poll is a pop that the server has, and that cannot be taken back. When the call for which it was made is cancelled, the next one takes it up. Else

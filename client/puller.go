@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Puller is a member of a consumer group that asks for messages when it wants them: Poll in a loop. It either shares the queues of its

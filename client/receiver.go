@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Receiver is a member of a consumer group that asks for messages when it wants them, and has each of them for a while ([Invisible]): nobody else

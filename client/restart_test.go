@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // pipes is a name server and a broker with the topic T, for a bubble of synctest. They are reached by dial only.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // A Request is a kind of request: one of the following, or any other code of the classic protocol.

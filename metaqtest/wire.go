@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // wire is a connection to a client. Requests and answers pass it one by one, so that they can go wrong.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/namespace"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Options of a Client. Zero values take the defaults that are named here.

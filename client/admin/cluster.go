@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -1,6 +1,6 @@
 package admin
 
-import "github.com/metaqio/metaq/internal/protocol"
+import "github.com/metaqio/metaq/internal/transport/protocol"
 
 // nameFields are the fields of request headers that name a topic or a group. b is the topic of a send.
 var nameFields = [...]string{"topic", "b", "group", "groupName", "consumerGroup", "producerGroup"}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // NoOffset is the committed offset of a group that has none.

@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 var recorded = sync.OnceValue(func() map[string][]byte {
 	frames := map[string][]byte{}
 	for _, name := range []string{"mqadmin", "mqadmin-more", "java-query", "java-send", "java-pull", "java-order"} {
-		f, err := os.Open("../../internal/protocol/testdata/vectors/" + name + ".jsonl")
+		f, err := os.Open("../../internal/transport/protocol/testdata/vectors/" + name + ".jsonl")
 		if err != nil {
 			panic(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Runtime asks a broker how it is: rates, totals, positions, by RocketMQ's names.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // grace is how long messages under way may take when Run is told to end. What is cut off is sent again with the next start.

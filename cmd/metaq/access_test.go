@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/doctest"
+	"github.com/metaqio/metaq/internal/testing/doctest"
 )
 
 // typing is ok with standard input.

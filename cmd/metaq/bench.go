@@ -10,8 +10,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/bench"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 func newBench() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/bench"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // suite runs the loads that make one table.

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Tests named after the reports of internal/archtest/testdata/cases.md that concern the whole program.
+// Tests named after the reports of internal/testing/archtest/testdata/cases.md that concern the whole program.
 
 // C071: a client asks for the route of its group's retry topic as soon as its first heartbeat is answered.
 func TestC071TheRouteOfTheRetryTopicIsThereAtOnce(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // TestGolden holds what commands print against files.

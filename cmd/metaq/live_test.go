@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/bench"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/bench"
 	"github.com/metaqio/metaq/internal/server"
 )
 

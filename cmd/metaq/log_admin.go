@@ -10,8 +10,8 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -36,7 +36,7 @@ func (f *showFlags) showChanges(cmd *cobra.Command, output cli.Format, dirs []st
 					return nil
 				}
 				actor := entry.ActorOf(item.command)
-				if actor == "" || f.several && actor == broker.MirrorActor { // the original is shown
+				if actor == "" || f.several && actor == broker.CatalogSyncActor { // the original is shown
 					return nil
 				}
 				if f.limit > 0 && len(list) == f.limit {

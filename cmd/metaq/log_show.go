@@ -13,8 +13,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/doctor"
+	"github.com/metaqio/metaq/internal/operations/doctor"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 

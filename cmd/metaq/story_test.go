@@ -19,10 +19,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/apiclient"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/manage"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 // inbox has the texts that reach a party of the story.

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // withdrawals are the ways in which group G loses its right to read queue 1 of topic T.
@@ -121,11 +121,11 @@ func TestACallThatWaitsEndsWithItsContextOrTheBroker(t *testing.T) {
 
 func TestTheLogNamesTheCaller(t *testing.T) {
 	b := benchBroker(t)
-	c := &Caller{Protocol: "toy", Addr: tester.Addr, Peer: quiet{}}
+	c := &Caller{Identity: Identity{Protocol: "toy", Addr: tester.Addr}, Peer: quiet{}}
 	require.Equal(t, "10.0.0.1:5000", c.Actor())
 	require.NoError(t, b.Heartbeat(t.Context(), c, &clients.Heartbeat{ClientID: "c"}))
 	require.Equal(t, "c at 10.0.0.1:5000", c.Actor())
 	require.Equal(t, "test (10.0.0.1:5000)", tester.Actor())
-	require.Equal(t, "embedded", (&Caller{Protocol: "embedded"}).Actor())
+	require.Equal(t, "embedded", (&Caller{Identity: Identity{Protocol: "embedded"}}).Actor())
 	require.ErrorContains(t, b.Heartbeat(t.Context(), tester, &clients.Heartbeat{ClientID: "c"}), "can speak first")
 }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
@@ -33,33 +34,36 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/dedup"
-	"github.com/metaqio/metaq/internal/view/key"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/override"
-	"github.com/metaqio/metaq/internal/view/owner"
-	"github.com/metaqio/metaq/internal/view/pop"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/view/setting"
-	"github.com/metaqio/metaq/internal/view/timer"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/view/key"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/override"
+	"github.com/metaqio/metaq/internal/storage/view/owner"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/setting"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 )
 
 // Caller is who makes a request: every operation takes one.
 type Caller = clients.Caller
 
+// Identity is the part of a Caller that nodes forward.
+type Identity = admission.Identity
+
 // Role says what a caller may do.
-type Role = clients.UserRole
+type Role = admission.Role
 
 // The roles, each of which includes those before it.
 const (
-	Viewer        = clients.Viewer
-	Developer     = clients.Developer
-	Operator      = clients.Operator
-	Administrator = clients.Administrator
+	Viewer        = admission.Viewer
+	Developer     = admission.Developer
+	Operator      = admission.Operator
+	Administrator = admission.Administrator
 )
 
 // Config is what an operator can set, also while the broker runs.

@@ -10,11 +10,11 @@ import (
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Tests named after the reports of internal/archtest/testdata/cases.md that no other test of this package proves.
+// Tests named after the reports of internal/testing/archtest/testdata/cases.md that no other test of this package proves.
 
 // Each cause for which nothing can be stored has a text of its own.
 func TestC028EachCauseHasItsOwnText(t *testing.T) {

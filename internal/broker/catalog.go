@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -34,8 +34,8 @@ type catalog struct {
 	journalEnd int64
 }
 
-// mirroredTables are the tables of records that every shard copies, in the order in which it copies them.
-var mirroredTables = append([]string{registry.Tombstones}, records.Shared...)
+// syncedTables are the tables of records that every shard copies, in the order in which it copies them.
+var syncedTables = append([]string{registry.Tombstones}, records.Shared...)
 
 // allRows names every row that the shards share. REQUIRES: the state lock, shared.
 func (b *Broker) allRows() (rows []store.Change) {
@@ -49,7 +49,7 @@ func (b *Broker) allRows() (rows []store.Change) {
 	b.pops.Modes(func(group, topic string, _ pop.Mode) {
 		rows = append(rows, store.Change{Kind: entry.KindPopMode, Scope: group, Name: topic})
 	})
-	for _, name := range mirroredTables {
+	for _, name := range syncedTables {
 		t := st.Records.Table(name)
 		for _, r := range t.After("", t.Len()) {
 			rows = append(rows, store.Change{Kind: entry.KindPutRecord, Scope: name, Name: r.Key})
@@ -65,7 +65,7 @@ func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
 		topics: map[string]entry.Topic{}, groups: map[string]*entry.Group{}, modes: map[entry.PopMode]bool{}, tables: map[string]map[string]string{},
 		journalEnd: st.Journal.End(),
 	}
-	for _, name := range mirroredTables {
+	for _, name := range syncedTables {
 		c.tables[name] = map[string]string{}
 	}
 	for _, row := range rows {
@@ -80,7 +80,7 @@ func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
 			}
 		case entry.KindPopMode:
 			if m, ok := b.pops.Mode(row.Scope, row.Name); ok {
-				c.modes[entry.PopMode{Group: row.Scope, Topic: row.Name, Pop: m.Pop, Share: m.Share, Actor: MirrorActor}] = true
+				c.modes[entry.PopMode{Group: row.Scope, Topic: row.Name, Pop: m.Pop, Share: m.Share, Actor: CatalogSyncActor}] = true
 			}
 		case entry.KindPutRecord:
 			if r := st.Records.Table(row.Scope).Get(name); r != nil && c.tables[row.Scope] != nil {
@@ -99,12 +99,12 @@ func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
 func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
 	for name, t := range c.topics {
 		if has, ok := other.topics[name]; !t.Absent() && (!ok || !has.Equal(&t)) {
-			commands = append(commands, &entry.PutTopic{Topic: t, Actor: MirrorActor})
+			commands = append(commands, &entry.PutTopic{Topic: t, Actor: CatalogSyncActor})
 		}
 	}
 	for name, g := range c.groups {
 		if has := other.groups[name]; has == nil || !has.Equal(g) {
-			commands = append(commands, &entry.PutGroup{Group: *g, Actor: MirrorActor})
+			commands = append(commands, &entry.PutGroup{Group: *g, Actor: CatalogSyncActor})
 		}
 	}
 	for mode := range c.modes {
@@ -117,7 +117,7 @@ func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
 
 // recordChanges returns the changes that make the records of another shard equal to these.
 func (c *catalog) recordChanges(other *catalog) (changes []records.Change) {
-	for _, name := range mirroredTables {
+	for _, name := range syncedTables {
 		table, want, has := records.Table[json.RawMessage](name), c.tables[name], other.tables[name]
 		for _, key := range slices.Sorted(maps.Keys(want)) {
 			if has[key] != want[key] {

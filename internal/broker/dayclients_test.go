@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/transactions"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -274,7 +274,7 @@ func (p *dayProducer) step(traffic bool) {
 	if p.conn == nil {
 		if d.rng.IntN(2) == 0 {
 			p.peer = d.connect()
-			p.conn = &Caller{Addr: p.peer.addr, Peer: p.peer}
+			p.conn = &Caller{Identity: Identity{Addr: p.peer.addr}, Peer: p.peer}
 			require.NoError(d.t, d.b.Heartbeat(d.t.Context(), p.conn, &clients.Heartbeat{ClientID: p.id, Producers: []string{"P"}}))
 		}
 		return

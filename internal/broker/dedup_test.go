@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // flight is the batch of a pass with those who wait for it.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // testContext is a context that ends with the test, or before.
@@ -23,7 +23,7 @@ func testContext(t *testing.T) (context.Context, context.CancelFunc) {
 // hour is one in ms.
 const hour = int64(time.Hour / time.Millisecond)
 
-var tester = &Caller{User: "test", Addr: netip.MustParseAddrPort("10.0.0.1:5000"), Host: netip.MustParseAddrPort("10.0.0.2:10911")}
+var tester = &Caller{Identity: Identity{User: "test", Addr: netip.MustParseAddrPort("10.0.0.1:5000")}, Host: netip.MustParseAddrPort("10.0.0.2:10911")}
 
 // testPass is a pass whose batches are the test's, so that it can store them when it likes.
 type testPass struct {

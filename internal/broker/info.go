@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/metrics"
-	"github.com/metaqio/metaq/internal/stats"
 )
 
 // Info is what an operator asks a broker for.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/longpoll"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Loop is how an event loop uses the broker. In each of its passes it calls

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Overrides lists the stored settings that administrators have set over the network, in no order.

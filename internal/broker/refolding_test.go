@@ -13,23 +13,23 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/kv"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/dedup"
-	"github.com/metaqio/metaq/internal/view/group"
-	"github.com/metaqio/metaq/internal/view/key"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/override"
-	"github.com/metaqio/metaq/internal/view/owner"
-	"github.com/metaqio/metaq/internal/view/pop"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/view/record"
-	"github.com/metaqio/metaq/internal/view/setting"
-	"github.com/metaqio/metaq/internal/view/timer"
-	"github.com/metaqio/metaq/internal/view/topic"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/key"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/override"
+	"github.com/metaqio/metaq/internal/storage/view/owner"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/record"
+	"github.com/metaqio/metaq/internal/storage/view/setting"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -59,7 +59,7 @@ func (r *refold) open(t *testing.T) {
 		have[path.Base(reflect.TypeOf(v).Elem().PkgPath())] = true
 		require.NoError(t, v.Load(r.store))
 	}
-	all, err := os.ReadDir("../view")
+	all, err := os.ReadDir("../storage/view")
 	require.NoError(t, err)
 	for _, v := range all {
 		require.True(t, have[v.Name()], "the view of package %s is to be folded here too", v.Name())

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/raftlog"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // watchedContext calls looked right after each answer of Err.

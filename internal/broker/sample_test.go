@@ -16,9 +16,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
-	"github.com/metaqio/metaq/internal/sample"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 	"github.com/metaqio/metaq/message"
 )
 

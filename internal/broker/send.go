@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 

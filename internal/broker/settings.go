@@ -3,8 +3,8 @@ package broker
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/setting"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/setting"
 )
 
 // Settings are what the name servers of a cluster keep in place of their files, as far as this node has folded the log.

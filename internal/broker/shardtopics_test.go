@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -23,7 +23,7 @@ import (
 type shardSet struct {
 	t       *testing.T
 	brokers map[string]*Broker
-	mirrors map[string]*Mirror
+	syncs   map[string]*CatalogSync
 	admin   *admin.Admin
 	format  int // the newest that all nodes read
 }
@@ -31,7 +31,7 @@ type shardSet struct {
 var shardNames = []string{"a", "b", "c"}
 
 func newShardSet(t *testing.T) *shardSet {
-	s := &shardSet{t: t, brokers: map[string]*Broker{}, mirrors: map[string]*Mirror{}, format: entry.FormatShardTopics}
+	s := &shardSet{t: t, brokers: map[string]*Broker{}, syncs: map[string]*CatalogSync{}, format: entry.FormatShardTopics}
 	raise := func(format int) error {
 		if format > s.format {
 			return shard.ErrOlderMember
@@ -49,8 +49,8 @@ func newShardSet(t *testing.T) *shardSet {
 	control := s.brokers["a"]
 	control.Registry.Sharing.Shards, s.admin = func() []string { return shardNames }, control.Admin(tester)
 	for _, name := range shardNames[1:] {
-		m := NewMirror(control, s.brokers[name], control.Fence)
-		s.mirrors[name] = m
+		m := NewCatalogSync(control, s.brokers[name], control.Fence)
+		s.syncs[name] = m
 		s.brokers[name].Registry.Sharing.Request = func(ctx context.Context, missing registry.Missing) error {
 			return errors.Join(control.Registry.Provide(t.Context(), missing), m.Sync(ctx, 0))
 		}
@@ -60,7 +60,7 @@ func newShardSet(t *testing.T) *shardSet {
 
 // settle has all shards copy, and drops the tombstones.
 func (s *shardSet) settle() {
-	for _, m := range s.mirrors {
+	for _, m := range s.syncs {
 		require.NoError(s.t, m.Sync(s.t.Context(), 0))
 	}
 	tombstones, control := records.Table[bool](registry.Tombstones), s.brokers["a"].Records
@@ -219,7 +219,7 @@ func TestWithAnOlderNodeChangesAreForAllShardsAndDeletionsOnOneAreRefused(t *tes
 	require.Equal(t, "a:2q0m b:2q0m c:2q0m ", s.describe("T"))
 }
 
-func TestAMirrorComparesOnlyWhatHasChanged(t *testing.T) {
+func TestACatalogSyncComparesOnlyWhatHasChanged(t *testing.T) {
 	s := newShardSet(t)
 	s.settle()
 	var commands []entry.Command
@@ -231,17 +231,17 @@ func TestAMirrorComparesOnlyWhatHasChanged(t *testing.T) {
 	require.Equal(t, "a:1q0m b:1q0m c:1q0m ", s.describe("T0"))
 
 	require.NoError(t, s.admin.PutGroup(t.Context(), entry.DefaultGroup("G")))
-	from, to := s.mirrors["b"].snapshots(s.brokers["b"].Shard().LeadingTerm())
+	from, to := s.syncs["b"].snapshots(s.brokers["b"].Shard().LeadingTerm())
 	require.Equal(t, [...]int{1, 1, 0}, [...]int{len(from.groups), len(from.topics), len(to.topics)})
 }
 
-func TestAMirrorWakesWhenTheControlShardChanges(t *testing.T) {
+func TestACatalogSyncWakesWhenTheControlShardChanges(t *testing.T) {
 	s := newShardSet(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended, copied := make(chan error), make(chan []string, 2)
 	s.settle()
 	s.brokers["b"].OnTopics(func(names []string) { copied <- names })
-	go func() { ended <- s.mirrors["b"].Run(ctx) }()
+	go func() { ended <- s.syncs["b"].Run(ctx) }()
 	for _, name := range []string{"T", "U"} {
 		require.NoError(t, s.admin.PutTopic(ctx, entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 		require.Equal(t, []string{name}, <-copied)

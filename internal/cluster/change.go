@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // admit takes the node at an address one step further: to a learner, or from that to a voter, in place of any that had its address.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/period"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // A node has one clock for the raft groups of all its shards. While all are quiescent it does not wake for each tick, but makes up for them with the

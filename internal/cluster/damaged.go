@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // DiscardDamaged deletes a replica that could not be opened because of [shard.ErrNeedsSnapshot], so that it is copied. It first waits until

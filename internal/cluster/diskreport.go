@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
 // burstBytes lets a snapshot make up for timers that are late.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // A shard that can elect no leader any more is recovered by a fork: the layout names one replica as the source, which becomes the only voter. The other nodes

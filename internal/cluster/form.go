@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // retryPause is the time between two looks at something that is waited for.

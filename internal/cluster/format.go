@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Releases can be mixed as long as each reads the data that the cluster has. So a node tells two formats: the newest that it reads (Member.Format), and

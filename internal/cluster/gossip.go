@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/period"
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // Each node streams its state to all others: at once when there is news, and else each publishTime. A state that has not changed is an empty chunk.

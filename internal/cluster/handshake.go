@@ -10,7 +10,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Each side sends a greeting: the preface, the protocol's version (u8) and a nonce. Then each proves that it has the secret with an HMAC of its role and

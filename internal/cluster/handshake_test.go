@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // tape is a connection that reads and writes where the test says. It is not on loopback.

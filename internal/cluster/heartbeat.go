@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
 // A node sends each other node one heartbeat for all shards that are idle: see [raftlog.Beat]. Its payload has, for each shard, the name's length and the

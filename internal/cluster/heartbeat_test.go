@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
 func FuzzBeat(f *testing.F) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // Only the control shard's leader changes the layout.

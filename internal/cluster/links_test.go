@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // hearing is node id of three, with a replica of broker-b that node 2 leads.

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/raftlog"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Options say how a node is made.

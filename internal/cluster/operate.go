@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // What operators ask of the control shard's leader. A request that takes long answers that it is pending, and is repeated: each does what is left.

@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/metaqio/metaq/internal/period"
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // The receiver of a stream of messages sends a byte, a pulse, each pulseTime. Without one for silenceTime the sender connects anew: TCP alone may take

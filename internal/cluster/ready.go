@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // Only a leader knows whether a follower is in sync, so a node is ready by the word of the leaders. That word holds for forgetTime, which outlasts an election.

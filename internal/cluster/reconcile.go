@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // The leader of each shard brings its members and its lead to where the layout wants them. Each step starts from what is, so any leader can go on.

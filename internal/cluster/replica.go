@@ -10,9 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/raftlog"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // ErrMoved ends the Run of a replica that other nodes have taken over.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Disk is the disk of a node's data folder.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 const roleLeader, roleFollower, roleLearner = "leader", "follower", "learner"

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/eventloop"
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/transport/eventloop"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
 // appending is a message with one frame.

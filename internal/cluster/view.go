@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/period"
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // idlePause is how long a loop without work waits at most. News in the view end the wait.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/raftlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
 // After the handshake everything travels in chunks: a length (u32, big-endian) and so many bytes. Requests and answers are a chunk of JSON each. A message

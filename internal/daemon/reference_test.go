@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/doctest"
+	"github.com/metaqio/metaq/internal/testing/doctest"
 )
 
 //go:generate go test -run=^TestReferenceIsCurrent$ -count=1 . -update

@@ -6,7 +6,7 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/metaqio/metaq/internal/period"
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // A Setting is one row of Table.

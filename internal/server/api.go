@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/httpapi"
-	"github.com/metaqio/metaq/internal/manage"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/httpapi"
 )
 
 // httpStreams is the purpose of the streams on which nodes speak HTTP to each other.

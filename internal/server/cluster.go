@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/server/shards"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // resignTime is how long a leader that is to stop waits for another one. The rest of daemon.GracePeriod is for requests and the last sync.

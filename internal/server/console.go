@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/console"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/history"
+	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/protocols/console"
 )
 
 // openConsole makes the console, and the history that its charts and the API show.

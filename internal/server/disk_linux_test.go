@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 const mib, diskSize = 1 << 20, 400 * mib

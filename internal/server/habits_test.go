@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/httpdoor"
+	"github.com/metaqio/metaq/internal/protocols/httpserver"
 )
 
 // refusedEvery is how often a line is logged about clients that are turned away.
@@ -19,7 +19,7 @@ func (n *Server) openHTTP() {
 		}
 	}
 	n.openAPI()
-	n.http = httpdoor.New(httpdoor.Options{
+	n.http = httpserver.New(httpserver.Options{
 		Broker: n.broker, Brokers: n.eachBroker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
 		Address: address, Config: httpConfig(n.opts.Settings), Log: daemon.Throttle(n.log, refusedEvery),
 		Ready: func() error { return n.host.Ready() }, Failures: n.failures, BrokerAt: n.borrowAt,
@@ -27,6 +27,6 @@ func (n *Server) openHTTP() {
 	})
 }
 
-func httpConfig(s daemon.Settings) httpdoor.Config {
-	return httpdoor.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop, Profiling: s.Profiling}
+func httpConfig(s daemon.Settings) httpserver.Config {
+	return httpserver.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop, Profiling: s.Profiling}
 }

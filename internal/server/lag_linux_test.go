@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // requireLag waits until the API, both metrics and the classic protocol all show a lag for group G.

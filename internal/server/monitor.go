@@ -8,11 +8,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/metaqio/metaq/internal/alarm"
-	"github.com/metaqio/metaq/internal/alarm/notify"
-	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/sample"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // monitor is how a node watches itself and, while it leads, its cluster.

@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/nameserver"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // nameDoor gives the name server the connections of the door.
 type nameDoor struct{ *nameserver.Server }
 
-// Serve implements remotingdoor.NameServer.
+// Serve implements classic.NameServer.
 func (d nameDoor) Serve(s *remoting.Session, c *protocol.Command) *protocol.Command {
 	return d.Server.Serve(s, c)
 }
 
-// Closed implements remotingdoor.NameServer.
+// Closed implements classic.NameServer.
 func (d nameDoor) Closed(s *remoting.Session) { d.Server.Closed(s) }
 
 // openNames makes the name server of this node, and the registration with others.
@@ -52,7 +52,7 @@ const noteTime = 5 * time.Second
 func (n *Server) noteNames(what, detail, by string) {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
-	if err := n.broker.Admin(&broker.Caller{User: by}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
+	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{User: by}}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)
 	}
 }

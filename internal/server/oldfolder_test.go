@@ -24,10 +24,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 

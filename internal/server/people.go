@@ -8,13 +8,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/access"
-	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/manage"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
 // openPeople makes the services for users and for applications.

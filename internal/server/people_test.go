@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/access"
-	"github.com/metaqio/metaq/internal/apiclient"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 func TestAnOldFolderIsOpenUntilItGetsUsers(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // statementName is the file in the data folder that collects the statements of recoveries. It cannot be the name of a shard.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/raftlog"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 func TestALearnerRecoversWithAnotherSurvivorsShard(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/nameserver"
-	"github.com/metaqio/metaq/internal/view/setting"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/setting"
 )
 
 // What a node of a cluster does so that clients find the same on each: requests go to the leader, and what administrators set goes through the log.

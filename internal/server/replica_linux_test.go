@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // member is a node of a cluster in this process, on loopback.

@@ -8,11 +8,11 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/nameserver"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remotingdoor"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // How name servers show the shards: with the topics that the control shard lists for each, at the port of its leader.
@@ -29,7 +29,7 @@ func (n *Server) localShard(shard string) nameserver.Local {
 			config.Name = own[i]
 		}
 		config.Perm &= n.broker.Config().SettingsOf(shard).Permission | topic.PermInherit
-		return new(remotingdoor.TopicConfig(&config))
+		return new(classic.TopicConfig(&config))
 	}
 	return nameserver.Local{
 		Cluster: n.opts.Settings.Cluster, Name: shard,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/sample"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 const (

@@ -14,20 +14,20 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/access"
-	"github.com/metaqio/metaq/internal/approval"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/httpapi"
-	"github.com/metaqio/metaq/internal/httpdoor"
-	"github.com/metaqio/metaq/internal/manage"
-	"github.com/metaqio/metaq/internal/nameserver"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
-	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/protocols/httpserver"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/server/shards"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Options are what a node is made of.
@@ -74,11 +74,11 @@ type Server struct {
 
 	addresses *addresses
 	broker    *broker.Broker
-	door      *remotingdoor.Door
+	door      *classic.Door
 	remote    *remoting.Server
 	names     *nameserver.Server
 	registrar *nameserver.Registrar // nil without other name servers
-	http      *httpdoor.Door
+	http      *httpserver.Door
 	manage    *manage.Service
 	access    *access.Service
 	approval  *approval.Service
@@ -243,8 +243,8 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 }
 
 // doorOptions are those that the doors of all shards have.
-func (n *Server) doorOptions(shard string) remotingdoor.Options {
-	o := remotingdoor.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, Started: n.started, Log: n.log}
+func (n *Server) doorOptions(shard string) classic.Options {
+	o := classic.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, Started: n.started, Log: n.log}
 	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
 		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
@@ -283,7 +283,7 @@ func (n *Server) open(data string) (err error) {
 	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
 	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
 	door.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
-	n.door = remotingdoor.New(door)
+	n.door = classic.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	if err := n.openAlarms(); err != nil {
 		return err

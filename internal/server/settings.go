@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // storeAgain is the pause between attempts to store overrides.
@@ -120,7 +120,7 @@ func (n *Server) setNames(values map[string]string, actor string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
 	from, _ := netip.ParseAddrPort(actor) // the name server knows no more of it
-	return n.overrideFor(ctx, values, &broker.Caller{Protocol: "remoting", Addr: from})
+	return n.overrideFor(ctx, values, &broker.Caller{Identity: broker.Identity{Protocol: "remoting", Addr: from}})
 }
 
 // override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.

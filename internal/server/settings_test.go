@@ -20,9 +20,9 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // configured is a server with a broker.conf.

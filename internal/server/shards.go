@@ -5,11 +5,11 @@ import (
 	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/protocol"
-	"github.com/metaqio/metaq/internal/remoting"
-	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/protocols/classic"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // openShards makes the host of the shards besides the control shard.
@@ -25,7 +25,7 @@ func (n *Server) openShards(folder string) {
 }
 
 // shardDoor is what the door of such a shard tells of it.
-func (n *Server) shardDoor(shard string) remotingdoor.Options {
+func (n *Server) shardDoor(shard string) classic.Options {
 	o, own := n.doorOptions(shard), n.cluster.Holding(shard)
 	o.StoreHost = func(*remoting.Session) netip.AddrPort { // an advertised port is as far from the first as the real one
 		first := n.addresses.storeHost()

@@ -18,8 +18,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 var threeShards = []string{"broker-a", "broker-b", "broker-c"}

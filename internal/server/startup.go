@@ -9,8 +9,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/httpdoor"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/protocols/httpserver"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // startup serves the ports from the moment they are bound until the server is open: recovery, forming a cluster and copying a shard may take hours.
@@ -38,7 +38,7 @@ func (s *startup) acceptPeer(c net.Conn) {
 
 // serveStartup answers probes and other nodes until stop is called.
 func (n *Server) serveStartup() (stop func()) {
-	door := httpdoor.NewStartup(httpdoor.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
+	door := httpserver.NewStartup(httpserver.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())
 	requests, closeDoor := context.WithCancel(context.Background())

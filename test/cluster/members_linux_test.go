@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/doctor"
+	"github.com/metaqio/metaq/internal/operations/doctor"
 )
 
 func TestANodeWithDataGrowsToThree(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // ledger is what senders have sent and been told, by queue.

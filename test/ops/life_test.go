@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 func TestStartAndStop(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Consumers that choose their own offsets, and the check that no consumer is moved without a recorded loss.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // stories are sequences of events that random faults would rarely produce. All checks apply to them.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // A replicated broker is not waited for at its address: the name servers are asked where it is now. They answer as soon as a leader is elected.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // failoverTimeouts is for how many timeouts a request follows a replicated broker, unless its context ends first.

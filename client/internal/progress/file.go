@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"github.com/metaqio/metaq/internal/protocol"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // File keeps the offsets of a broadcast member: {"TOPIC": {"BROKER/QUEUE": offset}}.

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
-	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
 // Features are what administrators look into and give orders to.

@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/retention"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
 // attribute is what a topic attribute may be; see RocketMQ's TopicAttributes.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Note writes down what an administrator changed that is kept elsewhere: settings of the process, what name servers keep.

@@ -7,11 +7,11 @@ import (
 	"sort"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/filter"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/waiters"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

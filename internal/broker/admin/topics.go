@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -12,11 +12,11 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 )
 
 func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
-	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{User: "ada"}
+	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{User: "ada"}}
 	conf := *st.Config()
 	conf.MaxAuditEvents = 5
 	st.Configure(conf)

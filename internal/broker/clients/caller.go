@@ -6,19 +6,19 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/message"
 )
 
+// Identity is the part of a Caller that nodes forward.
+type Identity = admission.Identity
+
 // Caller is who makes a request. A door keeps one for each connection and passes it with every call. Any goroutine may use it.
 type Caller struct {
-	Protocol string         // by which it has come
-	User     string         // who it is known to be; "": anonymous
-	Role     UserRole       // what it may do
-	Token    string         // the ID of the API token by which it is known, if any
-	Addr     netip.AddrPort // where it is
-	Host     netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
-	Peer     Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
-	Relay    *Relay         // how it reaches the leader of a cluster; nil on a single server
+	Identity
+	Host  netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
+	Peer  Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
+	Relay *Relay         // how it reaches the leader of a cluster; nil on a single server
 
 	Calls sync.Map // the broker's: blocking calls of this caller that may wait for messages
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/pool"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/owner"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/owner"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 func minuteLocks() *Locks { return newLocks(func() time.Duration { return time.Minute }, time.Now) }

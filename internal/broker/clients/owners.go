@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Who holds the lock of a queue is in the log, so that a restart does not take it away: then the owner renews at once, and others wait for its lease.

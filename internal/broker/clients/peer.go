@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
 	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 

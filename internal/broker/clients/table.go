@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/filter"
-	"github.com/metaqio/metaq/internal/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/group"
 )
 
 // Table is the table of connected clients.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/metaqio/metaq/internal/view/owner"
+	"github.com/metaqio/metaq/internal/storage/view/owner"
 )
 
 // TakeOver makes the locks those that the log knows of, for a replica that begins to lead. Their leases begin now, so none ends before the last leader's would.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 

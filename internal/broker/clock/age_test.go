@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/metaqio/metaq/internal/waiters"
+	"github.com/metaqio/metaq/internal/base/waiters"
 )
 
 // never is when nothing is due.

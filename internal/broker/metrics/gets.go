@@ -3,8 +3,8 @@ package metrics
 import (
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/stats"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/sample"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // Why an offset jumps.

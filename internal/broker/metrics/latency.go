@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/stats"
 	"github.com/metaqio/metaq/message"
 )
 

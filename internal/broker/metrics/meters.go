@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/sample"
-	"github.com/metaqio/metaq/internal/stats"
+	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/stats"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Stats are what the broker counts, besides its shard.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -1,7 +1,7 @@
 package popping
 
 import (
-	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/message"
 )
 

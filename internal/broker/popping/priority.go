@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 )
 
 // In a topic of type PRIORITY each queue is a priority. A ranked pop takes nothing of a queue while a more urgent one has something for it.

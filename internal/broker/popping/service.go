@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
 )
 
 // Service lends messages to the members of a group, and takes back those that they do not acknowledge.

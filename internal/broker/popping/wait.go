@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/broker/longpoll"
-	"github.com/metaqio/metaq/internal/waiters"
 )
 
 // Waiting is a pop that waits for a message.

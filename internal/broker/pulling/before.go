@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 	"github.com/metaqio/metaq/message"
 )
 

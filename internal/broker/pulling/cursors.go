@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // DeleteOffsets forgets by order of actor how far a group has consumed a topic: with its subgroups and broadcast members, or only one of these if

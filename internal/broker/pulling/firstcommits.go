@@ -4,8 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 

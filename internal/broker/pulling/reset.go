@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // resetMembers are the commands by which a reset of a group counts for its members and subgroups too.

@@ -3,7 +3,7 @@ package pulling
 import (
 	"encoding/binary"
 
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 )
 
 const (

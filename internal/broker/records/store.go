@@ -7,8 +7,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // MaxBytes bounds a record. It is half of what the smallest log takes in one entry.

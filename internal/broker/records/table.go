@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"iter"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/record"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/record"
 )
 
 // Table names a table whose values are of type T. The name and T's JSON are part of the on-disk format.

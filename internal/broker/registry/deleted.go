@@ -3,7 +3,7 @@ package registry
 import (
 	"maps"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Deleted is a group that is deleted while it has members. They make it again with their next request, and it then gets the settings that it had:

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/catalog"
+	"github.com/metaqio/metaq/internal/storage/catalog"
 )
 
 // Registry makes topics, groups and light queues when they are first needed, within their limits.

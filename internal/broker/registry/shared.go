@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/store/storetest"
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/testing/storetest"
 )
 
 func TestAStoredTopicWithoutQueuesGetsThemAtTheStart(t *testing.T) {

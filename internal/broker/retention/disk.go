@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/period"
 )
 
 // runDiskWatch watches the disk until ctx ends, whatever holds up retention meanwhile:

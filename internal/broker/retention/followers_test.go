@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
 func TestRetentionWaitsForEachFollowerUpToTheLimit(t *testing.T) {

@@ -3,7 +3,7 @@ package retention
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/commitlog"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
 func TestShardsOnOneDiskMakeRoomTogether(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/sample"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 // perLock is how many topics are read before the fold gets its turn.

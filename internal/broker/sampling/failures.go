@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/sample"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

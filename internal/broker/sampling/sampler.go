@@ -6,15 +6,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/sample"
-	"github.com/metaqio/metaq/internal/stats"
-	"github.com/metaqio/metaq/internal/view/pop"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
 )
 
 const (

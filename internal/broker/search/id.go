@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/view/key"
+	"github.com/metaqio/metaq/internal/storage/view/key"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -1,7 +1,7 @@
 package sending
 
 import (
-	"github.com/metaqio/metaq/internal/view/dedup"
+	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 

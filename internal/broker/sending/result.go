@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 

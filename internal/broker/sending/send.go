@@ -6,7 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 	"github.com/metaqio/metaq/message"
 )
 

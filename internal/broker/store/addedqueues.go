@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -3,7 +3,7 @@ package store
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/entry"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // bulkBytes is about how much DoAll puts into an entry; the smallest log takes it.

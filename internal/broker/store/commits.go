@@ -3,8 +3,8 @@ package store
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/offset"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/kv"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // journalLength is how many changes a journal keeps at least.

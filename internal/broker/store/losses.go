@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/setting"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/setting"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -2,9 +2,9 @@ package store
 
 import (
 	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/group"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 	"github.com/metaqio/metaq/message"
 )
 

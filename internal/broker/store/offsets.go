@@ -4,9 +4,9 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

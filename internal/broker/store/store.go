@@ -12,14 +12,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/group"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/view/record"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/record"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
 // ErrCold says that a request cannot be served without blocking: it needs the disk, or an entry of its own.

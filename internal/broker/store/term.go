@@ -5,7 +5,7 @@ import (
 	"context"
 	"math"
 
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // A replica decides by its views and by what it has in memory, which is true for one leadership only. So each of its batches is bound to the term in which

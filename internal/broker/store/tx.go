@@ -6,11 +6,11 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/offset"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/view/topic"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
 // Tx reads the views and collects changes in one batch, which is stored as a whole or not at all. From Begin to Finish or Pause it holds the

@@ -8,8 +8,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/commitlog"
-	"github.com/metaqio/metaq/internal/view/queue"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/view/queue"
-	"github.com/metaqio/metaq/internal/view/timer"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
 	"github.com/metaqio/metaq/message"
 )
 

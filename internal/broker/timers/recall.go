@@ -8,9 +8,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/search"
-	"github.com/metaqio/metaq/internal/entry"
-	"github.com/metaqio/metaq/internal/shard"
-	"github.com/metaqio/metaq/internal/view/timer"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/view/timer"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
 )
 
 // Service delivers delayed messages when they are due.

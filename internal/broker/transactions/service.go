@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/view/txn"
+	"github.com/metaqio/metaq/internal/storage/view/txn"
 )
 
 // Service ends transactions, and asks producers about those that they have not ended.

@@ -123,7 +123,7 @@ func (h *Host) reply(ctx context.Context, c call) (r reply) {
 		err = control.Registry.Provide(control.InTerm(ctx), *c.Missing)
 		r.At = control.Shard().Applied()
 	case a != nil:
-		by := &broker.Caller{Protocol: a.Protocol, User: a.User, Token: a.Token, Role: a.Role, Addr: a.Addr}
+		by := &broker.Caller{Identity: broker.Identity{Protocol: a.Protocol, User: a.User, Token: a.Token, Role: a.Role, Addr: a.Addr}}
 		r.Frame, err = h.opts.Door.ServeShared(control.InTerm(ctx), by, a.Frame)
 	default:
 		r.At, err = control.Fence(ctx)

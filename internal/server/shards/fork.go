@@ -1,8 +1,8 @@
 package shards
 
 import (
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // enterFork brings the shard's folder into a recovery that the layout has and this node has not followed yet. The source becomes the only voter; any

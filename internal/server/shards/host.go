@@ -17,21 +17,21 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/remoting"
-	"github.com/metaqio/metaq/internal/remotingdoor"
+	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Options are what a host needs of its node.
 type Options struct {
 	Node     *cluster.Node
 	Control  *broker.Broker
-	Door     *remotingdoor.Door // of the control shard
-	Settings daemon.Settings    // with the ports that are open
+	Door     *classic.Door   // of the control shard
+	Settings daemon.Settings // with the ports that are open
 	Listen   func(network, address string) (net.Listener, error)
 
 	// How the parts of a shard are made. The host adds what connects them.
 	Broker      func(shard string) broker.Options
-	DoorOptions func(shard string) remotingdoor.Options
+	DoorOptions func(shard string) classic.Options
 	Connections remoting.Options
 
 	Added    func(shard string)                                // it has its port now

@@ -7,7 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/placement"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // Where the control shard keeps the layout. Part of the on-disk format.
@@ -52,7 +52,7 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 		if _, err := control.Fence(ctx); err != nil { // as long as a node's release is too old, nothing changes
 			return err
 		}
-		if err := control.Admin(&broker.Caller{Protocol: "rebalance"}).PinTopics(ctx); err != nil {
+		if err := control.Admin(&broker.Caller{Identity: broker.Identity{Protocol: "rebalance"}}).PinTopics(ctx); err != nil {
 			return err
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/remoting"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 const (

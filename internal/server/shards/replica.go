@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // leaderSearchTime is how long a damaged replica looks for a leader to copy from, before it counts as failed.
@@ -20,11 +20,11 @@ const leaderSearchTime = 3 * time.Second
 
 // replica is the open data of a shard.
 type replica struct {
-	link   *cluster.Replica
-	broker *broker.Broker
-	mirror *broker.Mirror
-	failed chan error
-	users  sync.WaitGroup
+	link    *cluster.Replica
+	broker  *broker.Broker
+	catalog *broker.CatalogSync
+	failed  chan error
+	users   sync.WaitGroup
 }
 
 // failure returns when the shard cannot go on, or ctx ends.
@@ -133,9 +133,9 @@ func (u *unit) open(place *placement.Shard) (err error) {
 		r.link.Close()
 		return err
 	}
-	r.mirror = broker.NewMirror(u.opts.Control, r.broker, u.fence)
-	r.broker.Registry.Sharing.Request = func(ctx context.Context, m registry.Missing) error { return u.request(ctx, r.mirror, m) }
-	r.broker.AddDuty(broker.Duty{Begin: r.catchUp, Run: r.mirror.Run})
+	r.catalog = broker.NewCatalogSync(u.opts.Control, r.broker, u.fence)
+	r.broker.Registry.Sharing.Request = func(ctx context.Context, m registry.Missing) error { return u.request(ctx, r.catalog, m) }
+	r.broker.AddDuty(broker.Duty{Begin: r.catchUp, Run: r.catalog.Run})
 	r.broker.AddDuty(broker.Duty{
 		Begin: func(context.Context) error { u.opts.Refresh(); return nil },
 		Run:   func(ctx context.Context) error { return u.opts.Register(ctx, r.broker) },
@@ -156,7 +156,7 @@ func (u *unit) open(place *placement.Shard) (err error) {
 func (r *replica) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
-	_ = r.mirror.Sync(ctx, 0) // its Run tries again, and reports
+	_ = r.catalog.Sync(ctx, 0) // its Run tries again, and reports
 	return nil
 }
 

@@ -81,18 +81,18 @@ func (h *Host) sync(ctx context.Context, shard string, at message.Position) erro
 		return refusal.ErrFollower
 	}
 	defer h.opts.Refresh()
-	return r.mirror.Sync(ctx, at)
+	return r.catalog.Sync(ctx, at)
 }
 
 // request is registry.Sharing.Request.
-func (h *Host) request(ctx context.Context, mirror *broker.Mirror, m registry.Missing) error {
+func (h *Host) request(ctx context.Context, catalog *broker.CatalogSync, m registry.Missing) error {
 	ctx, cancel := context.WithTimeout(ctx, callTime)
 	defer cancel()
 	r, err := h.call(ctx, call{Shard: h.controlName(), Missing: &m})
 	if err != nil {
 		return err
 	}
-	return mirror.Sync(ctx, r.At)
+	return catalog.Sync(ctx, r.At)
 }
 
 func (h *Host) fence(ctx context.Context) (message.Position, error) {
@@ -100,7 +100,7 @@ func (h *Host) fence(ctx context.Context) (message.Position, error) {
 	return r.At, err
 }
 
-// askControl is remotingdoor.Options.Control.
+// askControl is classic.Options.Control.
 func (h *Host) askControl(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	a := &adminCall{Frame: frame, Protocol: by.Protocol, User: by.User, Token: by.Token, Role: by.Role, Addr: by.Addr}
 	r, err := h.call(ctx, call{Shard: h.controlName(), Admin: a})

@@ -14,11 +14,11 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/placement"
-	"github.com/metaqio/metaq/internal/remoting"
-	"github.com/metaqio/metaq/internal/remotingdoor"
-	"github.com/metaqio/metaq/internal/shard"
+	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // drainTime is how long requests under way may take when a port's server stops.
@@ -138,7 +138,7 @@ func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 	if b == nil {
 		o.Broker, o.Leader = u.opts.Control, u.distantLeader
 	}
-	door := remotingdoor.New(o)
+	door := classic.New(o)
 	defer door.Close()
 	connections := u.opts.Connections
 	connections.NewWorker, connections.Log = door.NewWorker, u.log

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/access"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/access"
 )
 
 // New makes `metaq access`.

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/apiclient"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 // parent has the examples of its first two children.

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/alarm"
-	"github.com/metaqio/metaq/internal/alarm/notify"
-	"github.com/metaqio/metaq/internal/apiclient"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newReceiver() *cobra.Command {

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/alarm"
-	"github.com/metaqio/metaq/internal/apiclient"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newRule() *cobra.Command {

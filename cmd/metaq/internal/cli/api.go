@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/metaqio/metaq/internal/apiclient"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 // TokenVariable names the environment variable with an API token.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/metaqio/metaq/internal/apiclient"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 // Call is one run of a command that talks to the HTTP API.

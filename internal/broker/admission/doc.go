@@ -1,0 +1,2 @@
+// Package admission decides whether an identity may perform an action on a resource.
+package admission

@@ -1,0 +1,45 @@
+package admission
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Role says what a caller may do. The empty role is that of an anonymous caller.
+type Role string
+
+// The roles.
+const (
+	Viewer        Role = "viewer"        // looks
+	Developer     Role = "developer"     // applies for topics and groups
+	Operator      Role = "operator"      // changes topics, groups and offsets; reviews applications
+	Administrator Role = "administrator" // manages users and the environment
+)
+
+// Roles lists them in order: each may do all that those before it may.
+var Roles = []Role{Viewer, Developer, Operator, Administrator}
+
+// Includes says whether r may do all that another role may.
+func (r Role) Includes(other Role) bool {
+	return slices.Index(Roles, r) >= slices.Index(Roles, other)
+}
+
+// Require refuses a caller without a role: Unauthenticated if it is anonymous, else NoPermission.
+func (c *Identity) Require(role Role) error {
+	switch {
+	case c.Role.Includes(role):
+		return nil
+	case c.Role == "":
+		return &refusal.Error{Reason: refusal.Unauthenticated, Text: "this server has users, and the request names none", Next: "Sign in, or send an API token."}
+	}
+	who, next := cmp.Or(c.User, "a caller from another machine"), "Ask an administrator for the role."
+	if c.Token != "" {
+		who, next = "the token of "+who, "Use a token with a wider scope, or ask an administrator for the role."
+	} else if c.User == "" {
+		next = "Do it on the server's machine, or make the first user there with: metaq access init"
+	}
+	return &refusal.Error{Reason: refusal.NoPermission, Text: fmt.Sprintf("this needs the role %s, and %s has the role %s", role, who, c.Role), Next: next}
+}

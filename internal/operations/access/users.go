@@ -1,0 +1,203 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"net/mail"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+const (
+	maxUsers = 10_000
+	maxName  = 64
+	maxEmail = 254
+)
+
+// User is a person, or a program, with a role.
+type User struct {
+	Name     string      `json:"name"`
+	Role     broker.Role `json:"role" enum:"viewer,developer,operator,administrator"`
+	Email    string      `json:"email,omitempty" doc:"For alarms about what the user owns."`
+	Disabled bool        `json:"disabled,omitempty"`
+	Created  time.Time   `json:"created"`
+}
+
+// NewUser is a user to be added.
+type NewUser struct {
+	Name     string      `json:"name"`
+	Role     broker.Role `json:"role" enum:"viewer,developer,operator,administrator"`
+	Email    string      `json:"email,omitempty"`
+	Password string      `json:"password,omitempty" doc:"Generated if it is absent."`
+}
+
+// UserChange changes what is not nil.
+type UserChange struct {
+	Role     *broker.Role `json:"role,omitempty" enum:"viewer,developer,operator,administrator"`
+	Email    *string      `json:"email,omitempty"`
+	Disabled *bool        `json:"disabled,omitempty" doc:"Ends the user's sessions and suspends the tokens."`
+}
+
+func (u *User) check() error {
+	const marks = "._@-"
+	if u.Name == "" || len(u.Name) > maxName || strings.Contains(marks, u.Name[:1]) || strings.Trim(u.Name, "abcdefghijklmnopqrstuvwxyz0123456789"+marks) != "" {
+		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", u.Name, maxName, marks)
+	}
+	if a, err := mail.ParseAddress(u.Email); u.Email != "" && (err != nil || a.Address != u.Email || len(u.Email) > maxEmail) {
+		return invalid("%.100q is not an e-mail address like team-shop@example.com, of at most %d bytes", u.Email, maxEmail)
+	}
+	return checkRole(u.Role)
+}
+
+func checkRole(r broker.Role) error {
+	if !slices.Contains(admission.Roles, r) {
+		return invalid("there is no role %.100q, only %v", r, admission.Roles)
+	}
+	return nil
+}
+
+// Lookup finds a user for the server itself: it checks no role.
+func (s *Service) Lookup(name string) (User, bool) {
+	r, ok := accounts.Get(s.records, canonical(name))
+	return r.Value.User, ok
+}
+
+// Users lists all by name. Only administrators see the e-mail addresses of others.
+func (s *Service) Users(c *broker.Caller) (list []User, err error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return nil, err
+	}
+	for r := range accounts.Ascend(s.records, "") {
+		if r.Key != c.User && c.Role != broker.Administrator {
+			r.Value.Email = ""
+		}
+		list = append(list, r.Value.User)
+	}
+	return list, nil
+}
+
+var errHasUsers = refusal.New(refusal.Conflict, "this server has users already: sign in, or see `metaq access recover --help` if no administrator can")
+
+// Init makes the first administrator and returns the password.
+func (s *Service) Init(ctx context.Context, c *broker.Caller, name string) (password string, err error) {
+	if s.Enabled() {
+		return "", errHasUsers
+	}
+	return s.add(ctx, c, NewUser{Name: name, Role: broker.Administrator}, true)
+}
+
+// AddUser adds a user, and returns the password if it was generated.
+func (s *Service) AddUser(ctx context.Context, c *broker.Caller, n NewUser) (password string, err error) {
+	return s.add(ctx, c, n, false)
+}
+
+func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bool) (string, error) {
+	if err := c.Require(broker.Administrator); err != nil {
+		return "", err
+	}
+	u := User{Name: canonical(n.Name), Role: n.Role, Email: strings.TrimSpace(n.Email), Created: s.records.Now()}
+	if err := u.check(); err != nil {
+		return "", err
+	}
+	generated, hash, err := s.hasher.choose(ctx, n.Password)
+	if err != nil {
+		return "", err
+	}
+	return generated, s.upsert(ctx, c, u.Name, func(a *account) (*audit.Change, error) {
+		switch users := accounts.Len(s.records); {
+		case first && users > 0:
+			return nil, errHasUsers
+		case !first && users == 0:
+			return nil, errNoUsers
+		case a.Name != "":
+			return nil, refusal.New(refusal.Conflict, "the user %s exists already", u.Name)
+		case users >= maxUsers:
+			return nil, refusal.New(refusal.Conflict, "there are %d users, which is the limit: remove one first", maxUsers)
+		}
+		*a = account{User: u, Password: hash}
+		return &audit.Change{Action: "create", After: u.audited()}, nil
+	})
+}
+
+// audited is the user as everybody who reads the audit trail may see it.
+func (u User) audited() User {
+	if at := strings.LastIndexByte(u.Email, '@'); at > 0 {
+		u.Email = string([]rune(u.Email)[0]) + "…" + u.Email[at:]
+	}
+	return u
+}
+
+// UpdateUser changes a user, with effect on the next request. Users may change their own e-mail address.
+func (s *Service) UpdateUser(ctx context.Context, c *broker.Caller, name string, change UserChange) (u User, err error) {
+	if err = requireSelf(c, name); change.Role != nil || change.Disabled != nil {
+		err = c.Require(broker.Administrator)
+	}
+	if err != nil {
+		return u, err
+	}
+	err = s.update(ctx, c, name, func(a *account) (*audit.Change, error) {
+		before := a.User
+		if change.Role != nil {
+			a.Role = *change.Role
+		}
+		if change.Email != nil {
+			a.Email = strings.TrimSpace(*change.Email)
+		}
+		if change.Disabled != nil {
+			a.Disabled = *change.Disabled
+		}
+		if a.Disabled {
+			a.Sessions = nil
+		}
+		if u = a.User; u == before {
+			return nil, nil
+		}
+		return &audit.Change{Action: "update", Before: before.audited(), After: u.audited()}, u.check()
+	})
+	return u, err
+}
+
+// SetPassword sets a password, or generates and returns one, and ends the user's sessions. For one's own it needs the old one.
+func (s *Service) SetPassword(ctx context.Context, c *broker.Caller, name, old, password string) (generated string, err error) {
+	if err := requireSelf(c, name); err != nil {
+		return "", err
+	}
+	var verified string
+	if c.User == canonical(name) {
+		if verified, err = s.verify(ctx, c, c.User, old); errors.Is(err, errWrongPassword) {
+			return "", invalid("the old password is wrong") // the caller stays signed in
+		} else if err != nil {
+			return "", err
+		}
+	}
+	generated, hash, err := s.hasher.choose(ctx, password)
+	if err != nil {
+		return "", err
+	}
+	return generated, s.update(ctx, c, name, func(a *account) (*audit.Change, error) {
+		if verified != "" && verified != a.Password {
+			return nil, errWrongPassword
+		}
+		a.Password, a.Sessions = hash, nil
+		s.guesses.forget(a.Name)
+		return &audit.Change{Action: "set password"}, nil
+	})
+}
+
+// RemoveUser removes a user with all sessions and tokens. The last administrator stays.
+func (s *Service) RemoveUser(ctx context.Context, c *broker.Caller, name string) error {
+	if err := c.Require(broker.Administrator); err != nil {
+		return err
+	}
+	return s.update(ctx, c, name, func(a *account) (*audit.Change, error) {
+		before := a.audited()
+		*a = account{}
+		return &audit.Change{Action: "delete", Before: before}, nil
+	})
+}

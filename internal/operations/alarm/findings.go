@@ -1,0 +1,191 @@
+package alarm
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/message"
+)
+
+const maxSummary = 600 // bytes
+
+// finding is a condition that holds in a sample.
+type finding struct {
+	rule                  Rule
+	value                 float64
+	summary, topic, owner string
+	// event is when a dead letter was stored, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
+	event int64
+	old   bool
+}
+
+// findings collects what exceeds the rules.
+type findings struct {
+	rules ruleSet
+	owner func(kind, name string) string
+	found map[key]*finding
+}
+
+// check gives the finding to describe if a value exceeds its rule, and is the worst for the subject so far; else nil.
+func (fs *findings) check(kind Kind, subject string, value float64) *finding {
+	if value <= 0 {
+		return nil
+	}
+	k, rule := key{kind, subject}, fs.rules.of(kind, subject)
+	if rule.Disabled || value <= rule.Threshold || fs.found[k] != nil && fs.found[k].value >= value {
+		return nil
+	}
+	fs.found[k] = &finding{rule: rule, value: value}
+	return fs.found[k]
+}
+
+// say sets the summary, unless f is nil.
+func (f *finding) say(format string, args ...any) {
+	if f != nil {
+		f.summary = notify.Line(fmt.Sprintf(format, args...), maxSummary)
+	}
+}
+
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+func (fs *findings) examine(s *sample.Sample) {
+	for i := range s.Groups {
+		if g := &s.Groups[i]; !message.IsSystemGroup(g.Name) && !message.IsPredefinedGroup(g.Name) {
+			fs.group(g)
+		}
+	}
+	for i := range s.Replicas {
+		if fs.node(&s.Replicas[i]); s.Replicas[i].Leads {
+			fs.shard(&s.Replicas[i])
+		}
+	}
+	for node, why := range s.Down {
+		fs.check(NodeDown, node, 1).say("Node %s does not answer: %s", node, why)
+	}
+	for _, shard := range s.Missing {
+		fs.check(NoLeader, shard, 1).say("No leader of shard %s can be reached", shard)
+	}
+}
+
+// worst is the topic in which a group has most of something.
+func worst(g *sample.Group, of func(*sample.Subscription) int64) (topic string) {
+	var most int64
+	for i := range g.Topics {
+		if s := &g.Topics[i]; !s.Dropped && of(s) > most {
+			topic, most = s.Topic, of(s)
+		}
+	}
+	return topic
+}
+
+// topicOwner is the owner of a topic or, without a name, of the group's topics if they have only one.
+func (fs *findings) topicOwner(g *sample.Group, topic string) (owner string) {
+	if topic != "" {
+		return fs.owner("topic", topic)
+	}
+	for i := range g.Topics {
+		switch o := fs.owner("topic", g.Topics[i].Topic); {
+		case o == "" || g.Topics[i].Dropped:
+		case owner != "" && o != owner:
+			return ""
+		default:
+			owner = o
+		}
+	}
+	return owner
+}
+
+func (fs *findings) group(g *sample.Group) {
+	check := func(kind Kind, topic string, value float64) *finding {
+		f := fs.check(kind, g.Name, value)
+		if f != nil {
+			if f.topic, f.owner = notify.Line(topic, message.MaxLongTopic), fs.owner("group", g.Name); f.owner == "" {
+				f.owner = fs.topicOwner(g, topic)
+			}
+		}
+		return f
+	}
+	fullest := worst(g, func(s *sample.Subscription) int64 { return s.Lag })
+	if f := check(Lag, fullest, float64(g.Lag)); f != nil {
+		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", g.Name, g.Lag, f.topic, g.OutRate)
+	}
+	if f := check(LagAge, worst(g, func(s *sample.Subscription) int64 { return int64(s.LagAge) }), g.LagAge.Seconds()); f != nil {
+		f.say("A message in topic %s has waited %v for group %s (lag %d, members %d)", f.topic, g.LagAge.Round(time.Second), g.Name, g.Lag, g.Members)
+	}
+	active := g.Members > 0 || g.OutRate > 0 || slices.ContainsFunc(g.Topics, func(s sample.Subscription) bool { return s.Popped > 0 })
+	if f := check(NoConsumer, fullest, oneIf(!active)*float64(g.Lag)); f != nil { // who pops need not be a member
+		f.say("Group %s has no consumer and a lag of %d, most of it in topic %s", g.Name, g.Lag, f.topic)
+	}
+	if f := check(RetryRate, "", g.RetryRate); f != nil {
+		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", g.Name, g.RetryRate, g.OutRate)
+	}
+	if len(g.Conflicts) > 0 {
+		check(UnequalSubscriptions, "", 1).say("In group %s, %s", g.Name, strings.Join(g.Conflicts, "; "))
+	}
+	if j := g.Jump; j != nil {
+		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", g.Name, j.Topic, j.Messages, j.Cause)
+	}
+	if d := g.LastDead; d != nil && d.Age < keepResolved {
+		if f := check(DeadLetters, d.Topic, float64(d.Burst)); f != nil {
+			const unknown = "unknown"
+			f.event, f.old = d.Stored, d.Age > sample.Recent
+			f.say("Group %s has dead letters (%d new, %d in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
+				g.DeadLetters, cmp.Or(d.Reason, unknown), cmp.Or(d.Topic, unknown), cmp.Or(d.Attempts, unknown), cmp.Or(d.Client, unknown))
+		}
+	}
+}
+
+func (fs *findings) shard(r *sample.Replica) {
+	fs.check(LateTimers, r.Shard, r.TimerOverdue.Seconds()).
+		say("Shard %s delivers delayed messages %v late (%d pending)", r.Shard, r.TimerOverdue.Round(time.Second), r.Timers)
+	fs.check(RefusedSends, r.Shard, r.RefusedRate).say("Shard %s refuses %.1f sends a second. The last one: %s", r.Shard, r.RefusedRate, r.Refusal)
+	if f := fs.check(OldTransactions, r.Shard, r.TransactionAge.Seconds()); f != nil {
+		f.owner = fs.owner("producer", r.TransactionGroup)
+		f.say("A transaction of producer group %s has been open for %v on shard %s (%d open)",
+			r.TransactionGroup, r.TransactionAge.Round(time.Second), r.Shard, r.Transactions)
+	}
+}
+
+func (fs *findings) node(r *sample.Replica) {
+	if r.Failure != "" {
+		fs.check(ReplicaFailed, r.Node, 1).say("Shard %s on node %s has failed: %s", r.Shard, r.Node, r.Failure)
+		return
+	}
+	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
+	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("On node %s, %s", r.Node, r.DiskFull)
+	fs.check(SlowSync, r.Node, r.Sync.Seconds()).
+		say("On node %s, %s", r.Node, cmp.Or(r.Hangs, fmt.Sprintf("1 %% of the syncs take %v or longer", r.Sync.Round(time.Millisecond))))
+	fs.check(Damage, r.Node, oneIf(r.DamagedBytes+r.Unreadable > 0)).
+		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
+	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)
+	fs.check(ReplicaBehind, r.Node, float64(r.Behind)).say("Shard %s on node %s is at least %d bytes behind", r.Shard, r.Node, r.Behind)
+}
+
+// Expiring is an application, or a topic or group on trial, that ends soon.
+type Expiring struct {
+	Kind, Name, Owner string
+	Expires           time.Time
+}
+
+func (fs *findings) expiring(e Expiring) {
+	f := fs.check(Expiry, e.Kind+"/"+e.Name, 1)
+	switch when := e.Expires.UTC().Format(time.RFC3339); {
+	case f == nil:
+	case e.Owner == "":
+		f.say("Nobody has adopted %s %s, which expires at %s", e.Kind, e.Name, when)
+	default:
+		f.owner = e.Owner
+		f.say("The application of %s for %s %s ends at %s", e.Owner, e.Kind, e.Name, when)
+	}
+}

@@ -1,0 +1,209 @@
+package approval
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Kind is what can be applied for.
+type Kind string
+
+// The kinds.
+const (
+	Topic    Kind = "topic"
+	Group    Kind = "group"    // of consumers
+	Producer Kind = "producer" // a group of them
+)
+
+const retentionAttribute = "retention.time"
+
+var permitTables = map[Kind]records.Table[bool]{Topic: store.TopicPermits, Group: store.GroupPermits, Producer: store.ProducerPermits}
+
+func (k Kind) permits() records.Table[bool] { return permitTables[k] }
+
+func (k Kind) key(name string) string { return string(k) + "/" + name }
+
+func (k Kind) check() error {
+	if k.permits() == "" {
+		return invalid("kind is %.64q; topic, group (of consumers) and producer are possible", k)
+	}
+	return nil
+}
+
+// Resource is a topic or a group.
+type Resource struct {
+	Kind    Kind      `json:"kind" enum:"topic,group,producer"`
+	Name    string    `json:"name"`
+	Owner   string    `json:"owner,omitempty"`
+	Expires time.Time `json:"expires,omitzero"`
+}
+
+// reserved says whether a name is the server's or a tool's own. Those are neither applied for nor do they expire.
+func (s *Service) reserved(kind Kind, name string) bool {
+	switch kind {
+	case Producer:
+		return store.IsToolProducer([]byte(name))
+	case Group:
+		return message.IsLight(name) || message.IsSystemGroup(name) || message.IsPredefinedGroup(name) && s.exists(Group, name)
+	}
+	c := s.b.Config()
+	return message.IsLight(name) || message.IsSystemTopic(name) || strings.HasPrefix(name, message.RetryPrefix) || strings.HasPrefix(name, message.DLQPrefix) ||
+		name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster) || name == message.TopicUndelivered || slices.Contains(s.b.Registry.Shards(), name)
+}
+
+// exists says whether a topic or a consumer group is there, or a producer group may send.
+func (s *Service) exists(kind Kind, name string) (ok bool) {
+	switch kind {
+	case Topic:
+		_, ok = s.b.CatalogTopic(name)
+	case Group:
+		_, ok = s.b.Group(name)
+	case Producer:
+		permit, _ := kind.permits().Get(s.records, name)
+		ok = permit.Value
+	}
+	return ok
+}
+
+// names lists what exists of a kind, in no order.
+func (s *Service) names(kind Kind) (names []string) {
+	switch kind {
+	case Topic:
+		names = s.b.Admin(onBehalfOf("")).TopicNames()
+	case Group:
+		names = s.b.Admin(onBehalfOf("")).GroupNames()
+	case Producer:
+		for permit := range kind.permits().Ascend(s.records, "") {
+			if permit.Value {
+				names = append(names, permit.Key)
+			}
+		}
+	}
+	return names
+}
+
+// unowned lists the names of a kind that no application claims, in order, behind a key.
+func (s *Service) unowned(kind Kind, after string) []string {
+	names := slices.DeleteFunc(s.names(kind), func(name string) bool {
+		key := kind.key(name)
+		if key <= after || s.reserved(kind, name) {
+			return true
+		}
+		a, _ := applications.Get(s.records, key)
+		return a.Value.live()
+	})
+	slices.Sort(names)
+	return names
+}
+
+// Unowned gives a page of what can be adopted, by kind and name. The query's state and owner do not count.
+func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next string, err error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return nil, "", err
+	}
+	var last string
+	for _, kind := range []Kind{Group, Producer, Topic} {
+		if q.Kind != "" && q.Kind != kind {
+			continue
+		}
+		for _, name := range s.unowned(kind, q.Cursor) {
+			if len(list) == q.limit() {
+				return list, last, nil
+			}
+			t, _ := trials.Get(s.records, kind.key(name))
+			list, last = append(list, Resource{Kind: kind, Name: name, Expires: t.Value.Expires}), t.Key
+		}
+	}
+	return list, "", nil
+}
+
+// onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
+func onBehalfOf(user string) *broker.Caller {
+	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, "(server)"), Role: broker.Operator}}
+}
+
+// provide makes a topic or a consumer group as it was applied for, or changes it.
+func (s *Service) provide(ctx context.Context, c *broker.Caller, r *Request) error {
+	admin := s.b.Admin(onBehalfOf(c.User))
+	switch r.Kind {
+	case Topic:
+		_, exists := s.b.CatalogTopic(r.Name)
+		_, err := admin.EditTopic(ctx, r.Name, "", func(old *entry.Topic) (*entry.Topic, error) { return s.provided(r, old, exists), nil })
+		return err
+	case Group:
+		g, ok := s.b.Group(r.Name)
+		if !ok {
+			g = entry.DefaultGroup(r.Name)
+		}
+		g.Attributes, g.BroadcastEnable = nil, r.Broadcast
+		return admin.PutGroup(ctx, g)
+	}
+	return nil
+}
+
+// provided is the configuration that a request gives a topic on a shard. A topic that exists gets no further shards.
+func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Topic {
+	n := cmp.Or(int32(r.Queues), s.b.Config().DefaultQueues)
+	t := entry.Topic{ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite}
+	if old != nil {
+		if t = *old; r.Queues > 0 {
+			t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), n // what is in the others stays readable
+		}
+	} else if exists {
+		return nil
+	}
+	if t.Attributes = nil; r.RetentionHours > 0 {
+		t.Attributes = map[string]string{"+" + retentionAttribute: fmt.Sprintf("%dh", r.RetentionHours)}
+	}
+	return &t
+}
+
+// reconfigures says whether provide would change something that exists.
+func (s *Service) reconfigures(r *Request) bool {
+	switch r.Kind {
+	case Topic:
+		t, ok := s.b.CatalogTopic(r.Name)
+		t = t.Any()
+		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
+		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
+		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own)
+	case Group:
+		g, ok := s.b.Group(r.Name)
+		return ok && g.BroadcastEnable != r.Broadcast
+	}
+	return false
+}
+
+// remove deletes a topic, or a consumer group with its offsets, retries and dead letters.
+func (s *Service) remove(ctx context.Context, kind Kind, name string) error {
+	admin := s.b.Admin(onBehalfOf(""))
+	if kind == Topic {
+		return admin.DeleteTopic(ctx, name)
+	}
+	own := []string{message.RetryTopic(name), message.DLQTopic(name)}
+	for _, topic := range admin.TopicsOf(name) {
+		own = append(own, message.PopRetryTopicV2(name, topic))
+		if retry := message.PopRetryTopic(name, topic); !s.exists(Group, strings.TrimPrefix(retry, message.RetryPrefix)) { // else it is that group's
+			own = append(own, retry)
+		}
+	}
+	for _, topic := range own {
+		if s.exists(Topic, topic) {
+			if err := admin.DeleteTopic(ctx, topic); err != nil {
+				return err
+			}
+		}
+	}
+	return admin.DeleteGroup(ctx, name, true)
+}

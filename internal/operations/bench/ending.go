@@ -1,0 +1,64 @@
+package bench
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// An ending is the frame that commits a transaction, with holes like a template's. Numbers have zeros in front.
+type ending struct {
+	frame    []byte
+	encoding protocol.Encoding
+	opaqueAt int
+	offsetAt int // of the half message in its queue
+	logAt    int // in the log
+	keys     [2]int
+}
+
+const offsetDigits = 19
+
+func newEnding(o *ProduceOptions, broker string) *ending {
+	cmd := protocol.Command{
+		Code: protocol.ReqEndTransaction, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Opaque: math.MaxInt32, Encoding: o.Encoding,
+	}
+	key := bytes.Repeat([]byte{'K'}, keySize)
+	h := protocol.EndTransactionRequest{
+		Topic: []byte(o.Target.Topic), ProducerGroup: o.Group, CommitOrRollback: message.FlagTransactionCommit, Bname: []byte(broker),
+		TranStateTableOffset: math.MaxInt64, CommitLogOffset: math.MaxInt64, MsgId: key, TransactionId: key,
+	}
+	h.Encode(&cmd.Ext)
+	e := &ending{frame: cmd.Append(nil), encoding: o.Encoding, opaqueAt: binaryOpaqueAt}
+	if o.Encoding == protocol.JSON {
+		e.opaqueAt = behind(e.frame, `"opaque":`)
+	}
+	value := func(name string, size int) int {
+		if o.Encoding == protocol.JSON {
+			return behind(e.frame, `"`+name+`":"`)
+		}
+		return behind(e.frame, name+"\x00\x00\x00"+string(rune(size)))
+	}
+	e.offsetAt, e.logAt = value("tranStateTableOffset", offsetDigits), value("commitLogOffset", offsetDigits)
+	e.keys = [2]int{value("msgId", keySize), value("transactionId", keySize)}
+	return e
+}
+
+// append appends the frame for the half message of an answer; false when that does not say where it is.
+func (e *ending) append(dst []byte, opaque int32, r *protocol.SendMessageResponse) ([]byte, bool) {
+	_, position, err := message.ParseOffsetID(string(r.MsgId))
+	if err != nil || len(r.TransactionId) != keySize || r.QueueOffset < 0 {
+		return dst, false
+	}
+	start := len(dst)
+	dst = append(dst, e.frame...)
+	f := dst[start:]
+	putOpaque(f, e.opaqueAt, e.encoding, opaque)
+	putDecimal(f[e.offsetAt:e.offsetAt+offsetDigits], uint64(r.QueueOffset))
+	putDecimal(f[e.logAt:e.logAt+offsetDigits], uint64(position))
+	for _, at := range e.keys {
+		copy(f[at:], r.TransactionId)
+	}
+	return dst, true
+}

@@ -1,0 +1,131 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/cluster"
+)
+
+// ShardInfo is a shard as its leader sees it.
+type ShardInfo struct {
+	Name         string    `json:"name"`
+	LogBytes     int64     `json:"log_bytes"`
+	Oldest       time.Time `json:"oldest,omitzero" doc:"When the log's oldest entry was written."`
+	DiskSize     int64     `json:"disk_size" doc:"In bytes."`
+	DiskFree     int64     `json:"disk_free"`
+	InRate       float64   `json:"in_rate" doc:"Messages a second, in the last ten."`
+	OutRate      float64   `json:"out_rate"`
+	Clients      int       `json:"clients"`
+	Timers       int       `json:"timers"`
+	Transactions int       `json:"transactions"`
+	Problem      string    `json:"problem,omitempty" doc:"Why it takes no messages."`
+}
+
+var shardOp = Define("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
+	i, g := s.Info(), s.Gauges()
+	info := ShardInfo{
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree,
+		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
+	}
+	if err := s.Ready(); err != nil {
+		info.Problem = err.Error()
+	}
+	return info, nil
+})
+
+// Shards lists them all, the control shard first.
+func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[ShardInfo], err error) {
+	if err = c.Require(broker.Viewer); err == nil {
+		page.Items, page.Missing, err = shardOp.All(ctx, m, c, struct{}{})
+	}
+	return page, err
+}
+
+// Cluster is the cluster as this node sees it. A single server has no nodes.
+func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status, error) {
+	if err := c.Require(broker.Viewer); err != nil {
+		return cluster.Status{}, err
+	}
+	if m.opts.Cluster == nil {
+		return cluster.Status{Summary: "a single server: it has no replicas", Nodes: []cluster.NodeStatus{}}, nil
+	}
+	status, err := m.opts.Cluster.Operator().Status(ctx)
+	if err != nil {
+		err = refusal.New(refusal.Unavailable, "%v", err)
+	}
+	return status, err
+}
+
+// operate changes the cluster, and says what was done or, in a dry run, would be.
+func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node string, dryRun bool, do func(cluster.Operator) (string, error)) (string, error) {
+	if err := c.Require(broker.Operator); err != nil {
+		return "", err
+	}
+	if m.opts.Cluster == nil {
+		return "", &refusal.Error{Reason: refusal.Conflict, Text: "this is a single server", Setting: "join", Next: "start nodes with --join"}
+	}
+	outcome, err := do(m.opts.Cluster.Operator())
+	if err != nil {
+		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
+	}
+	if !dryRun {
+		if err := m.audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
+			outcome += "; that is not in the audit log: " + err.Error()
+		}
+	}
+	return outcome, nil
+}
+
+// AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
+func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
+	return m.audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
+}
+
+// MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
+func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "move leader", node, dryRun, func(o cluster.Operator) (string, error) {
+		o.Shard = shard
+		return o.MoveLeader(ctx, node, dryRun)
+	})
+}
+
+// RemoveNode takes the node at an address out of the cluster.
+func (m *Service) RemoveNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "remove", node, dryRun, func(o cluster.Operator) (string, error) { return o.Remove(ctx, node, dryRun) })
+}
+
+// AddNode returns when a node that was started with --join has its share of the shards.
+func (m *Service) AddNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "add", node, dryRun, func(o cluster.Operator) (string, error) { return o.Add(ctx, node, dryRun) })
+}
+
+// ReplaceNode removes a node as soon as another one is a member.
+func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "replace", node, dryRun, func(o cluster.Operator) (string, error) { return o.Replace(ctx, node, cmp.Or(by, node), dryRun) })
+}
+
+// Rebalance returns when there are so many shards (0: as now), and they are spread evenly.
+func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) { return o.Rebalance(ctx, shards, dryRun) })
+}
+
+// RecoverShard returns when a shard whose majority is gone has a leader again, with the log of the node at an address ("": the most complete one).
+func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
+	if err := c.Require(broker.Administrator); err != nil { // it may give up acknowledged messages
+		return "", err
+	}
+	return m.operate(ctx, c, "recover shard", node, dryRun, func(o cluster.Operator) (string, error) {
+		o.Shard = shard
+		return o.RecoverShard(ctx, node, dryRun)
+	})
+}
+
+// PromoteNode makes a learner a voter.
+func (m *Service) PromoteNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "promote", node, dryRun, func(o cluster.Operator) (string, error) { return o.Promote(ctx, node, dryRun) })
+}

@@ -1,0 +1,111 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
+	"github.com/metaqio/metaq/message"
+)
+
+// Timer is a message that waits for its time.
+type Timer struct {
+	Ref
+	Due     time.Time `json:"due"`
+	Stored  time.Time `json:"stored,omitzero"`
+	Topic   string    `json:"topic"`
+	ID      string    `json:"id"`
+	Keys    string    `json:"keys,omitempty"`
+	Size    int32     `json:"size" doc:"Of the record, in bytes."`
+	Handle  string    `json:"recall_handle,omitempty"`
+	Problem string    `json:"problem,omitempty" doc:"Why it cannot be read."`
+}
+
+func (s Shard) timers(l timers.List) (list []Timer) {
+	for _, t := range l.Timers {
+		list = append(list, Timer{Ref{s.Name, int64(t.Position)}, moment(t.Due), moment(t.Stored), t.Topic, t.Key, t.Keys, t.Size, t.Handle, t.Problem})
+	}
+	return list
+}
+
+// TimerQuery asks for timers.
+type TimerQuery struct {
+	Paging
+	Topic string `query:"topic"`
+}
+
+// listing asks the shards for their parts of a page.
+type listing struct {
+	At    cursor
+	Limit int
+	Of    string // a topic or a group; "": all
+}
+
+// list makes such a page.
+func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listing, part[T]], p Paging, of string, place func(*T) (time.Time, mark)) (Page[T], error) {
+	at, err := parseCursor(p.Cursor)
+	if err := cmp.Or(c.Require(broker.Viewer), err); err != nil {
+		return Page[T]{}, err
+	}
+	parts, missing, err := op.All(ctx, m, c, listing{at, p.limit(), of})
+	page := merge(parts, missing, at, p.limit(), place)
+	if of != "" { // the shards count all
+		page.Total = 0
+	}
+	return page, err
+}
+
+var timersOp = Define("timers", func(_ context.Context, s Shard, in listing) (part[Timer], error) {
+	at := in.At[s.Name]
+	l, err := s.admin().Timers(timers.Query{From: timer.Place{Due: at[0], Position: message.Position(at[1])}, Topic: in.Of, Limit: in.Limit})
+	return part[Timer]{s.Name, s.timers(l), mark{l.Next.Due, int64(l.Next.Position)}, l.More, l.Pending}, err
+})
+
+// Timers lists delayed messages, the next one first.
+func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (Page[Timer], error) {
+	return list(ctx, m, c, timersOp, q.Paging, q.Topic, func(t *Timer) (time.Time, mark) { return t.Due, mark{t.Due.UnixMilli(), t.Position} })
+}
+
+var timerOp = Define("timer", func(_ context.Context, s Shard, position int64) (Timer, error) {
+	l, err := s.admin().Timer(message.Position(position))
+	if len(l.Timers) == 0 {
+		return Timer{}, cmp.Or(err, refusal.New(refusal.NoMessage, "no message waits at position %d of shard %s", position, s.Name))
+	}
+	return s.timers(l)[0], err
+})
+
+// Timer shows a delayed message, while it waits.
+func (m *Service) Timer(ctx context.Context, c *broker.Caller, at Ref) (Timer, error) {
+	return timerOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+}
+
+var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.RecallRequest) (id string, _ error) {
+	return s.Recall(ctx, s.Caller, &r)
+})
+
+// RecallTimer cancels a delayed message.
+func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) error {
+	t, err := timerOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	if err == nil {
+		_, err = recallOp.On(ctx, m, c, t.Shard, timers.RecallRequest{Topic: t.Topic, Handle: t.Handle})
+	}
+	return err
+}
+
+// Recall cancels a delayed message by the handle that its sender got, and gives its id.
+func (m *Service) Recall(ctx context.Context, c *broker.Caller, topic, handle string) (string, error) {
+	if err := c.Require(clientRole(c)); err != nil {
+		return "", err
+	}
+	h, err := message.ParseRecallHandle(handle)
+	if err != nil || !slices.Contains(m.shards(), h.Broker) {
+		h.Broker = m.Control() // which says what is wrong
+	}
+	producer := &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: c.User, Addr: c.Addr}} // with a role, each recall would be audited
+	return recallOp.On(ctx, m, producer, h.Broker, timers.RecallRequest{Topic: topic, Handle: handle})
+}

@@ -1,0 +1,163 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// TopicConfig is how a topic is configured.
+type TopicConfig struct {
+	ReadQueues  int32             `json:"read_queues" doc:"In each shard."`
+	WriteQueues int32             `json:"write_queues" doc:"In each shard."`
+	Readable    bool              `json:"readable"`
+	Writable    bool              `json:"writable"`
+	Ordered     bool              `json:"ordered"`
+	MultiTag    bool              `json:"multi_tag"`
+	Attributes  map[string]string `json:"attributes,omitempty"`
+	Shards      []string          `json:"shards,omitempty" doc:"In the answer to a change: all shards that have the topic."`
+}
+
+func topicConfig(t *entry.Topic) TopicConfig {
+	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes), nil}
+}
+
+// TopicChange says how a topic is to differ from the defaults, or from what it is.
+type TopicChange struct {
+	Queues      *int32            `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"For reading and writing, in each shard."`
+	ReadQueues  *int32            `json:"read_queues,omitempty" minimum:"0" maximum:"65536"`
+	WriteQueues *int32            `json:"write_queues,omitempty" minimum:"0" maximum:"65536"`
+	Readable    *bool             `json:"readable,omitempty"`
+	Writable    *bool             `json:"writable,omitempty"`
+	Ordered     *bool             `json:"ordered,omitempty"`
+	MultiTag    *bool             `json:"multi_tag,omitempty"`
+	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one."`
+	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
+	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
+}
+
+// apply returns a changed configuration, as an admin.TopicEdit does.
+func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
+	read, write := cmp.Or(ch.ReadQueues, ch.Queues), cmp.Or(ch.WriteQueues, ch.Queues)
+	set(&t.ReadQueues, read)
+	set(&t.WriteQueues, write)
+	if cmp.Or(read, write) != nil && t.WriteQueues > t.ReadQueues && !ch.Force {
+		return nil, invalid("%d queues would be written and %d read: nobody consumes the others; force does it all the same", t.WriteQueues, t.ReadQueues)
+	}
+	set(&t.Order, ch.Ordered)
+	set(&t.MultiTag, ch.MultiTag)
+	for bit, on := range map[int32]*bool{config.PermRead: ch.Readable, config.PermWrite: ch.Writable} {
+		if on != nil && *on != (t.Perm&bit != 0) {
+			t.Perm ^= bit
+		}
+	}
+	t.Attributes = signed(t.Attributes, ch.Attributes)
+	return &t, nil
+}
+
+// store edits a topic on the shards that the change is for, and returns the result.
+func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
+	if _, err := s.admin().EditTopic(ctx, name, ch.Shard, edit); err != nil {
+		return TopicConfig{}, blame(err, refusal.InvalidParameter)
+	}
+	t, _ := s.CatalogTopic(name)
+	changed, ok := t.On(ch.Shard)
+	if !ok {
+		changed = t.Any()
+	}
+	result := topicConfig(&changed)
+	result.Shards = slices.Sorted(maps.Keys(t.Configs(s.m.shards())))
+	return result, nil
+}
+
+// topicOn finds a topic that a shard has, or any shard if only is empty.
+func (s Shard) topicOn(name, only string) (entry.Topic, error) {
+	t, ok := s.CatalogTopic(name)
+	if !ok {
+		return t, noTopic(name)
+	}
+	if _, there := t.On(only); only != "" && !there {
+		return t, refusal.New(refusal.TopicNotFound, "topic %s is not on shard %s", name, only)
+	}
+	return t, nil
+}
+
+var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
+	only := in.Request.Shard
+	switch t, err := s.topicOn(in.Name, only); {
+	case err == nil:
+		return TopicConfig{}, &refusal.Error{Reason: refusal.Conflict, Text: "topic " + in.Name + " exists already", Next: "change it, or choose another name"}
+	case only != "" && cmp.Or(admin.HomeOf(&t), in.Request.Attributes[entry.AttributeShard], only) != only:
+		return TopicConfig{}, invalid("topic %s cannot be on %s: its attribute shard keeps it on another shard", in.Name, only)
+	}
+	n := s.Config().DefaultQueues
+	return in.Request.store(ctx, s, in.Name, func(*entry.Topic) (*entry.Topic, error) {
+		return in.Request.apply(entry.Topic{ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite})
+	})
+})
+
+// CreateTopic creates a topic in all shards, or in the one that is named. The reason Conflict says that it exists.
+func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
+	return createTopicOp.as(ctx, m, c, broker.Developer, m.Control(), named[TopicChange]{name, ch})
+}
+
+var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
+	if _, err := s.topicOn(in.Name, in.Request.Shard); err != nil {
+		return TopicConfig{}, err
+	}
+	return in.Request.store(ctx, s, in.Name, func(old *entry.Topic) (t *entry.Topic, err error) {
+		if old != nil {
+			t, err = in.Request.apply(*old)
+		}
+		return t, err
+	})
+})
+
+// UpdateTopic changes a topic.
+func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
+	return updateTopicOp.as(ctx, m, c, broker.Operator, m.Control(), named[TopicChange]{name, ch})
+}
+
+var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Shard, name string) (done struct{}, _ error) {
+	if _, ok := s.CatalogTopic(name); !ok {
+		return done, noTopic(name)
+	}
+	return done, s.admin().DeleteTopic(ctx, name)
+})
+
+var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Context, s Shard, in named[string]) (done struct{}, _ error) {
+	if _, err := s.topicOn(in.Name, in.Request); err != nil {
+		return done, err
+	}
+	return done, s.admin().DeleteTopicOn(ctx, in.Name, in.Request)
+})
+
+// DeleteTopic deletes a topic with its messages, and the offsets of its groups.
+func (m *Service) DeleteTopic(ctx context.Context, c *broker.Caller, name string) error {
+	return m.DeleteTopicOn(ctx, c, name, "")
+}
+
+// DeleteTopicOn is DeleteTopic for one shard, or for all if only is empty.
+func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, only string) error {
+	if err := c.Require(broker.Operator); err != nil {
+		return err
+	}
+	switch {
+	case message.IsLight(name): // each shard has its own
+	case only != "":
+		_, err := removeTopicOp.On(ctx, m, c, m.Control(), named[string]{name, only})
+		return err
+	default:
+		only = m.Control()
+	}
+	_, missing, err := deleteTopicOp.some(ctx, m, c, only, name)
+	return whole(missing, err)
+}

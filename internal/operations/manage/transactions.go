@@ -1,0 +1,95 @@
+package manage
+
+import (
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Transaction is one that nobody has decided.
+type Transaction struct {
+	Ref
+	Group     string    `json:"group" doc:"Of producers."`
+	Topic     string    `json:"topic"`
+	ID        string    `json:"id"`
+	Keys      string    `json:"keys,omitempty"`
+	Offset    int64     `json:"offset" doc:"Among the half messages."`
+	Online    int       `json:"online" doc:"Producers of the group that are connected."`
+	Checks    int32     `json:"checks" doc:"How often one was asked."`
+	Stored    time.Time `json:"stored"`
+	NextCheck time.Time `json:"next_check,omitzero"`
+	Problem   string    `json:"problem,omitempty" doc:"Why its message cannot be read."`
+}
+
+// TransactionQuery asks for open transactions.
+type TransactionQuery struct {
+	Paging
+	Group string `query:"group" doc:"Of producers."`
+}
+
+func (s Shard) transactions(from int64, group string, limit int) part[Transaction] {
+	l := s.admin().Transactions(message.Position(from-1), group, limit)
+	p := part[Transaction]{Shard: s.Name, Next: mark{max(from, int64(l.Next)+1)}, More: l.Next != 0, Total: l.Open}
+	for _, t := range l.Transactions {
+		p.Next[0] = max(p.Next[0], int64(t.Position)+1)
+		p.Items = append(p.Items, Transaction{
+			Ref: Ref{s.Name, int64(t.Position)}, Group: t.Group, Topic: t.Topic, ID: t.Key, Keys: t.Keys, Offset: int64(t.Offset), Online: t.Online,
+			Checks: t.Checks, Stored: moment(t.Stored), NextCheck: moment(t.NextCheck), Problem: t.Problem,
+		})
+	}
+	return p
+}
+
+var transactionsOp = Define("transactions", func(_ context.Context, s Shard, in listing) (part[Transaction], error) {
+	return s.transactions(in.At[s.Name][0], in.Of, in.Limit), nil
+})
+
+// Transactions lists open transactions, the oldest first.
+func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q TransactionQuery) (Page[Transaction], error) {
+	return list(ctx, m, c, transactionsOp, q.Paging, q.Group, func(t *Transaction) (time.Time, mark) { return t.Stored, mark{t.Position} })
+}
+
+var transactionOp = Define("transaction", func(_ context.Context, s Shard, position int64) (Transaction, error) {
+	if found := s.transactions(position, "", 1).Items; len(found) > 0 && found[0].Position == position {
+		return found[0], nil
+	}
+	return Transaction{}, refusal.New(refusal.NoTransaction, "no transaction is open at position %d of shard %s", position, s.Name)
+})
+
+// Transaction shows one, while it is open.
+func (m *Service) Transaction(ctx context.Context, c *broker.Caller, at Ref) (Transaction, error) {
+	return transactionOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+}
+
+var endOp = Define("end-transaction", func(ctx context.Context, s Shard, r transactions.EndRequest) (done struct{}, _ error) {
+	return done, s.End(ctx, s.Caller, &r)
+})
+
+// EndTransaction commits an open transaction, or rolls it back, in place of its producer.
+func (m *Service) EndTransaction(ctx context.Context, c *broker.Caller, at Ref, commit bool) error {
+	t, err := transactionOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	if err != nil {
+		return err
+	}
+	r := transactions.EndRequest{Half: message.Position(t.Position), Offset: message.QueueOffset(t.Offset), Group: t.Group, Decision: entry.Rollback}
+	if commit {
+		r.Decision = entry.Commit
+	}
+	_, err = endOp.On(ctx, m, c, t.Shard, r)
+	return err
+}
+
+var resumeOp = Define("resume-transaction", func(ctx context.Context, s Shard, position int64) (done struct{}, _ error) {
+	return done, blame(s.admin().ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
+})
+
+// ResumeTransaction has producers asked again about a message in [message.TopicTransactionStale].
+func (m *Service) ResumeTransaction(ctx context.Context, c *broker.Caller, at Ref) error {
+	_, err := resumeOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	return err
+}

@@ -1,0 +1,100 @@
+package apiclient
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+// Client calls one server or cluster. It keeps no connection open.
+type Client struct {
+	// Address is host:port of any of the server's ports, or the URL of a proxy. Of several, separated by ";", the first that can be reached is used.
+	Address string
+	Token   string        // may be empty
+	Timeout time.Duration // of each request; 0: none
+}
+
+// Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
+func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
+	var body []byte
+	if in != nil {
+		if body, err = json.Marshal(in); err != nil {
+			return err
+		}
+	}
+	for address := range strings.SplitSeq(strings.Trim(c.Address, "; "), ";") {
+		if address = strings.TrimSpace(address); !strings.Contains(address, "://") {
+			address = "http://" + address
+		}
+		err = c.do(ctx, method, strings.TrimSuffix(address, "/")+"/api/v1"+path, body, out)
+		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
+			break
+		}
+	}
+	return err
+}
+
+func (c *Client) do(ctx context.Context, method, target string, body []byte, out any) error {
+	r, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	r.Header.Set("Content-Type", "application/json")
+	if c.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.Token)
+	}
+	dialer := net.Dialer{Timeout: c.Timeout / 2} // so that it fails as a dial, and the next address is tried
+	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	answer, err := client.Do(r)
+	if err != nil {
+		return err
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode >= http.StatusMultipleChoices {
+		p := new(problem.Problem)
+		if json.NewDecoder(answer.Body).Decode(p) != nil || p.Code == "" {
+			return fmt.Errorf("%s answers %s: it is no MetaQ server with an HTTP API", r.URL.Host, answer.Status)
+		}
+		return p
+	}
+	if out == nil || answer.StatusCode == http.StatusNoContent {
+		return nil
+	}
+	return json.NewDecoder(answer.Body).Decode(out)
+}
+
+// All follows the cursors of a list until it has limit items (0: all). It fails if a shard does not answer.
+func All[T any](ctx context.Context, c *Client, path string, limit int) ([]T, error) {
+	items, separator := []T{}, "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	for next := path; ; {
+		var page struct {
+			Items   []T
+			Next    string
+			Missing []string
+		}
+		if err := c.Do(ctx, http.MethodGet, next, nil, &page); err != nil {
+			return nil, err
+		}
+		switch items = append(items, page.Items...); {
+		case len(page.Missing) > 0:
+			return nil, fmt.Errorf("no answer from shard %s: see `metaq cluster status`", strings.Join(page.Missing, ", "))
+		case limit > 0 && len(items) >= limit:
+			return items[:limit], nil
+		case page.Next == "":
+			return items, nil
+		}
+		next = path + separator + "cursor=" + url.QueryEscape(page.Next)
+	}
+}

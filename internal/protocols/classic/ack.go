@@ -1,0 +1,99 @@
+package classic
+
+import (
+	"encoding/binary"
+	"iter"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151): a group is done with popped messages
+//
+// * answered once that is stored: then they never come again
+// * acknowledged before: success
+// * forged, another group's, or over: 208 with what is wrong; of a batch, what is good counts all the same
+
+// ackMessage serves the acknowledgement of one message.
+func ackMessage(w *worker, conn *conn, c *protocol.Command) error {
+	h := &w.ack
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	r, err := receiptOf(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
+	if err != nil {
+		return err
+	}
+	w.loop.Ack(&conn.caller, &r, conn.reply(c, 0))
+	return nil
+}
+
+// batchAck serves those of many.
+func batchAck(w *worker, conn *conn, c *protocol.Command) error {
+	var body protocol.BatchAckRequest
+	if err := protocol.ParseJSON(c.Body, &body); err != nil {
+		return err
+	}
+	if len(body.Acks) == 0 {
+		return &refusal.Error{Reason: refusal.BadReceipt, Text: "the request names no messages (acks)"}
+	}
+	w.loop.AckAll(&conn.caller, receiptsOf(&body), conn.reply(c, 0))
+	return nil
+}
+
+// receiptsOf cuts the bitmaps of a request into receipts for 64 offsets each.
+func receiptsOf(body *protocol.BatchAckRequest) iter.Seq[popping.Receipt] {
+	return func(yield func(popping.Receipt) bool) {
+		shard := append([]byte(nil), body.BrokerName...)
+		for i := range body.Acks {
+			a := &body.Acks[i]
+			r := popping.Receipt{
+				Group: []byte(a.ConsumerGroup), Topic: []byte(a.Topic), Broker: shard, Queue: a.QueueId, Time: a.PopTime, Invisible: a.InvisibleTime,
+				Order: a.ReviveQueueId == reviveOrder,
+			}
+			if len(a.Retry) == 1 {
+				r.Kind = popping.Kind(a.Retry[0] - '0')
+			}
+			for at := 0; at < len(a.Bits); at += 8 {
+				var word [8]byte
+				copy(word[:], a.Bits[at:])
+				r.Base, r.Bits = message.QueueOffset(a.StartOffset+int64(at)*8), binary.LittleEndian.Uint64(word[:])
+				if r.Bits != 0 && !yield(r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// CHANGE_MESSAGE_INVISIBLETIME (200053): a popped message comes again after another time; the answer makes its new receipt, the old one stays good
+func changeInvisible(w *worker, conn *conn, c *protocol.Command) error {
+	h := &w.hide
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	r, err := receiptOf(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
+	if err != nil {
+		return err
+	}
+	to := conn.reply(c, 0)
+	if r.Order {
+		to.Tag |= tagOrder
+	}
+	w.loop.ChangeInvisible(&conn.caller, &r, h.InvisibleTime, to)
+	return nil
+}
+
+// Renewed implements broker.Conn.
+func (c *conn) Renewed(to broker.Reply, popped, invisible int64) {
+	h := protocol.ChangeInvisibleTimeResponse{PopTime: popped, InvisibleTime: invisible}
+	if to.Tag&tagOrder != 0 {
+		h.ReviveQid = reviveOrder
+	}
+	a := response(to, protocol.RespSuccess, "")
+	h.Encode(&a.Ext)
+	c.write(to, a)
+}

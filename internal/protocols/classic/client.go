@@ -1,0 +1,135 @@
+package classic
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/message"
+)
+
+// HEART_BEAT (34): who is connected, and what the members of consumer groups subscribe to
+//
+// * takes effect at once; the answer waits for groups and retry topics that have to be made
+// * version 2: subscriptions may be left out when they are the same; IS_SUB_CHANGE asks for all of them
+func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
+	data, err := w.parseHeartbeat(conn.Session, c.Body)
+	if err == nil && data.ClientID == "" {
+		err = &protocol.FieldError{Field: "clientID", Why: "is missing"}
+	}
+	if err != nil {
+		return err
+	}
+	h, unknown := beatOf(data, conn)
+	h.ClientID, h.Language, h.Version = data.ClientID, c.Language.String(), c.Version
+	h.Replayed = replayTime(c)
+	a := c.Reply(protocol.RespSuccess, "")
+	a.Ext.SetBool("IS_SUPPORT_HEART_BEAT_V2", true)
+	a.Ext.SetBool("IS_SUB_CHANGE", unknown || data.HeartbeatFingerprint == 0)
+	conn.answerAfter(w.loop.Heartbeat(&conn.caller, h, conn), c, a)
+	return nil
+}
+
+// beatOf turns a heartbeat into the broker's words. unknown says that subscriptions
+// were left out which this connection has not told before, or others.
+func beatOf(data *protocol.HeartbeatData, conn *conn) (h *clients.Heartbeat, unknown bool) {
+	h = &clients.Heartbeat{KeepSubscriptions: data.WithoutSub && data.HeartbeatFingerprint != 0}
+	for _, p := range data.ProducerDataSet {
+		h.Producers = append(h.Producers, p.GroupName)
+	}
+	for i := range data.ConsumerDataSet {
+		d := &data.ConsumerDataSet[i]
+		n := &clients.Consumer{
+			Group: d.GroupName, Type: string(d.ConsumeType), Model: string(d.MessageModel), From: string(d.ConsumeFromWhere), UnitMode: d.UnitMode,
+		}
+		for j := range d.SubscriptionDataSet {
+			n.Subscriptions = append(n.Subscriptions, subscriptionOf(&d.SubscriptionDataSet[j]))
+		}
+		h.Consumers = append(h.Consumers, n)
+	}
+	if client := conn.caller.Client(); client != nil && client.Gone.Load() { // the broker has dropped its subscriptions
+		conn.fingerprint = 0
+	}
+	unknown = conn.fingerprint != data.HeartbeatFingerprint
+	if !h.KeepSubscriptions {
+		conn.fingerprint = data.HeartbeatFingerprint
+	}
+	return h, unknown && h.KeepSubscriptions
+}
+
+func subscriptionOf(d *protocol.SubscriptionData) clients.Subscription {
+	return clients.Subscription{
+		Topic: d.Topic, Type: d.ExpressionType, Expression: d.SubString, Version: d.SubVersion, ByClass: d.ClassFilterMode,
+	}
+}
+
+// peer is a connection as the broker speaks to it first.
+type peer struct{ s *remoting.Session }
+
+// ConsumersChanged implements broker.Peer: NOTIFY_CONSUMER_IDS_CHANGED (40).
+func (p peer) ConsumersChanged(group string) {
+	n := &protocol.Command{Code: protocol.ReqNotifyConsumerIdsChanged, Version: protocol.ServerVersion}
+	n.Ext.Set("consumerGroup", group)
+	p.s.Notify(n)
+}
+
+// CheckTransaction implements broker.Peer: CHECK_TRANSACTION_STATE (39).
+func (p peer) CheckTransaction(c *clients.TransactionCheck) {
+	n := &protocol.Command{Code: protocol.ReqCheckTransactionState, Version: protocol.ServerVersion, Body: c.Record}
+	h := protocol.CheckTransactionStateRequest{
+		Topic: message.TopicHalf, TranStateTableOffset: int64(c.Offset), CommitLogOffset: int64(c.Half), MsgId: c.Key, TransactionId: c.Key,
+		OffsetMsgId: c.ID, Bname: c.Broker,
+	}
+	h.Encode(&n.Ext)
+	p.s.Notify(n)
+}
+
+// Addr implements broker.Peer.
+func (p peer) Addr() netip.AddrPort { return p.s.Remote() }
+
+// UNREGISTER_CLIENT (35): the client leaves groups, also over a new connection, and gives its queue locks back; its pops that wait for messages of
+// them get none any more
+func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.UnregisterClientRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	w.loop.Unregister(&conn.caller, h.ClientID, h.ProducerGroup, h.ConsumerGroup, conn)
+	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
+	return nil
+}
+
+// GET_CONSUMER_LIST_BY_GROUP (38): the client ids of those who divide the queues of a group with the one that asks, 1 when it has no members.
+func getConsumerList(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.GetConsumerListByGroupRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	ids := w.d.b.Partners(&conn.caller, h.ConsumerGroup)
+	if len(ids) == 0 {
+		conn.answer(c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
+		return nil
+	}
+	a := c.Reply(protocol.RespSuccess, "")
+	a.Body = protocol.AppendJSON(nil, &protocol.ConsumerIdList{ConsumerIdList: ids})
+	conn.answer(c, a)
+	return nil
+}
+
+// CHECK_CLIENT_CONFIG (46): whether a subscription can be served. Those by tag can, always.
+func checkClientConfig(_ context.Context, r *request) *protocol.Command {
+	var body protocol.CheckClientRequest
+	if err := protocol.ParseJSON(r.Body, &body); err != nil {
+		return r.fail(err)
+	}
+	sub := body.SubscriptionData
+	if sub.IsTag() {
+		return r.ok()
+	}
+	if err := r.d.b.Clients.CheckExpression(sub.ExpressionType, sub.SubString); err != nil {
+		return r.fail(err)
+	}
+	return r.ok()
+}

@@ -1,0 +1,67 @@
+package classic
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// codes turns the broker's reasons into response codes.
+var codes = [...]int32{
+	refusal.Internal:          protocol.RespSystemError,
+	refusal.InvalidName:       protocol.RespInvalidParameter,
+	refusal.TopicNotFound:     protocol.RespTopicNotExist,
+	refusal.TopicForbidden:    protocol.RespNoPermission,
+	refusal.GroupNotFound:     protocol.RespSubscriptionGroupNotExist,
+	refusal.NoPermission:      protocol.RespNoPermission,
+	refusal.InvalidQueue:      protocol.RespInvalidParameter,
+	refusal.InvalidParameter:  protocol.RespInvalidParameter,
+	refusal.MessageIllegal:    protocol.RespMessageIllegal,
+	refusal.NotSubscribed:     protocol.RespSubscriptionNotExist,
+	refusal.SubscriptionStale: protocol.RespSubscriptionNotLatest,
+	refusal.BadExpression:     protocol.RespSubscriptionParseFailed,
+	refusal.NoFilter:          protocol.RespFilterDataNotExist,
+	refusal.NoOffset:          protocol.RespQueryNotFound,
+	refusal.NotOnline:         protocol.RespConsumerNotOnline,
+	refusal.NoMessage:         protocol.RespSystemError,
+	refusal.Busy:              protocol.RespSystemBusy,
+	refusal.Unavailable:       protocol.RespServiceNotAvailable,
+	refusal.NoTransaction:     protocol.RespSystemError,
+	refusal.IllegalOperation:  protocol.RespIllegalOperation,
+	refusal.NotLeading:        protocol.RespSlaveNotAvailable,
+	refusal.Unsupported:       protocol.RespRequestCodeNotSupported,
+	refusal.ReplyFailed:       protocol.RespSystemError,
+	refusal.ClientSilent:      protocol.RespConsumeMsgTimeout,
+	refusal.Unauthenticated:   protocol.RespNoPermission,
+	refusal.NotFound:          protocol.RespSystemError,
+	refusal.Conflict:          protocol.RespSystemError,
+	refusal.Throttled:         protocol.RespSystemBusy,
+	refusal.BadReceipt:        protocol.RespNoMessage,
+}
+
+// details are the values of protocol.FieldDetail.
+var details = [...]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
+
+// outcome is the refusal for an error that a client is about to be told, and that the broker has to count.
+func outcome(count func(error) *refusal.Error, err error) *refusal.Error {
+	if errors.Is(err, protocol.ErrMalformed) { // the code is what RocketMQ's servers answer then
+		return &refusal.Error{Reason: refusal.Internal, Text: count(&refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}).Text}
+	}
+	return count(err)
+}
+
+// refusalOf is the answer that refuses a request.
+func refusalOf(request *protocol.Command, why *refusal.Error) *protocol.Command {
+	a := request.Reply(codes[why.Reason], why.Text)
+	if why.Detail != 0 {
+		a.Ext.Set(protocol.FieldDetail, details[why.Detail])
+	}
+	return a
+}
+
+// bounces says whether an answer is that of a node that does not lead any more, and has changed nothing.
+func bounces(a *protocol.Command) bool {
+	return a.Code != protocol.RespSuccess && strings.Contains(a.Remark, refusal.Follower)
+}

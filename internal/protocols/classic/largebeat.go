@@ -1,0 +1,59 @@
+package classic
+
+import (
+	"bytes"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// largeBeatBytes is the size above which parsing a heartbeat would delay the other connections of its event loop by more than a millisecond.
+const largeBeatBytes = 128 << 10
+
+// parsedBeat is a large heartbeat that is parsed outside the event loop.
+type parsedBeat struct {
+	body []byte
+	done bool
+	data *protocol.HeartbeatData
+	err  error
+}
+
+// serveLargeBeat holds a session while a goroutine parses its heartbeat, and calls serve when the request is served again afterwards. The session's
+// later requests wait, so their order is kept.
+func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command, serve func(*remoting.Session, *protocol.Command)) {
+	beat := w.largeBeats[s]
+	if beat != nil && beat.done {
+		defer delete(w.largeBeats, s)
+		serve(s, c)
+		return
+	}
+	if s.Hold(); beat != nil {
+		return
+	}
+	if w.largeBeats == nil {
+		w.largeBeats = map[*remoting.Session]*parsedBeat{}
+	}
+	beat = &parsedBeat{body: bytes.Clone(c.Body)}
+	w.largeBeats[s] = beat
+	w.d.parsers.Go(func() {
+		w.d.parsing <- struct{}{}
+		defer func() { <-w.d.parsing }()
+		data, err := protocol.ParseHeartbeat(beat.body)
+		s.Run(func() {
+			beat.done, beat.data, beat.err = true, data, err
+			s.Release()
+		})
+	})
+}
+
+func isLargeBeat(c *protocol.Command) bool {
+	return c.Code == protocol.ReqHeartBeat && len(c.Body) > largeBeatBytes
+}
+
+// parseHeartbeat parses the body of a heartbeat, unless it is the one that serveLargeBeat is serving.
+func (w *worker) parseHeartbeat(s *remoting.Session, body []byte) (*protocol.HeartbeatData, error) {
+	if beat := w.largeBeats[s]; beat != nil && beat.done && bytes.Equal(beat.body, body) {
+		return beat.data, beat.err
+	}
+	return protocol.ParseHeartbeat(body)
+}

@@ -1,0 +1,58 @@
+package classic
+
+import (
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// LOCK_BATCH_MQ (41): the answer lists those queues that the client now holds, in the form in which they were asked for
+//
+// * a renewal is answered at once
+// * queues that have changed hands: answered when that is stored
+func lockQueues(w *worker, conn *conn, c *protocol.Command) error {
+	body, queues, err := lockRequest(c)
+	if err != nil {
+		return err
+	}
+	held := map[clients.QueueID]bool{}
+	got, rest := w.loop.Lock(&conn.caller, body.ConsumerGroup, body.ClientId, queues)
+	for _, q := range got {
+		held[q] = true
+	}
+	ok := protocol.LockBatchResponse{LockOKMQSet: []protocol.MessageQueue{}}
+	for _, q := range body.MqSet {
+		if held[clients.QueueID{Topic: q.Topic, Queue: q.QueueId}] {
+			ok.LockOKMQSet = append(ok.LockOKMQSet, q)
+		}
+	}
+	a := c.Reply(protocol.RespSuccess, "")
+	a.Body = protocol.AppendJSON(nil, &ok)
+	conn.answerAfter(rest, c, a)
+	return nil
+}
+
+// UNLOCK_BATCH_MQ (42), often one-way: gives back what the client holds.
+func unlockQueues(w *worker, conn *conn, c *protocol.Command) error {
+	body, queues, err := lockRequest(c)
+	if err != nil {
+		return err
+	}
+	w.d.b.Unlock(&conn.caller, body.ConsumerGroup, body.ClientId, queues)
+	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
+	return nil
+}
+
+func lockRequest(c *protocol.Command) (*protocol.LockBatchRequest, []clients.QueueID, error) {
+	body := new(protocol.LockBatchRequest)
+	if err := protocol.ParseJSON(c.Body, body); err != nil {
+		return nil, nil, err
+	}
+	if body.ConsumerGroup == "" || body.ClientId == "" {
+		return nil, nil, &protocol.FieldError{Field: "consumerGroup, clientId", Why: "are missing in the body"}
+	}
+	queues := make([]clients.QueueID, 0, len(body.MqSet))
+	for _, q := range body.MqSet {
+		queues = append(queues, clients.QueueID{Topic: q.Topic, Queue: q.QueueId})
+	}
+	return body, queues, nil
+}

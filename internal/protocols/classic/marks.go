@@ -1,0 +1,164 @@
+package classic
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/message"
+)
+
+// A mark is a position up to which the log is committed: what is sent afterwards lies behind it. It bounds the search for sends in doubt. The leader tells
+// marks over one stream for each door, so they are fresh for idle connections too, and on a node whose replica is behind or missing.
+
+// markPeriod is how often there is a new mark while the log grows.
+const markPeriod = 100 * time.Millisecond
+
+// keepMark keeps the door's mark fresh, until it is closed. own says that its broker is a replica of its shard.
+func (d *Door) keepMark(own bool) {
+	r := d.replica
+	for older := uint64(0); ; {
+		leader, moved := d.opts.Leader(), d.b.Shard().Progressed()
+		if own && (leader.Here || int64(d.b.Shard().Applied()) > r.mark.Load()) {
+			r.mark.Store(int64(d.b.Shard().Applied()))
+		}
+		switch {
+		case leader.Here:
+			r.settles.Store(leader.Term)
+		case leader.ID != 0 && leader.Term != older:
+			if errors.Is(d.hearMarks(leader), errOlder) {
+				older = leader.Term
+			}
+		}
+		select {
+		case <-leader.Changed:
+			continue
+		case <-time.After(markPeriod):
+		case <-d.ctx.Done():
+			return
+		}
+		if leader.Here && own {
+			select {
+			case <-leader.Changed:
+			case <-moved:
+			case <-d.ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+// hearMarks takes the marks of a leader until it is silent or replaced.
+func (d *Door) hearMarks(leader broker.Leader) error {
+	r := d.replica
+	ctx, cancel := context.WithCancel(d.ctx)
+	defer cancel()
+	r.running.Go(func() {
+		select {
+		case <-leader.Changed:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
+	silent := time.AfterFunc(r.hold, cancel)
+	defer silent.Stop()
+	conn, err := d.greet(ctx, leader.ID, greeting{Term: leader.Term, Marks: true})
+	if err != nil {
+		return err
+	}
+	r.settles.Store(leader.Term)
+	for mark := make([]byte, 8); ; silent.Reset(r.hold) {
+		if _, err := io.ReadFull(conn, mark); err != nil {
+			return err
+		}
+		r.mark.Store(int64(binary.BigEndian.Uint64(mark)))
+	}
+}
+
+// tellMarks serves hearMarks of another node while this one leads in a term.
+func (d *Door) tellMarks(conn net.Conn, term uint64) {
+	defer conn.Close()
+	defer context.AfterFunc(d.ctx, func() { conn.Close() })()
+	for mark := make([]byte, 8); d.b.Leader().Term == term; {
+		moved, changed := d.b.Shard().Progressed(), d.b.Leader().Changed
+		binary.BigEndian.PutUint64(mark, uint64(d.b.Shard().Applied()))
+		conn.SetWriteDeadline(time.Now().Add(d.replica.hold))
+		if _, err := conn.Write(mark); err != nil {
+			return
+		}
+		select {
+		case <-moved:
+			select {
+			case <-time.After(markPeriod):
+			case <-d.ctx.Done():
+				return
+			}
+		case <-period.After(d.replica.hold / 2): // the other node gives a silent leader up after hold
+		case <-changed:
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}
+
+// bound is what was known when a request was passed on: see [sending.Doubt].
+type bound struct {
+	term        uint64
+	from, after message.Position
+}
+
+// with is the bound of two requests together.
+func (b bound) with(o bound) bound {
+	return bound{min(b.term, o.term), min(b.from, o.from), min(b.after, o.after)}
+}
+
+// told is the positions in the answers to a connection's sends, as far as an unanswered send may have its record before them.
+type told struct {
+	positions []message.Position
+	newest    message.Position
+	forgotten message.Position // up to which positions may be missing
+	limit     int              // of positions, at which they are thinned out
+}
+
+// A connection keeps between minTold positions and twice maxTold. More would take a send that is overtaken for seconds, which is then not held.
+const minTold, maxTold = 64, 1 << 18
+
+func (t *told) add(positions []message.Position) {
+	for _, at := range positions {
+		t.positions, t.newest = append(t.positions, at), max(t.newest, at)
+	}
+}
+
+// forget drops the positions up to one. It is due again after more answers than the caller has looked at requests.
+func (t *told) forget(upTo message.Position, requests int) {
+	kept := t.positions[:0]
+	for _, at := range t.positions {
+		if at > upTo {
+			kept = append(kept, at)
+		}
+	}
+	if len(kept) > maxTold {
+		kept, upTo = nil, t.newest
+	}
+	t.positions, t.forgotten, t.limit = kept, max(t.forgotten, upTo), len(kept)+min(len(kept)+requests, maxTold-minTold)+minTold
+	if cap(kept) > 4*t.limit {
+		t.positions = append([]message.Position(nil), kept...)
+	}
+}
+
+// doubt is that of sends within a bound. It is not ok if records of answered sends could be taken for theirs.
+func (t *told) doubt(b bound) (d sending.Doubt, ok bool) {
+	d = sending.Doubt{Term: b.term, From: b.from, After: b.after}
+	for _, at := range t.positions {
+		if at > b.after {
+			d.Told = append(d.Told, at)
+		}
+	}
+	return d, b.after >= t.forgotten
+}

@@ -1,0 +1,92 @@
+package classic
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// members lists the client ID of every connection in group G, after the nodes have replayed their heartbeats.
+func (c *trio) members() (ids []string) {
+	leader := c.leader()
+	<-time.After(time.Second)
+	for _, m := range leader.b.Clients.Members("G") {
+		ids = append(ids, m.Client.ID)
+	}
+	return ids
+}
+
+func TestAClientThatFollowsTheLeadIsOneMember(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		conns := map[*testNode]*rawClient{}
+		for _, n := range c.nodes {
+			conns[n] = c.raw(n)
+		}
+		conns[c.leader()].join("a", "*")
+		for _, tags := range []string{"x", "y", "z", "x"} {
+			old := c.leader()
+			c.moveTo(c.follower())
+			require.Equal(t, []string{"a"}, c.members(), "replayed")
+			conns[old].join("a", "*") // its route is still the old one
+			conns[c.leader()].join("a", tags)
+			require.Equal(t, []string{"a"}, c.members())
+			require.Equal(t, tags, c.leader().b.Clients.SubscriptionOf("G", "T").Expression)
+			require.Empty(t, c.leader().b.Clients.Conflicts("G"))
+		}
+	})
+}
+
+func TestAMemberThatHasLeftIsNotReplayed(t *testing.T) {
+	for name, beats := range map[string]bool{"after a heartbeat": true, "over a new connection": false} {
+		t.Run(name, func(t *testing.T) {
+			withTrio(t, func(t *testing.T, c *trio) {
+				c.raw(c.leader()).join("a", "*")
+				c.raw(c.leader()).join("stays", "*")
+				c.moveTo(c.follower())
+				require.Equal(t, []string{"a", "stays"}, c.members())
+				r := c.raw(c.leader())
+				if beats {
+					r.join("a", "*")
+				}
+				r.ok(protocol.ReqUnregisterClient, "", "clientID", "a", "consumerGroup", "G")
+				for range c.nodes {
+					require.Equal(t, []string{"stays"}, c.members())
+					c.moveTo(c.follower())
+				}
+			})
+		})
+	}
+}
+
+func TestANodeThatWasCutOffReplaysNoMemberThatHasLeft(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		old := c.leader()
+		c.raw(old).join("a", "*")
+		c.raw(old).join("stays", "*")
+		old.cut(true)
+		c.raw(c.leader()).ok(protocol.ReqUnregisterClient, "", "clientID", "a", "consumerGroup", "G")
+		old.cut(false)
+		c.until("the replay", func() bool { return len(c.members()) > 0 })
+		require.Equal(t, []string{"stays"}, c.members())
+	})
+}
+
+func TestProcessesWithOneClientIDAreStillReported(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		first := c.raw(c.leader()).join("a", "*")
+		c.raw(c.leader()).join("a", "*")
+		c.moveTo(c.follower())
+		require.Equal(t, []string{"a", "a"}, c.members(), "one process has one connection to an address")
+
+		moved := c.raw(c.leader()).join("a", "*")
+		for range 2 {
+			first.join("a", "*")
+			moved.join("a", "*")
+			require.Equal(t, []string{"a", "a"}, c.members())
+		}
+		require.Len(t, c.leader().b.Clients.Conflicts("G"), 1)
+	})
+}

@@ -1,0 +1,107 @@
+package classic
+
+import (
+	"context"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// QUERY_CONSUMER_OFFSET (14): where a group stands in a queue, 22 when it has never committed there.
+func queryConsumerOffset(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.QueryConsumerOffsetRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	w.loop.Offset(&conn.caller, &broker.OffsetRequest{Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, FromYoung: h.SetZeroIfNotFound}, conn.reply(c, 0))
+	return nil
+}
+
+// Offset implements broker.Conn.
+func (c *conn) Offset(to broker.Reply, at message.QueueOffset) {
+	a := response(to, protocol.RespSuccess, "")
+	a.Ext.SetInt("offset", int64(at))
+	c.write(to, a)
+}
+
+// UPDATE_CONSUMER_OFFSET (15), often one-way
+//
+// * one that counts is answered once it is stored
+// * one that does not is answered with success too, which clients need to let go of a queue, and with a remark
+func updateConsumerOffset(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.UpdateConsumerOffsetRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	if !h.HasQueueId || !h.HasCommitOffset {
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: "QueueId and offset must be given"}
+	}
+	r := pulling.CommitRequest{Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Offset: message.QueueOffset(h.CommitOffset)}
+	w.loop.Commit(&conn.caller, &r, conn.reply(c, 0))
+	return nil
+}
+
+var commitRemarks = map[pulling.Committed]string{
+	pulling.CommitLate:    "the offset was not stored: another member reads the queue now, or the offset was reset",
+	pulling.CommitUnknown: "the offset was not stored: the broker has just started or the group's members differ, and this connection has sent no heartbeat; reset the offset instead",
+}
+
+// Committed implements broker.Conn.
+func (c *conn) Committed(to broker.Reply, outcome pulling.Committed) {
+	c.write(to, response(to, protocol.RespSuccess, commitRemarks[outcome]))
+}
+
+// GET_MAX_OFFSET (30): the offset that the queue's next message gets; 0 for an unknown queue.
+func getMaxOffset(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.GetMaxOffsetRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	w.loop.Bound(&conn.caller, h.Topic, h.QueueId, true, conn.reply(c, 0))
+	return nil
+}
+
+// GET_MIN_OFFSET (31): the queue's smallest offset; 0 for an unknown queue.
+func getMinOffset(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.GetMinOffsetRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	w.loop.Bound(&conn.caller, h.Topic, h.QueueId, false, conn.reply(c, 0))
+	return nil
+}
+
+// SEARCH_OFFSET_BY_TIMESTAMP (29): LOWER: the first offset stored at or after a time; UPPER: the last one at or before it.
+func searchOffset(ctx context.Context, r *request) *protocol.Command {
+	var h protocol.SearchOffsetRequest
+	if err := h.Decode(&r.Ext); err != nil {
+		return r.fail(err)
+	}
+	upper := strings.EqualFold(string(h.BoundaryType), "UPPER")
+	at, err := r.admin().SearchOffset(ctx, string(h.Topic), h.QueueId, h.Timestamp, upper)
+	if err != nil {
+		return r.fail(err)
+	}
+	a := r.ok()
+	a.Ext.SetInt("offset", int64(at))
+	return a
+}
+
+// GET_EARLIEST_MSG_STORETIME (32): when the queue's oldest message was stored, -1 without one.
+func earliestStoreTime(ctx context.Context, r *request) *protocol.Command {
+	var h protocol.GetEarliestMsgStoretimeRequest
+	if err := h.Decode(&r.Ext); err != nil {
+		return r.fail(err)
+	}
+	t, err := r.admin().EarliestTime(ctx, string(h.Topic), h.QueueId)
+	if err != nil {
+		return r.fail(err)
+	}
+	a := r.ok()
+	a.Ext.SetInt("timestamp", t)
+	return a
+}

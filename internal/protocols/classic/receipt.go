@@ -1,0 +1,95 @@
+package classic
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// A receipt (POP_CK, extraInfo) is what clients make of the answer to a pop:
+//
+//	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
+//
+// with single spaces between them. It has all that is needed to find the message wherever the log is.
+
+// reviveOrder is the revive queue that a pop in order names. Others name 0: there are no such queues.
+const reviveOrder = 999
+
+// receipt is a parsed one.
+type receipt struct {
+	popped, invisible int64 // ms
+	order             bool
+	kind              popping.Kind
+	shard             []byte
+	queue             int32
+	offset            int64 // -1: the receipt does not say it, as very old clients' do not
+}
+
+// parseReceipt reads a receipt.
+func parseReceipt(text []byte) (r receipt, err error) {
+	bad := func(why string) (receipt, error) {
+		return receipt{}, &protocol.FieldError{Field: "extraInfo", Why: why, Value: string(text[:min(len(text), 256)])}
+	}
+	var parts [8][]byte
+	n, rest, more := 0, text, true
+	for ; more && n < len(parts); n++ {
+		parts[n], rest, more = bytes.Cut(rest, []byte(" "))
+	}
+	if more || n < 7 {
+		return bad("is not the eight parts of a receipt")
+	}
+	var nums [8]int64
+	for i, p := range parts[:n] {
+		if i == 5 {
+			continue
+		}
+		v, err := strconv.ParseInt(string(p), 10, 64)
+		if err != nil || v < 0 {
+			return bad("has a part that is not a number")
+		}
+		nums[i] = v
+	}
+	if nums[4] > int64(popping.PopRetryV2) || nums[6] > 1<<31-1 {
+		return bad("names a kind of topic or a queue that there is not")
+	}
+	r = receipt{popped: nums[1], invisible: nums[2], order: nums[3] == reviveOrder, kind: popping.Kind(nums[4]), shard: parts[5], queue: int32(nums[6]), offset: nums[7]}
+	if n == 7 {
+		r.offset = -1
+	}
+	return r, nil
+}
+
+// receiptOf checks a receipt against the header that it came with.
+func receiptOf(group, topic []byte, queue int32, offset int64, text []byte) (r popping.Receipt, err error) {
+	t, err := parseReceipt(text)
+	if err != nil {
+		return r, err
+	}
+	if t.queue != queue || t.offset >= 0 && t.offset != offset {
+		return r, &refusal.Error{Reason: refusal.BadReceipt, Text: "the receipt is for message " + itoa(t.offset) + " of queue " + itoa(int64(t.queue)) +
+			", the request is about message " + itoa(offset) + " of queue " + itoa(int64(queue))}
+	}
+	return popping.Receipt{
+		Group: group, Topic: topic, Kind: t.kind, Broker: t.shard, Queue: queue, Time: t.popped, Invisible: t.invisible, Order: t.order,
+		Base: message.QueueOffset(offset), Bits: 1,
+	}, nil
+}
+
+// appendReceipt appends the receipt of one message.
+func appendReceipt(dst []byte, got *popping.Popped, part int, shard string, offset message.QueueOffset) []byte {
+	p := &got.Parts[part]
+	revive := int64(0)
+	if got.Order {
+		revive = reviveOrder
+	}
+	for _, v := range [...]int64{int64(got.Offsets(part)[0]), got.Time, got.Invisible, revive, int64(p.Kind)} {
+		dst = append(strconv.AppendInt(dst, v, 10), ' ')
+	}
+	dst = append(append(dst, shard...), ' ')
+	dst = append(strconv.AppendInt(dst, int64(p.Queue), 10), ' ')
+	return strconv.AppendInt(dst, int64(offset), 10)
+}

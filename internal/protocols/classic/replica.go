@@ -1,0 +1,166 @@
+package classic
+
+import (
+	"net/netip"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// defaultHold is longer than an election, and shorter than the 3 s that clients wait.
+const defaultHold = 2 * time.Second
+
+// replica is what the door of one of several nodes has besides.
+type replica struct {
+	hold    time.Duration
+	bytes   atomic.Int64 // of the requests that all proxies keep
+	running sync.WaitGroup
+
+	mark    atomic.Int64  // the newest
+	settles atomic.Uint64 // the last term whose leader is known to settle sends in doubt; older releases do not
+
+	mu      sync.Mutex // guards proxies
+	proxies map[*proxy]struct{}
+}
+
+// follow has all connections follow each change of leaders, until the door is closed.
+func (d *Door) follow() {
+	for r := d.replica; ; {
+		changed := d.opts.Leader().Changed
+		r.mu.Lock()
+		for p := range r.proxies {
+			p.soon()
+		}
+		r.mu.Unlock()
+		select {
+		case <-changed:
+		case <-d.ctx.Done():
+			return
+		}
+	}
+}
+
+// replicaWorker is the worker of such a door. The Attachment of its sessions is a *proxy for a client, a *guest for another node.
+type replicaWorker struct {
+	*worker
+	left []*conn // whose leadership is over; the broker is told when the views are given back
+	kept int     // bytes that are not in replica.bytes yet: an atomic addition for each request would wait for its copy to reach the memory
+}
+
+// guest is a client whose requests another node passes on. They are served in one term only: none is stored behind one that was refused.
+type guest struct {
+	term uint64
+	conn *conn
+
+	entry   netip.AddrPort // by which the client has reached the other node
+	revokes bool           // see greeting
+
+	inDoubt int              // so many of its next sends
+	earlier *sending.Earlier // for them
+}
+
+// Serve implements remoting.Worker.
+func (w *replicaWorker) Serve(s *remoting.Session, c *protocol.Command) {
+	if isLargeBeat(c) {
+		w.serveLargeBeat(s, c, w.serve)
+	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
+		w.serve(s, c)
+	}
+}
+
+func (w *replicaWorker) serve(s *remoting.Session, c *protocol.Command) {
+	if s.Attachment == nil {
+		s.Attachment = w.newProxy(s)
+	}
+	switch a := s.Attachment.(type) {
+	case *proxy:
+		a.serve(c)
+	case *guest:
+		if a.conn == nil {
+			a.conn = w.newConn(s)
+			a.conn.caller.Relay = a.relay(s)
+		}
+		switch {
+		case a.term != w.loop.Term():
+			a.conn.Refused(a.conn.reply(c, 0), refusal.ErrFollower)
+		case abandoned(s, c.Code, c.IsOneway()):
+			a.conn.refuse(c, refusal.ErrAbandoned)
+		case a.inDoubt > 0 && sends(c.Code) && !c.IsOneway():
+			w.sendAgain(a.conn, c, a.earlier)
+			if a.inDoubt--; a.inDoubt == 0 {
+				a.earlier = nil
+			}
+		default:
+			w.dispatch(a.conn, c)
+		}
+	}
+}
+
+// Flush implements remoting.Worker.
+func (w *replicaWorker) Flush() {
+	w.disconnect()
+	w.worker.Flush()
+	w.countKept()
+}
+
+func (w *replicaWorker) countKept() {
+	if w.kept != 0 {
+		w.d.replica.bytes.Add(int64(w.kept))
+		w.kept = 0
+	}
+}
+
+func (w *replicaWorker) disconnect() {
+	for _, c := range w.left {
+		w.loop.Forget(c)
+		w.d.b.Disconnect(&c.caller)
+	}
+	w.left = nil
+}
+
+// Closed implements remoting.Worker.
+func (w *replicaWorker) Closed(s *remoting.Session) {
+	w.worker.Closed(s)
+	switch a := s.Attachment.(type) {
+	case *proxy:
+		a.close()
+	case *guest:
+		if a.conn != nil {
+			w.left = append(w.left, a.conn)
+		}
+	}
+	w.disconnect()
+	w.countKept()
+}
+
+// registers says whether requests of a code are those that other brokers send to each name server. They are not passed on.
+func registers(code int32) bool {
+	switch code {
+	case protocol.ReqRegisterBroker, protocol.ReqUnregisterBroker, protocol.ReqQueryDataVersion, protocol.ReqBrokerHeartbeat, protocol.ReqRegisterTopicInNamesrv:
+		return true
+	}
+	return false
+}
+
+// editsRoutes says whether requests of a code are those that tools send to each name server. A follower serves them too, for the day that it leads.
+func editsRoutes(code int32) bool {
+	return code == protocol.ReqDeleteTopicInNamesrv || code == protocol.ReqWipeWritePermOfBroker || code == protocol.ReqAddWritePermOfBroker
+}
+
+// repeatable says whether a request may go to a new leader although the old one may have served it.
+func repeatable(code int32) bool {
+	switch code {
+	case protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage, protocol.ReqPeekMessage, protocol.ReqNotification,
+		protocol.ReqHeartBeat, protocol.ReqUnregisterClient, protocol.ReqLockBatchMq, protocol.ReqUnlockBatchMq, protocol.ReqUpdateConsumerOffset,
+		protocol.ReqEndTransaction, protocol.ReqCheckClientConfig, protocol.ReqAckMessage, protocol.ReqBatchAckMessage:
+		return true
+	}
+	verb, _, _ := strings.Cut(protocol.ReqName(code), "_")
+	return verb == "GET" || verb == "QUERY" || verb == "SEARCH" || verb == "VIEW"
+}

@@ -1,0 +1,62 @@
+package classic
+
+import (
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// SEND_MESSAGE (10), SEND_MESSAGE_V2 (310), SEND_BATCH_MESSAGE (320)
+//
+// * success: where the message is (msgId: its position; for a batch all of them), once it is stored
+// * the batch branch is chosen by the header, not by the code
+// * unknown topic: made from the template in the header, if that is allowed; else 17
+// * every answer, errors too, carries MSG_REGION and TRACE_ON
+
+// sendMessage serves the three codes in the driver's pass.
+func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
+	var r sending.Request
+	if w.decodeSend(&r, conn, c) {
+		w.loop.Send(&conn.caller, &r, conn.reply(c, tagSend))
+	}
+	return nil
+}
+
+// decodeSend decodes a request, which is valid until the next one, or refuses it.
+func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command) bool {
+	h := &w.send
+	if err := h.Decode(&c.Ext); err != nil {
+		conn.Refused(conn.reply(c, tagSend), outcome(w.d.b.SendRefusal, err))
+		return false
+	}
+	w.props = w.props[:0]
+	if h.Properties != nil {
+		w.props = c.Ext.AppendUnescaped(w.props, h.Properties)
+	}
+	r.Topic, r.DefaultTopic, r.DefaultQueues, r.QueueID = h.Topic, h.DefaultTopic, h.DefaultTopicQueueNums, h.QueueId
+	r.SysFlag, r.Flag, r.BornTime, r.Reconsumed, r.MaxReconsume = h.SysFlag, h.Flag, h.BornTimestamp, h.ReconsumeTimes, -1
+	r.Producer, r.Batch, r.Properties, r.Body = h.ProducerGroup, h.Batch, w.props, c.Body
+	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
+		r.MaxReconsume = h.MaxReconsumeTimes
+	}
+	return true
+}
+
+// versionOwnLimit is 3.4.9: from it on, a client's limit of attempts overrides the group's.
+const versionOwnLimit = 121
+
+// hasOwnLimit says whether that limit counts. A negative version did not fit into the binary header, so it is new.
+func hasOwnLimit(version int32) bool { return version >= versionOwnLimit || version < 0 }
+
+// Sent implements broker.Conn.
+func (c *conn) Sent(to broker.Reply, sent *sending.Sent) {
+	if to.Tag&tagReply != 0 {
+		c.replied(to, sent)
+		return
+	}
+	if buffer := c.appendSent(c.buffer(to), to, sent); c.proxy != nil {
+		c.proxy.put(c, to, buffer, verdict{stored: sent.Positions})
+	} else {
+		c.put(to, buffer)
+	}
+}

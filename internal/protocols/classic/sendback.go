@@ -1,0 +1,36 @@
+package classic
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// CONSUMER_SEND_MSG_BACK (36): the group gets the message again later, or never: then it goes to its dead letters.
+func sendMessageBack(w *worker, conn *conn, c *protocol.Command) error {
+	var h protocol.ConsumerSendMsgBackRequest
+	if err := h.Decode(&c.Ext); err != nil {
+		return err
+	}
+	r := retries.Request{Group: h.Group, Position: message.Position(h.Offset), MessageID: h.OriginMsgId, DelayLevel: h.DelayLevel, MaxReconsume: -1}
+	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
+		r.MaxReconsume = h.MaxReconsumeTimes
+	}
+	w.loop.SendBack(&conn.caller, r, conn.reply(c, 0))
+	return nil
+}
+
+// VIEW_MESSAGE_BY_ID (33): the record at a position.
+func viewMessage(_ context.Context, r *request) *protocol.Command {
+	var h protocol.ViewMessageRequest
+	if err := h.Decode(&r.Ext); err != nil {
+		return r.fail(err)
+	}
+	raw, err := r.admin().Record(message.Position(h.Offset))
+	if err != nil {
+		return r.fail(err)
+	}
+	return r.json(r.forTools(raw))
+}

@@ -1,0 +1,115 @@
+package classic
+
+import (
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// worker serves one driver of connections, to which it belongs.
+type worker struct {
+	d      *Door
+	driver remoting.Driver
+	loop   *broker.Loop
+
+	largeBeats map[*remoting.Session]*parsedBeat
+
+	// Memory for the request or the answer at hand.
+	props   []byte // unescaped
+	send    protocol.SendMessageRequest
+	pull    protocol.PullMessageRequest
+	pop     protocol.PopMessageRequest
+	ack     protocol.AckMessageRequest
+	hide    protocol.ChangeInvisibleTimeRequest
+	receive popping.Request
+	heads   heads
+}
+
+// NewWorker makes the worker of a driver; it is what remoting.Options wants.
+func (d *Door) NewWorker(driver remoting.Driver) remoting.Worker {
+	w := &worker{d: d, driver: driver, loop: d.b.NewLoop(d.ctx, broker.Driver{Wake: driver.Wake, Stuck: driver.Replace})}
+	driver.Store(w.loop.Submit)
+	if d.replica != nil {
+		return &replicaWorker{worker: w}
+	}
+	return w
+}
+
+// Begin implements remoting.Worker.
+func (w *worker) Begin() { w.loop.Begin() }
+
+// Serve implements remoting.Worker.
+func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
+	if isLargeBeat(c) {
+		w.serveLargeBeat(s, c, func(s *remoting.Session, c *protocol.Command) { w.dispatch(w.conn(s), c) })
+	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
+		w.dispatch(w.conn(s), c)
+	}
+}
+
+// pauses has a session wait for the disk, which is behind, if its request would add to that.
+func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
+	waits := brings(c.Code) || w.loop.Crowded(false) && changes(c.Code)
+	if waits && s.Pause() {
+		w.loop.Relieved(w.driver.Resume)
+	}
+	return waits
+}
+
+// dispatch gives a request to its handler.
+func (w *worker) dispatch(conn *conn, c *protocol.Command) {
+	switch h, ok := w.d.table[c.Code]; {
+	case !ok:
+		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})
+	case !h.open && w.loop.AdmitAdministrator(&conn.caller) != nil:
+		conn.refuse(c, w.loop.AdmitAdministrator(&conn.caller))
+	case h.hot != nil:
+		if err := h.hot(w, conn, c); err != nil {
+			conn.refuse(c, err)
+		}
+	case h.reads:
+		w.loop.GoRead(conn.reply(c, 0), conn.task(c, h.cold))
+	default:
+		w.loop.Go(conn.reply(c, 0), conn.task(c, h.cold))
+	}
+}
+
+// brings says whether requests of a code have messages to be stored. While the disk does not keep up, they wait with those who send them.
+func brings(code int32) bool {
+	switch code {
+	case protocol.ReqSendMessage, protocol.ReqSendMessageV2, protocol.ReqSendBatchMessage, protocol.ReqSendReplyMessage, protocol.ReqSendReplyMessageV2, protocol.ReqConsumerSendMsgBack:
+		return true
+	}
+	return false
+}
+
+// changes says whether requests of a code put something small into the log. They wait only when there is very much of it.
+func changes(code int32) bool {
+	switch code {
+	case protocol.ReqEndTransaction, protocol.ReqUpdateConsumerOffset, protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage,
+		protocol.ReqAckMessage, protocol.ReqBatchAckMessage, protocol.ReqChangeMessageInvisibletime:
+		return true
+	}
+	return false
+}
+
+// Flush implements remoting.Worker.
+func (w *worker) Flush() {
+	if w.loop.Flush() {
+		w.driver.StoreAgain()
+	}
+}
+
+// Closed implements remoting.Worker.
+func (w *worker) Closed(s *remoting.Session) {
+	delete(w.largeBeats, s)
+	if w.d.opts.NameServer != nil {
+		w.d.opts.NameServer.Closed(s)
+	}
+	if c, ok := s.Attachment.(*conn); ok {
+		w.loop.Forget(c)
+		w.d.b.Disconnect(&c.caller)
+	}
+}

@@ -1,0 +1,78 @@
+package console
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/protocols/httpapi"
+)
+
+func (v *view) signIn() (*ui.Page, error) {
+	p := v.page("Sign in")
+	if v.r.Method == http.MethodPost {
+		session, err := v.Access.SignIn(v.ctx, v.caller, v.r.PostForm.Get("name"), v.r.PostForm.Get("password"))
+		if err == nil {
+			v.setCookie(httpapi.SessionCookie, session.Secret, session.Expires.Sub(v.Now()))
+			return v.redirect(v.next())
+		}
+		p.Add(v.fail(err))
+	} else if v.may(broker.Viewer) {
+		return v.redirect(v.next())
+	}
+	name := v.field("User", "name", "").Needed()
+	name.Autocomplete = "username"
+	return p.Add(panel(ui.Form{
+		Post: true, Fields: []ui.Field{name, v.password("Password", "password", "current-password")}, Submit: ui.Link{Text: p.Title, Tone: ui.Accent},
+	})), nil
+}
+
+func (v *view) signOut() (*ui.Page, error) {
+	if err := v.Access.SignOut(v.ctx, cookie(v.r, httpapi.SessionCookie)); err != nil && !unauthenticated(err) {
+		return nil, err
+	}
+	v.setCookie(httpapi.SessionCookie, "", -time.Second)
+	return v.redirect(at("sign-in"))
+}
+
+func (v *view) account() (*ui.Page, error) {
+	name := v.caller.User
+	if name == "" {
+		return v.redirect(at("people"))
+	}
+	p := &ui.Page{Title: v.T("Your account"), Narrow: true, Actions: []ui.Link{
+		v.link("New password", at("people", name, "password")), v.link("Sign out everywhere", at("people", name, "sign-out")),
+	}}
+	return p.Add(panel(ui.Facts{v.fact("User", text(name)), v.fact("Role", text(v.named(roles, string(v.caller.Role))))},
+		ui.Form{Post: true, URL: at("sign-out"), Submit: ui.Link{Text: v.T("Sign out"), Tone: ui.Accent}})), nil
+}
+
+func (v *view) signOutEverywhere() (*action, error) {
+	return &action{
+		title: v.T("Sign out everywhere"), subject: v.name(), back: at("people"),
+		effect: v.T("Ends all sessions of this user, in every browser. API tokens stay valid."), undo: v.T("Sign in again."),
+		do: func() error { return v.Access.SignOutEverywhere(v.ctx, v.caller, v.name()) },
+	}, nil
+}
+
+// setPassword lets people choose their own password, and gives others a random one.
+func (v *view) setPassword() (*action, error) {
+	own := v.name() == v.caller.User
+	a := &action{
+		title: v.T("New password"), subject: v.name(), back: at("people"),
+		effect: v.T("Replaces the password, and ends all sessions of this user."), undo: v.T("Set another password."),
+	}
+	if own {
+		a.fields = []ui.Field{v.password("Current password", "old", "current-password"), v.password("New password", "new", "new-password")}
+	}
+	a.do = func() error {
+		chosen := v.r.PostForm.Get("new")
+		password, err := v.Access.SetPassword(v.ctx, v.caller, v.name(), v.r.PostForm.Get("old"), chosen)
+		if chosen == "" {
+			a.result = v.secret("Password", password)
+		}
+		return err
+	}
+	return a, nil
+}

@@ -1,0 +1,80 @@
+package console
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// action is a change. GET explains it and shows its form, and POST to the same address makes it.
+type action struct {
+	title   string // also on the button
+	subject string
+	effect  string // what it will do
+	undo    string // how to take it back
+	danger  bool
+	back    string     // where the reader came from
+	then    string     // where the reader goes afterwards, if not back
+	preview []ui.Block // above the form
+	fields  []ui.Field
+	// do makes the change, and is not called after bad input. Without it there is nothing to confirm yet.
+	do func() error
+	// result is set by do to show something once, such as a secret, instead of going back.
+	result ui.Block
+}
+
+// acting makes a page of an action.
+func acting(describe func(*view) (*action, error)) page {
+	return func(v *view) (*ui.Page, error) {
+		a, err := describe(v)
+		if err != nil {
+			return nil, err
+		}
+		p := &ui.Page{Title: a.title, Lead: ui.Clip(400, a.subject), Parent: v.link("Back", a.back), Narrow: true}
+		if err = v.badInput; err == nil && a.do != nil && v.r.Method == http.MethodPost {
+			if err = a.do(); err == nil {
+				return v.finish(a, p)
+			}
+		}
+		if err != nil {
+			p.Add(v.fail(err))
+		}
+		form := ui.Form{Post: true, Fields: a.fields, Submit: ui.Link{Text: a.title, Tone: ui.Accent}, Cancel: v.link("Cancel", a.back)}
+		effect := ui.Notice{Tone: ui.Accent, Title: v.T("What this does"), Text: a.effect, Facts: ui.Facts{v.fact("To undo", text(a.undo))}}
+		if a.danger {
+			form.Submit.Tone, effect.Tone = ui.Bad, ui.Warn
+		}
+		p.Add(effect).Add(a.preview...)
+		switch {
+		case a.do == nil:
+			return p, nil
+		case len(a.fields) == 0:
+			return p.Add(form), nil
+		}
+		return p.Add(panel(form)), nil
+	}
+}
+
+func (v *view) finish(a *action, p *ui.Page) (*ui.Page, error) {
+	if a.result != nil {
+		return p.Add(a.result), nil
+	}
+	v.setCookie(doneCookie, url.QueryEscape(v.T("Done: %s", a.title)), time.Minute)
+	return v.redirect(cmp.Or(a.then, a.back))
+}
+
+// confirmByName makes the reader type the name of what cannot be brought back.
+func (v *view) confirmByName(a *action) *action {
+	a.danger = true
+	a.fields = append(a.fields, ui.Field{Label: v.T("Type the name to confirm"), Name: "confirm", Required: true})
+	if v.r.Method == http.MethodPost && v.param("confirm") != a.subject {
+		v.reject("The name that you typed is not %s.", a.subject)
+	}
+	return a
+}
+
+// errorOf drops the result of a use case.
+func errorOf[T any](_ T, err error) error { return err }

@@ -1,0 +1,127 @@
+package console
+
+import (
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+var (
+	resourceKinds     = map[string]phrase{"topic": "Topic", "group": "Consumer group", "producer": "Producer group"}
+	applicationStates = map[string]phrase{"pending": "In review", "approved": "Approved", "rejected": "Rejected", "ended": "Ended"}
+	applicationTones  = map[string]ui.Tone{"pending": ui.Warn, "approved": ui.Good, "rejected": ui.Bad, "ended": ui.Neutral}
+	environments      = map[string]phrase{
+		"open":       "This environment is open: nothing needs an application, but one names an owner for alarms.",
+		"trial":      "This is a trial environment: what nobody adopts expires.",
+		"controlled": "This environment is controlled: topics and groups need an approved application.",
+	}
+)
+
+func applicationAt(kind approval.Kind, name string) string {
+	return at("applications", string(kind), name)
+}
+
+func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
+	if !v.may(broker.Developer) {
+		return text("")
+	}
+	return buttons(v.link("Adopt", with(at("applications", "adopt"), "kind", string(kind), "name", name)))
+}
+
+// owner leads to the application for a topic or group, or offers to adopt it.
+func (v *view) owner(kind approval.Kind, name string) ui.Cell {
+	if owner := v.Approval.Owner(kind, name); owner != "" {
+		return text(owner).To(applicationAt(kind, name))
+	}
+	return v.adoptButton(kind, name)
+}
+
+func (v *view) owns(kind approval.Kind, name string) bool {
+	return v.caller.User != "" && v.Approval.Owner(kind, name) == v.caller.User
+}
+
+func (v *view) applicationState(a *approval.Application) ui.Cell {
+	return ui.Cell{Text: v.named(applicationStates, string(a.State)), Tone: applicationTones[string(a.State)]}
+}
+
+func (v *view) applicationsPage() *ui.Page {
+	return &ui.Page{
+		Title: v.T("Applications"), Lead: v.named(environments, string(v.Approval.Environment().Mode)),
+		Tabs:    []ui.Link{v.tab("Applications", at("applications")), v.tab("Without an owner", at("applications", "unowned"))},
+		Actions: []ui.Link{v.button(broker.Developer, ui.Accent, "Apply", at("applications", "new"))},
+	}
+}
+
+func (v *view) applicationQuery() approval.Query {
+	return approval.Query{Kind: approval.Kind(v.param("kind")), State: approval.State(v.param("state")), Owner: v.param("owner"), Cursor: v.param("cursor"), Limit: pageRows}
+}
+
+func (v *view) resourceFilter() ui.Field {
+	return v.anyOf("Kind", "kind", resourceKinds, "topic", "group", "producer")
+}
+
+func (v *view) applications() (*ui.Page, error) {
+	list, next, err := v.Approval.List(v.caller, v.applicationQuery())
+	if err != nil {
+		return nil, err
+	}
+	t := v.table("Name", "State", "Owner", "Purpose", "Ends")
+	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
+	for i := range list {
+		a := &list[i]
+		t.Add(text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.named(resourceKinds, string(a.Kind))), v.applicationState(a), text(a.Owner),
+			text(ui.Clip(previewBytes, a.Purpose)), v.when(a.Expires))
+	}
+	form := v.filters(v.anyOf("State", "state", applicationStates, "pending", "approved", "rejected", "ended"), v.resourceFilter(), v.field("Owner", "owner", ""))
+	return v.applicationsPage().Add(panel(form, v.continued(t, next, 0))), nil
+}
+
+func (v *view) unowned() (*ui.Page, error) {
+	list, next, err := v.Approval.Unowned(v.caller, v.applicationQuery())
+	if err != nil {
+		return nil, err
+	}
+	t := v.table("Name", "Kind", "Ends", "Actions")
+	t.Empty = v.empty("Everything has an owner. What is created by use appears here.", "", "kind")
+	for _, r := range list {
+		t.Add(text(r.Name).To(subjectAt(string(r.Kind), r.Name)), text(v.named(resourceKinds, string(r.Kind))), v.when(r.Expires), v.adoptButton(r.Kind, r.Name))
+	}
+	return v.applicationsPage().Add(panel(v.filters(v.resourceFilter()), v.continued(t, next, 0))), nil
+}
+
+func (v *view) chosenApplication() (approval.Application, error) {
+	return v.Approval.Get(v.caller, approval.Kind(v.r.PathValue("kind")), v.name())
+}
+
+func (v *view) application() (*ui.Page, error) {
+	a, err := v.chosenApplication()
+	if err != nil {
+		return nil, err
+	}
+	address := applicationAt(a.Kind, a.Name)
+	p := &ui.Page{Title: a.Name, Lead: v.named(resourceKinds, string(a.Kind)), Parent: v.link("Applications", at("applications"))}
+	p.Actions = []ui.Link{v.button(broker.Developer, "", "Apply again", with(at("applications", "new"), "kind", string(a.Kind), "name", a.Name))}
+	switch a.State {
+	case approval.Pending:
+		p.Actions = append(p.Actions, v.button(broker.Operator, ui.Bad, "Reject", address+"/reject"), v.button(broker.Operator, ui.Accent, "Approve", address+"/approve"))
+		for _, f := range a.Findings {
+			p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("Rule %s asks for a review", f.Rule), Text: f.Problem, Facts: ui.Facts{v.fact("Would pass", text(f.Passes))}})
+		}
+	case approval.Ended:
+		p.Actions = append(p.Actions, v.button(broker.Developer, ui.Accent, "Renew", address+"/renew"))
+	case approval.Approved:
+		p.Actions = append(p.Actions, v.button(broker.Developer, "", "Renew", address+"/renew"), v.button(broker.Developer, "", "Transfer", address+"/transfer"),
+			v.button(broker.Developer, ui.Bad, "End application", address+"/end"))
+	}
+	return p.Add(ui.Columns{
+		v.card("Request", ui.Facts{
+			v.fact("Owner", text(a.Owner)), v.fact("Purpose", text(a.Purpose)), v.fact("Messages per second", number(a.Rate)),
+			v.fact("Bytes per message", number(a.MessageBytes)), v.fact("Members", number(a.Members)), v.fact("Queues", number(a.Queues)),
+			v.fact("Retention in hours", number(a.RetentionHours)), v.fact("Broadcast", v.yesNo(a.Broadcast)),
+		}),
+		v.card("Review", ui.Facts{
+			v.fact("State", v.applicationState(&a)), v.fact("Applicant", text(a.Applicant)), v.fact("Reviewer", text(a.Reviewer)), v.fact("Comment", text(a.Comment)),
+			v.fact("Changed", text(stamp(a.Updated))), v.fact("Ends", text(stamp(a.Expires))),
+		}),
+	}), nil
+}

@@ -1,0 +1,80 @@
+package console
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+func (v *view) apply() (*action, error) {
+	return v.request("Apply", "The rules approve the application at once, refuse it, or hand it to a reviewer. Once approved, the topic or group is created.", v.Approval.Apply), nil
+}
+
+func (v *view) adopt() (*action, error) {
+	return v.request("Adopt", "Gives an owner to something that exists. The rules apply as to any application, and the owner gets its alarms.", v.Approval.Adopt), nil
+}
+
+func (v *view) request(title, effect phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
+	r := approval.Request{
+		Kind: approval.Kind(v.param("kind")), Name: v.param("name"), Owner: v.param("owner"), Purpose: v.param("purpose"), Rate: v.whole("rate"),
+		MessageBytes: v.whole("bytes"), Members: v.whole("members"), Queues: v.whole("queues"), RetentionHours: v.whole("retention"), Broadcast: v.on("broadcast"),
+	}
+	old, _ := v.Approval.Get(v.caller, r.Kind, r.Name) // if there is none, the form has its defaults
+	ofTopics := v.T("For topics; 0 stands for the default.")
+	return &action{
+		title: v.T(title), back: at("applications"), then: applicationAt(r.Kind, r.Name), effect: v.T(effect), undo: v.T("End the application."),
+		fields: []ui.Field{
+			v.choice("Kind", "kind", "topic", v.options(resourceKinds, "topic", "group", "producer")...), v.field("Name", "name", "").Needed(),
+			v.field("Owner", "owner", cmp.Or(old.Owner, v.caller.User)).Needed(), v.field("Purpose", "purpose", old.Purpose).Needed(),
+			v.numberField("Messages per second", "rate", cmp.Or(old.Rate, 10)), v.numberField("Bytes per message", "bytes", cmp.Or(old.MessageBytes, 1024)),
+			v.numberField("Members", "members", cmp.Or(old.Members, 1)), v.toggle("Broadcast", "broadcast", old.Broadcast),
+			v.numberField("Queues", "queues", old.Queues).Hinting(ofTopics), v.numberField("Retention in hours", "retention", old.RetentionHours).Hinting(ofTopics),
+		},
+		do: func() error { return errorOf(submit(v.ctx, v.caller, r)) },
+	}
+}
+
+// decide is an action on the application in the path.
+func (v *view) decide(title, effect, undo phrase, do func(approval.Kind, string) error, fields ...ui.Field) (*action, error) {
+	a, err := v.chosenApplication()
+	return &action{
+		title: v.T(title), subject: a.Name, back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo), fields: fields,
+		do: func() error { return do(a.Kind, a.Name) },
+	}, err
+}
+
+func (v *view) approve() (*action, error) {
+	return v.decide("Approve", "Creates what was applied for. Clients can use it at once.", "End the application.", func(kind approval.Kind, name string) error {
+		return errorOf(v.Approval.Approve(v.ctx, v.caller, kind, name, v.param("comment")))
+	}, v.field("Comment", "comment", ""))
+}
+
+func (v *view) rejectApplication() (*action, error) {
+	return v.decide("Reject", "Refuses the application. The applicant sees your comment.", "Apply again.", func(kind approval.Kind, name string) error {
+		return errorOf(v.Approval.Reject(v.ctx, v.caller, kind, name, v.param("comment")))
+	}, v.field("Comment", "comment", "").Needed())
+}
+
+func (v *view) renew() (*action, error) {
+	return v.decide("Renew", "Gives the application a full new term.", "End the application.", func(kind approval.Kind, name string) error {
+		return errorOf(v.Approval.Renew(v.ctx, v.caller, kind, name))
+	})
+}
+
+func (v *view) transfer() (*action, error) {
+	return v.decide("Transfer", "The new owner gets the rights and the alarms.", "The new owner or an operator can transfer it back.", func(kind approval.Kind, name string) error {
+		return errorOf(v.Approval.Transfer(v.ctx, v.caller, kind, name, v.param("owner")))
+	}, v.field("Owner", "owner", "").Needed())
+}
+
+func (v *view) endApplication() (*action, error) {
+	a, err := v.decide("End application", "Nothing is deleted, but a controlled environment refuses sends to the topic, or the requests of the group.", "Apply again.",
+		func(kind approval.Kind, name string) error {
+			return errorOf(v.Approval.End(v.ctx, v.caller, kind, name))
+		})
+	a.danger = true
+	return a, err
+}

@@ -1,0 +1,105 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// The words of the audit trail. Others are shown as they are.
+var (
+	changeActions = map[string]phrase{
+		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Apply", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
+		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
+		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke token",
+		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
+		"resend dead letters": "Send again", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
+		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
+		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
+		"recover shard": "Recover shard",
+	}
+	changeKinds = map[string]phrase{
+		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
+		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction",
+		"shard": "Shard", "node": "Node", "receiver": "Receiver",
+	}
+)
+
+func (v *view) changes() (*ui.Page, error) {
+	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: v.param("kind"), Name: v.param("name"), User: v.param("user"), Cursor: v.param("cursor"), Limit: pageRows})
+	if err != nil {
+		return nil, err
+	}
+	t := v.table("When", "Who", "Action", "Subject", "Before and after")
+	t.Empty = v.empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
+	for _, e := range list.Items {
+		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)),
+			text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)))
+	}
+	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
+	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil
+}
+
+// subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
+func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.Name, "/") }
+
+// recentChanges are the newest changes of one thing, or of everything.
+func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
+	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: kind, Name: name, Limit: fewRows})
+	if err != nil {
+		return v.card(title, v.trouble(err))
+	}
+	if len(list.Items)+len(list.Missing) == 0 {
+		return v.card(title, v.empty("No change is on record.", ""))
+	}
+	var steps ui.Steps
+	for _, e := range list.Items {
+		step := ui.Step{Title: v.named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.relative(e.Time)}
+		if name == "" {
+			step.Title, step.URL = step.Title+" · "+v.named(changeKinds, e.Kind)+" "+subjectOf(&e), subjectAt(e.Kind, e.Name)
+		} else if e.Before != "" {
+			step.Text = difference(e.Before, e.After)
+		}
+		steps = append(steps, step)
+	}
+	return v.card(title, v.missing(list.Missing), steps).With(v.link("All changes", with(at("changes"), "kind", kind, "name", name)))
+}
+
+// difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.
+func difference(before, after string) string {
+	was, is := leaves(before), leaves(after)
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+	slices.Sort(paths)
+	var parts []string
+	for _, p := range slices.Compact(paths) {
+		change := cmp.Or(was[p], "–") + " → " + cmp.Or(is[p], "–")
+		if before == "" || after == "" {
+			change = was[p] + is[p]
+		}
+		if was[p] != is[p] && change != "false" && change != "0" {
+			parts = append(parts, strings.TrimPrefix(p+": ", ": ")+change)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// leaves are the values in the nested objects of a JSON document, by their paths.
+func leaves(document string) map[string]string {
+	var object map[string]json.RawMessage
+	if json.Unmarshal([]byte(document), &object) != nil {
+		_ = json.Unmarshal([]byte(document), &document) // a string loses its quotes; anything else stays
+		return map[string]string{"": document}
+	}
+	all := map[string]string{}
+	for name, raw := range object {
+		for below, value := range leaves(string(raw)) {
+			all[strings.TrimSuffix(name+"."+below, ".")] = value
+		}
+	}
+	return all
+}

@@ -1,0 +1,98 @@
+package console
+
+import (
+	"cmp"
+	"io"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/message"
+)
+
+var clientKinds = map[string]phrase{"producer": "Producer", "consumer": "Consumer"}
+
+func (v *view) clients() (*ui.Page, error) {
+	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: v.paging(), Kind: v.param("kind"), Group: v.param("group"), Search: v.param("q")})
+	if err != nil {
+		return nil, err
+	}
+	t := v.clientTable()
+	t.Empty = v.empty("No client is connected. Producers and consumers appear with their first heartbeat.", "go run ./examples/hello", "q", "kind", "group")
+	v.addClients(t, list.Items)
+	form := v.filters(v.field("Client ID or address", "q", ""), v.field("Group", "group", ""), v.anyOf("Kind", "kind", clientKinds, "producer", "consumer"))
+	return v.livePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, list.Total))), nil
+}
+
+func (v *view) clientTable() *ui.Table {
+	return v.table("Client", "Group", "Address", "Version", "Subscriptions")
+}
+
+func (v *view) addClients(t *ui.Table, clients []manage.Client) {
+	for _, c := range clients {
+		id, group := mono(c.ID).Noting(v.named(clientKinds, c.Kind)), text(c.Group)
+		if c.Kind == "consumer" {
+			id.URL, group.URL = clientAt(c.Group, c.ID), at("groups", c.Group)
+		}
+		var wishes []string
+		for _, s := range c.Subscriptions {
+			if !message.IsRetryTopic(s.Topic) {
+				wishes = append(wishes, s.Topic+" ("+cmp.Or(s.Expression, "*")+")")
+			}
+		}
+		t.Add(id, group, mono(c.Address), text(c.Language+" "+c.Version), text(strings.Join(wishes, ", ")))
+	}
+}
+
+// consumer shows what the broker knows of a member, and what the member says of itself if it answers.
+func (v *view) consumer() (*ui.Page, error) {
+	id, threads := v.param("id"), v.on("threads")
+	g, err := v.Manage.Group(v.ctx, v.caller, v.param("group"))
+	if err != nil {
+		return nil, err
+	}
+	p := &ui.Page{
+		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: g.Name, URL: at("groups", g.Name)},
+		Tabs: []ui.Link{v.variant("State", "threads", ""), v.variant("Threads", "threads", "true")},
+	}
+	p.Add(v.missing(g.Missing), v.hanging(&g, id))
+	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
+	switch {
+	case err != nil:
+		return p.Add(v.trouble(err)), nil
+	case v.on("download"):
+		_, _ = io.WriteString(v.download("threads.txt"), running.Threads) // the browser notices
+		return nil, nil
+	case threads:
+		return p.Add(v.threads(running.Threads)), nil
+	}
+	t := v.table("Topic", "Queue", "Offset", "Buffered", "Last pull", "Last consumed")
+	t.Empty = v.empty("This member has no queues. The group may have more members than queues.", "")
+	for _, q := range paged(v, t, "page", cardRows, running.Queues) {
+		t.Add(topicLink(q.Topic), text(queueName(q.Shard, q.Queue)), number(q.Committed), number(q.Cached), figure(v.relative(q.LastPull)), figure(v.relative(q.LastConsume)))
+	}
+	return p.Add(v.card("Queues", t), v.card("Properties", v.properties(running.Properties)),
+		v.note("To try a message on this consumer, open the message and choose Consume directly.")), nil
+}
+
+// threads shows the stacks of a dump that contain the text searched for, those of message handlers first.
+func (v *view) threads(dump string) ui.Block {
+	card := v.card("Threads", v.filters(v.hidden("group"), v.hidden("id"), v.hidden("threads"), v.field("Containing", "q", ""))).
+		With(v.link("Download", v.here("download", "true")))
+	stacks := highestFirst(containing(strings.Split(dump, "\n\n"), v.param("q")), func(stack string) float64 {
+		if strings.Contains(stack, ".consumeMessage(") || strings.Contains(stack, "client.guarded(") { // Java, Go
+			return 1
+		}
+		return 0
+	})
+	all := strings.TrimSpace(strings.Join(stacks, "\n\n"))
+	if all == "" {
+		card.Blocks = append(card.Blocks, v.empty("This client does not report its threads.", "", "q"))
+		return card
+	}
+	shown, more := ui.Cut(textBytes, all)
+	if card.Blocks = append(card.Blocks, ui.Code(shown)); more {
+		card.Blocks = append(card.Blocks, v.note("Only the start of %s is shown. The download has all of it.", size(float64(len(all)))))
+	}
+	return card
+}

@@ -1,0 +1,180 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+const (
+	root     = "/console/"
+	maxForm  = 1 << 20          // bytes of a submitted form
+	pageTime = 20 * time.Second // for the use cases of one page; less than the HTTP server allows for an answer
+	refresh  = 10               // seconds between reloads of a page that moves
+)
+
+// Options are what the console shows. All are required.
+type Options struct {
+	// Identify says who makes a request.
+	Identify func(*http.Request) (*broker.Caller, error)
+	Manage   *manage.Service
+	Access   *access.Service
+	Approval *approval.Service
+	Alarms   *alarm.Service
+	Samples  *sample.Feed
+	History  *history.History
+	Cluster  string
+	Version  string
+	Now      func() time.Time // the broker's clock
+	Log      *slog.Logger
+}
+
+// Console is the handler for /console/. It has to be mounted behind a check for cross-origin requests.
+type Console struct {
+	opts Options
+	mux  func() *http.ServeMux
+}
+
+// New makes a console.
+func New(o Options) *Console {
+	c := &Console{opts: o}
+	c.mux = sync.OnceValue(c.opts.routes) // not at the server's start
+	return c
+}
+
+func protect(h http.Header) {
+	h.Set("Content-Security-Policy", ui.Policy)
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Referrer-Policy", "same-origin")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	h.Set("Cache-Control", "no-store")
+}
+
+// ServeHTTP serves a request at the leader of the first shard.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	protect(w.Header())
+	c.mux().ServeHTTP(w, r)
+}
+
+// ServeError answers a request that could not be passed on to that leader. It identifies nobody, and shows nothing but the error.
+func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) {
+	if strings.HasPrefix(r.URL.Path, root+"assets/") || r.URL.Path == at("preferences") { // the page needs them, and they need no leader
+		c.ServeHTTP(w, r)
+		return
+	}
+	protect(w.Header())
+	v := &view{Options: &c.opts, language: languageOf(r), w: w, r: r, caller: &broker.Caller{}}
+	p := v.page("The console cannot reach the leader")
+	p.Lead = v.T("The leader of the first shard serves all pages. A shard has a leader while most of its nodes run and reach each other.")
+	p.Actions = []ui.Link{v.link("Try again", v.here())}
+	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status")))
+}
+
+// view is one request for a page.
+type view struct {
+	*Options
+	language
+	w      http.ResponseWriter
+	r      *http.Request
+	ctx    context.Context
+	caller *broker.Caller
+	sample *sample.Sample
+	status int
+	// badInput is about the first field that could not be read. It is checked once, after all are read.
+	badInput error
+}
+
+// page makes a page, or returns nil if it has answered the request itself.
+type page func(*view) (*ui.Page, error)
+
+// serve makes a handler of a page that needs a role; "" lets in those who have not signed in.
+func (o *Options) serve(role broker.Role, build page) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), pageTime)
+		defer cancel()
+		v := &view{Options: o, language: languageOf(r), w: w, r: r, ctx: ctx, caller: &broker.Caller{}, sample: o.Samples.Latest(), status: http.StatusOK}
+		var p *ui.Page
+		err := v.admit(role)
+		if err == nil {
+			p, err = build(v)
+		} else if unauthenticated(err) && role != "" {
+			p, err = v.redirect(with(at("sign-in"), "next", r.URL.RequestURI()))
+		}
+		if err != nil {
+			p = v.page("This page cannot be shown").Add(v.fail(err))
+			p.Parent, p.Narrow = v.link("Overview", root), true
+		}
+		if p != nil {
+			v.render(p)
+		}
+	}
+}
+
+func unauthenticated(err error) bool {
+	return err != nil && problem.Of(err).Status == http.StatusUnauthorized
+}
+
+// admit identifies the caller, and then reads the form.
+func (v *view) admit(role broker.Role) error {
+	caller, err := v.Identify(v.r)
+	if unauthenticated(err) { // a session that has ended must not keep anybody from signing in
+		stranger := v.r.Clone(v.ctx)
+		stranger.Header.Del("Cookie")
+		caller, err = v.Identify(stranger)
+	}
+	if err != nil {
+		return err
+	}
+	v.caller = caller
+	if role != "" {
+		if err := caller.Require(role); err != nil {
+			return err
+		}
+	}
+	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
+	err = v.r.ParseForm()
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return v.invalid("The form is larger than %s. Use the command line or the HTTP API.", size(maxForm))
+	}
+	if err != nil {
+		return v.invalid("The request cannot be read: %v", err)
+	}
+	return nil
+}
+
+func (v *view) render(p *ui.Page) {
+	var html bytes.Buffer
+	if err := ui.Render(&html, v.frame(), p); err != nil {
+		v.Log.Error("a page of the console cannot be rendered", "path", v.r.URL.Path, "error", err)
+		problem.Write(v.w, err)
+		return
+	}
+	v.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	v.w.WriteHeader(v.status)
+	v.w.Write(html.Bytes())
+}
+
+func (v *view) redirect(url string) (*ui.Page, error) {
+	http.Redirect(v.w, v.r, url, http.StatusSeeOther)
+	return nil, nil
+}
+
+func (v *view) notFound() (*ui.Page, error) {
+	return nil, &refusal.Error{Reason: refusal.NotFound, Text: v.T("There is nothing at this address.")}
+}

@@ -1,0 +1,63 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// hangAge is the age from which a message that is delivered and not acknowledged is pointed out, unless an alarm has fired earlier.
+const hangAge = 15 * time.Second
+
+// obstacle names what keeps a whole group from consuming, if anything does.
+func (v *view) obstacle(g *manage.Group) ui.Block {
+	s := cmp.Or(v.sample.Group(g.Name), &sample.Group{})
+	switch {
+	case !g.Config.Consume:
+		return ui.Notice{
+			Tone: ui.Warn, Title: v.T("Consuming is switched off for this group."),
+			Actions: []ui.Link{v.button(broker.Operator, "", "Change group", at("groups", g.Name, "edit"))},
+		}
+	case g.Members == 0 && g.Lag > 0 && s.OutRate == 0:
+		return ui.Notice{Tone: ui.Warn, Title: v.T("No consumer of this group is connected."), Text: v.T("Start one. It goes on where the group has stopped.")}
+	case len(s.Conflicts) > 0:
+		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group subscribe differently."), Text: strings.Join(s.Conflicts, "; ")}
+	}
+	return nil
+}
+
+// hanging lists the messages at which queues of a group stand, with what can be done about them. With a client, it lists only that member's.
+func (v *view) hanging(g *manage.Group, client string) ui.Block {
+	seconds := hangAge.Seconds()
+	if raised, _, _, err := v.Alarms.List(v.caller, alarm.Filter{Kind: string(alarm.LagAge), Subject: g.Name, State: string(alarm.Firing)}); err == nil && len(raised) > 0 {
+		seconds = min(seconds, raised[0].Threshold)
+	}
+	queues := slices.DeleteFunc(oldestFirst(g.Queues), func(q manage.Progress) bool {
+		return q.InFlight == 0 || float64(q.LagMillis) < 1000*seconds || client != "" && q.Client != client
+	})
+	if len(queues) == 0 {
+		return nil
+	}
+	t := v.table("Message", "Member", "Age", "Lag", "Actions")
+	for _, q := range paged(v, t, "hanging", fewRows, queues) {
+		var threads, skip ui.Link
+		if q.Client != "" && client == "" {
+			threads = v.button(broker.Developer, ui.Accent, "Show threads", with(clientAt(g.Name, q.Client), "threads", "true"))
+		}
+		if q.Oldest >= q.Offset { // a popped message lies before the offset, and comes back by itself
+			skip = v.button(broker.Operator, ui.Bad, "Skip message",
+				with(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", digits(q.Queue), "offset", digits(q.Oldest)))
+		}
+		what := text(v.T("%s, offset %s", q.Topic, count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, digits(q.Oldest)))
+		t.Add(what.Noting(queueName(q.Shard, q.Queue)), mono(q.Client), v.age(q.LagMillis), number(q.Lag), buttons(threads, skip))
+	}
+	return v.card("Messages that hang",
+		v.note("Delivered, but not acknowledged. If an offset stays the same, the handler is stuck on that message; if it moves, the group is only slow."), t)
+}

@@ -1,0 +1,100 @@
+package console
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/operations/journey"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+const (
+	journeyGroups = 6  // on one page
+	journeySteps  = 12 // of one group, unless it is shown alone
+)
+
+func (v *view) journey(ref manage.Ref) ui.Block {
+	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: ref, Group: v.param("group"), Limit: journeyGroups})
+	if err != nil {
+		return v.trouble(err)
+	}
+	card := v.card("Journey", v.steps(j.Steps))
+	var groups ui.Columns
+	for _, g := range j.Groups {
+		steps := v.steps(g.Steps)
+		if more := len(steps) - journeySteps; more > 0 && v.param("group") == "" {
+			steps = append(ui.Steps{{Title: v.leftOut(more), URL: v.here("group", g.Group)}}, steps[more:]...)
+		}
+		groups = append(groups, (&ui.Card{Title: g.Group, Blocks: []ui.Block{steps}}).With(v.link("Open group", at("groups", g.Group))))
+	}
+	if len(groups) > 0 {
+		card.Blocks = append(card.Blocks, groups)
+	}
+	if j.GroupsOmitted > 0 || v.param("group") != "" {
+		card.Blocks = append(card.Blocks, ui.Note(v.leftOut(j.GroupsOmitted)), v.filters(v.field("Group", "group", "")))
+	}
+	if j.Incomplete {
+		card.Blocks = append(card.Blocks, v.note("Steps may be missing: the message has no ID, is partly deleted, or was retried very often."))
+	}
+	card.Blocks = append(card.Blocks, v.note("The broker knows offsets, retries and dead letters. Who handled an earlier attempt is known only if the consumer has tracing on, and its error text is only in its own log."))
+	return card
+}
+
+func (v *view) steps(list []journey.Step) (steps ui.Steps) {
+	for _, s := range list {
+		step := v.describe(s)
+		step.Time = stamp(s.Time)
+		details := []string{step.Text, v.named(reasons, s.Reason), ui.Clip(previewBytes, s.Client)}
+		step.Text = strings.Join(slices.DeleteFunc(details, func(d string) bool { return d == "" }), " · ")
+		if s.Message != nil {
+			step.URL = messageAt(*s.Message)
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+func (v *view) describe(s journey.Step) ui.Step {
+	switch s.Kind {
+	case journey.Sent:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Sent by the producer")}
+	case journey.Delayed:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Held back until its time")}
+	case journey.Prepared:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Held back until its transaction commits")}
+	case journey.Stored:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Stored in its queue")}
+	case journey.Delivered:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Given to a consumer")}
+	case journey.Handled:
+		return ui.Step{Tone: ui.Good, Title: v.T("The consumer reports success")}
+	case journey.HandlerFailed:
+		return ui.Step{Tone: ui.Warn, Title: v.T("The consumer reports a failure")}
+	case journey.SentBack:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Attempt %d failed", s.Attempt), Text: v.T("The consumer asked for a retry")}
+	case journey.Retried:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Queued for attempt %d", s.Attempt)}
+	case journey.Dead:
+		return ui.Step{Tone: ui.Bad, Title: v.T("Became a dead letter")}
+	case journey.Resent:
+		return ui.Step{Tone: ui.Accent, Title: v.T("Sent again from the dead letters")}
+	case journey.RetryPending:
+		return ui.Step{Title: v.T("Waits for its retry")}
+	case journey.Recalled:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Its retry was recalled")}
+	case journey.Waiting:
+		return ui.Step{Title: v.T("Not delivered yet")}
+	case journey.NoConsumer:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Not acknowledged"), Text: v.T("No consumer of this group is connected.")}
+	case journey.InFlight:
+		return ui.Step{Tone: ui.Warn, Title: v.T("Delivered, and not acknowledged yet")}
+	case journey.Passed:
+		return ui.Step{Tone: ui.Good, Title: v.T("Acknowledged or skipped"), Text: v.T("The group's offset has passed it")}
+	case journey.Filtered:
+		return ui.Step{Title: v.T("The group's current filter leaves it out")}
+	case journey.Broadcast:
+		return ui.Step{Title: v.T("Broadcast: each member keeps its own progress")}
+	}
+	return ui.Step{Title: string(s.Kind)}
+}

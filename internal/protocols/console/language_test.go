@@ -1,0 +1,130 @@
+package console
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/operations/alarm"
+)
+
+// phrasesIn finds the literals that become phrases.
+func phrasesIn(nodes []ast.Node) map[string]bool {
+	parameters := map[string][]string{} // types, by the name of their function
+	for _, n := range nodes {
+		if f, ok := n.(*ast.FuncDecl); ok {
+			for _, p := range f.Type.Params.List {
+				parameters[f.Name.Name] = append(parameters[f.Name.Name], slices.Repeat([]string{types.ExprString(p.Type)}, len(p.Names))...)
+			}
+		}
+	}
+	found := map[string]bool{}
+	add := func(e ast.Expr) {
+		if literal, ok := e.(*ast.BasicLit); ok {
+			text, _ := strconv.Unquote(literal.Value)
+			found[text] = true
+		}
+	}
+	for _, n := range nodes {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			name := types.ExprString(n.Fun)
+			wanted := parameters[name[strings.LastIndex(name, ".")+1:]]
+			for i, argument := range n.Args {
+				if len(wanted) > 0 && strings.HasSuffix(wanted[min(i, len(wanted)-1)], "phrase") {
+					add(argument)
+				}
+			}
+		case *ast.CompositeLit:
+			if m, ok := n.Type.(*ast.MapType); ok && types.ExprString(m.Value) == "phrase" {
+				for _, e := range n.Elts {
+					add(e.(*ast.KeyValueExpr).Value)
+				}
+			}
+		}
+	}
+	return found
+}
+
+func TestEveryPhraseIsTranslated(t *testing.T) {
+	names, err := filepath.Glob("*.go")
+	require.NoError(t, err)
+	var nodes []ast.Node
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		require.NoError(t, err)
+		nodes = slices.AppendSeq(nodes, ast.Preorder(file))
+	}
+	needed := phrasesIn(nodes)
+	for _, k := range alarm.Kinds() {
+		require.Contains(t, alarmKinds, string(k.Kind))
+		needed["alarm/"+string(k.Kind)+"/meaning"], needed["alarm/"+string(k.Kind)+"/next"] = true, true
+	}
+	var problems []string
+	for _, key := range slices.Sorted(maps.Keys(needed)) {
+		if chineseTexts()[key] == "" {
+			problems = append(problems, "zh.json lacks: "+key)
+		}
+	}
+	for key := range chineseTexts() {
+		if !needed[key] {
+			problems = append(problems, "no page uses: "+key)
+		}
+	}
+	require.Empty(t, strings.Join(problems, "\n"))
+}
+
+func TestEveryAuditedActionHasAName(t *testing.T) {
+	actions, found := regexp.MustCompile(`(?:audit\.Change\{Action: |\.operate\(ctx, c, )"([^"]+)"`), 0
+	require.NoError(t, filepath.WalkDir("../..", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(name)
+		for _, m := range actions.FindAllSubmatch(source, -1) {
+			require.NotEmpty(t, changeActions[string(m[1])], "changeActions lacks %q of %s", m[1], name)
+			found++
+		}
+		return err
+	}))
+	require.NotZero(t, found)
+}
+
+func TestTranslationsShowAllArguments(t *testing.T) {
+	verbs := regexp.MustCompile(`%[.\d]*[a-z]`)
+	for key := range chineseTexts() {
+		var args []any
+		for i, verb := range verbs.FindAllString(key, -1) {
+			if args = append(args, 7000+i); verb != "%d" {
+				args[i] = strconv.Itoa(7000 + i)
+			}
+		}
+		got := chinese.T(phrase(key), args...)
+		require.NotContains(t, got, "%!")
+		for _, arg := range args {
+			require.Contains(t, got, fmt.Sprint(arg))
+		}
+	}
+}
+
+func TestBrowserChoosesTheLanguage(t *testing.T) {
+	for wish, want := range map[string]language{
+		"": english, "de": english, "zh-CN,zh;q=0.9,en;q=0.8": chinese, "en-US,zh;q=0.5": english, "fr, en;q=0.2, ZH-tw;q=0.4": chinese, "zh;q=0": english,
+	} {
+		require.Equal(t, want, languageOf(&http.Request{Header: http.Header{"Accept-Language": {wish}}}), wish)
+	}
+}

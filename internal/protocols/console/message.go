@@ -1,0 +1,152 @@
+package console
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/message"
+)
+
+// How much of a body or a thread dump a page shows.
+const (
+	textBytes = 32 << 10
+	hexBytes  = 4 << 10
+)
+
+func (v *view) chosenMessage() (manage.Message, error) {
+	ref, err := v.ref()
+	if err != nil {
+		return manage.Message{}, err
+	}
+	return v.Manage.Message(v.ctx, v.caller, ref)
+}
+
+func (v *view) message() (*ui.Page, error) {
+	m, err := v.chosenMessage()
+	if err != nil {
+		return nil, err
+	}
+	address := messageAt(m.Ref)
+	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: with(at("messages"), "topic", m.Topic)}}
+	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
+		sender := broker.Developer
+		if message.IsDLQTopic(m.Topic) {
+			sender = broker.Operator
+		}
+		p.Actions = []ui.Link{v.button(broker.Operator, "", "Consume directly", address+"/consume"), v.button(sender, "", "Send again", address+"/resend")}
+	}
+	details := ui.Facts{
+		v.fact("Topic", topicLink(m.Topic)), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),
+		v.fact("Tag", text(m.Tag)), v.fact("Keys", keysOf(&m)), v.fact("Stored at", text(stamp(m.Stored))),
+		v.fact("Size", text(size(float64(m.Size)))), v.fact("Offset ID", mono(m.OffsetID)),
+	}
+	viewers := ui.Links{v.variant("Automatic", "as", ""), v.variant("Text", "as", "text"), v.variant("JSON", "as", "json"), v.variant("Hex", "as", "hex")}
+	body, remark := v.body(m.Bytes(), v.param("as"))
+	p.Add(v.card("Body", viewers, body, remark).With(v.link("Download", address+"/body")))
+	properties := v.card("Properties", v.properties(m.Properties), v.note("Long values are cut. The download has the whole message.")).
+		With(v.link("Download JSON", address+"/json"))
+	return p.Add(v.journey(m.Ref), ui.Columns{v.card("Details", details), properties}), nil
+}
+
+// body shows the start of a body in a viewer, or in the one that suits it. The remark may be nil.
+func (v *view) body(body []byte, viewer string) (code ui.Code, remark ui.Block) {
+	cut := v.note("Only the start of %s is shown. The download has all of it.", size(float64(len(body))))
+	if viewer == "hex" || viewer == "" && (!utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0) {
+		if len(body) > hexBytes {
+			remark = cut
+		}
+		return ui.Code(hex.Dump(head(body, hexBytes))), remark
+	}
+	if viewer != "text" && json.Valid(body) {
+		body = indented(body)
+	} else if viewer == "json" {
+		remark = v.note("This body is not JSON, and is shown as text.")
+	}
+	shown, more := ui.Cut(textBytes, string(head(body, textBytes+1)))
+	if more {
+		remark = cut
+	}
+	return ui.Code(shown), remark
+}
+
+// indented formats JSON, unless that could take much memory: each line grows with the depth of nesting.
+func indented(body []byte) []byte {
+	var pretty bytes.Buffer
+	maxDepth := bytes.Count(body, []byte("[")) + bytes.Count(body, []byte("{"))
+	if int64(maxDepth)*int64(len(body)) > 8<<20 || json.Indent(&pretty, body, "", "  ") != nil {
+		return body
+	}
+	return pretty.Bytes()
+}
+
+func (v *view) downloadBody() (*ui.Page, error) {
+	m, err := v.chosenMessage()
+	if err == nil {
+		_, _ = v.download("message-" + digits(m.Position) + ".bin").Write(m.Bytes()) // the browser notices
+	}
+	return nil, err
+}
+
+// downloadMessage gives the whole message, as the HTTP API describes it.
+func (v *view) downloadMessage() (*ui.Page, error) {
+	m, err := v.chosenMessage()
+	if err == nil {
+		file := json.NewEncoder(v.download("message-" + digits(m.Position) + ".json"))
+		file.SetIndent("", "  ")
+		file.SetEscapeHTML(false) // stack traces have <init>, and the file is an attachment
+		_ = file.Encode(m)        // the browser notices
+	}
+	return nil, err
+}
+
+// resend gives a dead letter back to its group, and sends a copy of any other message.
+func (v *view) resend() (*action, error) {
+	m, err := v.chosenMessage()
+	a := &action{title: v.T("Send again"), subject: m.ID, back: messageAt(m.Ref), undo: v.T("This cannot be undone.")}
+	if group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix); dead {
+		a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", group)
+		a.do = func() error { return v.Manage.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
+		return a, err
+	}
+	a.effect = v.T("Stores a copy with a new ID in %s. Every group that subscribes to the topic gets it.", m.Topic)
+	a.do = func() error {
+		sent, err := v.Manage.SendCopy(v.ctx, v.caller, m.Ref)
+		a.then = messageAt(sent.Ref)
+		return err
+	}
+	return a, err
+}
+
+func (v *view) consumeNow() (*action, error) {
+	m, err := v.chosenMessage()
+	a := &action{
+		title: v.T("Consume directly"), subject: m.ID, back: messageAt(m.Ref),
+		effect: v.T("Runs the handler of one connected consumer on this message, and shows its result. No offset moves."),
+		undo:   v.T("What the handler does cannot be undone from here."),
+		fields: []ui.Field{v.field("Group", "group", "").Needed(), v.field("Member", "client", "").Hinting(v.T("A client ID. Leave it empty for any member."))},
+	}
+	a.do = func() error {
+		g, err := v.Manage.Group(v.ctx, v.caller, v.param("group"))
+		if err != nil {
+			return err
+		}
+		member := v.param("client")
+		if member == "" && len(g.Clients) > 0 {
+			member = g.Clients[0].ID
+		}
+		result, err := v.Manage.ConsumeNow(v.ctx, v.caller, g.Name, member, m.Ref)
+		card := v.card("The consumer's answer", ui.Facts{v.fact("Member", mono(member)), v.fact("Result", mono(result.Result)), v.fact("Duration", v.age(result.Millis))})
+		if result.Remark != "" {
+			card.Blocks = append(card.Blocks, ui.Code(ui.Clip(textBytes, result.Remark)))
+		}
+		a.result = card
+		return err
+	}
+	return a, err
+}

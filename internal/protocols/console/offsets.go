@@ -1,0 +1,84 @@
+package console
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/message"
+)
+
+func (v *view) resetOffsets() (*action, error) {
+	g, err := v.Manage.Group(v.ctx, v.caller, v.name())
+	if err != nil {
+		return nil, err
+	}
+	preset := ""
+	if i := slices.IndexFunc(g.Topics, func(topic string) bool { return !message.IsRetryTopic(topic) }); i >= 0 {
+		preset = g.Topics[i]
+	}
+	choose := v.filters(v.field("Topic", "topic", preset).Needed(), v.field("New position", "to", "").Needed(), v.field("Shard", "shard", ""),
+		v.field("Queue", "queue", "").As("number"))
+	choose.Submit.Text = v.T("Dry run")
+	a := &action{
+		title: v.T("Reset offsets"), subject: g.Name, back: at("groups", g.Name), danger: true,
+		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
+		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
+		preview: []ui.Block{v.missing(g.Missing), panel(choose, ui.Note(v.placeHint()))},
+	}
+	if reset := v.chosenReset(v.place("to")); reset.To != "" && v.badInput == nil {
+		_, v.badInput = v.tryReset(a, reset)
+	}
+	return a, nil
+}
+
+func (v *view) skipMessage() (*action, error) {
+	offset, err := strconv.ParseUint(v.param("offset"), 10, 62)
+	reset := v.chosenReset(digits(offset + 1))
+	if err != nil || reset.Queue == nil || reset.Shard == "" {
+		return nil, errorOf(v.notFound())
+	}
+	a := &action{
+		title: v.T("Skip message"), subject: v.name(), back: at("groups", v.name()), danger: true,
+		effect: v.T("Moves the group past offset %s of %s. Later messages of that queue may be delivered again. A thread that is stuck stays so until its consumer restarts.",
+			count(offset), reset.Topic),
+		undo: v.T("Reset the queue to offset %s, or send the message again. It is not deleted.", digits(offset)),
+	}
+	moves, err := v.tryReset(a, reset)
+	if err == nil && moves.Skipped != 1 {
+		err = &refusal.Error{Reason: refusal.Conflict, Text: v.T("The group no longer stands at this message.")}
+	}
+	return a, err
+}
+
+func (v *view) chosenReset(to string) manage.Reset {
+	return manage.Reset{Topic: v.param("topic"), Shard: v.param("shard"), Queue: v.optional("queue"), To: to}
+}
+
+// tryReset makes a dry run. If that succeeds, the action shows its result and can be confirmed.
+func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
+	dry := reset
+	dry.DryRun = true
+	moves, err := v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), dry)
+	if err != nil {
+		return moves, err
+	}
+	t := v.table("Queue", "Old offset", "New offset")
+	t.Empty = v.empty("Nothing would change.", "")
+	for _, m := range paged(v, t, "page", cardRows, moves.Queues) {
+		from := number(m.From)
+		if m.From < 0 {
+			from.Text = ""
+		}
+		t.Add(text(queueName(m.Shard, m.Queue)), from, number(m.To))
+	}
+	sums := ui.Facts{
+		v.fact("Topic", text(reset.Topic)), v.fact("New position", text(reset.To)), v.fact("Skipped", number(moves.Skipped)),
+		v.fact("Delivered again", number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))),
+	}
+	a.preview = append(a.preview, v.card("Dry run: nothing has changed yet", sums, t))
+	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }
+	return moves, nil
+}

@@ -1,0 +1,127 @@
+package console_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// startWithout serves a cluster of broker-a and broker-b, one of which has no leader. Its topics and groups are made before that.
+func startWithout(t *testing.T, down string) *browser {
+	b, _, err := broker.Open(broker.Options{
+		Shard:  shard.Options{FS: vfs.NewMem(), Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: shard.Async},
+		Config: broker.Defaults(),
+	})
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	running.Go(func() { b.Run(t.Context()) })
+	alone, operator := manage.New(manage.Options{Broker: b}), &broker.Caller{Identity: broker.Identity{Role: broker.Administrator}}
+	m := manage.New(manage.Options{Broker: b, Cluster: &manage.Cluster{
+		Shards: func() []string { return []string{"broker-a", "broker-b"} },
+		Leader: func(name string) broker.Leader { return map[bool]broker.Leader{true: b.Leader()}[name != down] },
+		Borrow: func(string) (*broker.Broker, func()) { return b, func() {} },
+	}})
+	var api *httpapi.API
+	api = httpapi.New(httpapi.Options{Manage: m, Console: console.New(console.Options{
+		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) }, Manage: m,
+		Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
+		Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
+	})})
+	server := httptest.NewServer(api)
+	t.Cleanup(func() {
+		server.Close()
+		running.Wait()
+		require.NoError(t, b.Close())
+	})
+	_, err = alone.CreateGroup(t.Context(), operator, "billing", manage.GroupChange{})
+	require.NoError(t, err)
+	for _, topic := range []string{"orders", message.DLQTopic("billing")} {
+		_, err = alone.CreateTopic(t.Context(), operator, topic, manage.TopicChange{})
+		require.NoError(t, err)
+	}
+	return (&browser{TB: t, addr: server.Listener.Addr().String()}).another()
+}
+
+func TestPagesNameAShardThatIsDown(t *testing.T) {
+	t.Parallel()
+	b := startWithout(t, "broker-b")
+	for _, address := range []string{
+		"dead-letters", "dead-letters/billing", "dead-letters/billing/resend", "delayed", "transactions", "clients", "clients/consumer?group=billing",
+		"changes", "topics/orders", "topics/orders/delete", "groups/billing", "groups/billing/delete", "groups/billing/reset", "messages?topic=orders",
+	} {
+		text := b.get(address).text()
+		require.Contains(t, text, "These shards did not answer: broker-b", address)
+		require.NotRegexp(t, "There are no dead|No message waits|No transaction is|No client is", text, address)
+	}
+	require.Regexp(t, "History.*did not answer: broker-b", b.get("topics/orders").text())
+	require.Regexp(t, "broker-b.*Next step", b.get(fmt.Sprintf("search?q=7F00000100002A9F%016X", 1<<30)).text())
+}
+
+func TestWithoutALeaderAPageSaysWhy(t *testing.T) {
+	t.Parallel()
+	b := startWithout(t, "broker-a")
+	for _, a := range []answer{b.get("topics"), b.post("topics-new", "name", "x")} {
+		require.Equal(t, http.StatusServiceUnavailable, a.status)
+		require.Equal(t, ui.Policy, a.header.Get("Content-Security-Policy"))
+		require.Regexp(t, "broker-a: no leader.*Next step.*metaq cluster status", a.text())
+	}
+	require.Equal(t, http.StatusOK, b.get("assets/console.css").status)
+	require.Contains(t, b.get("preferences?language=zh-Hans").text(), "重试")
+	require.Equal(t, problem.MediaType, b.do(http.MethodGet, "/api/v1/topics", "", "").header.Get("Content-Type"))
+}
+
+// frozenConn stays open, and sends nothing once it is frozen.
+type frozenConn struct {
+	net.Conn
+	frozen *atomic.Bool
+}
+
+func (c frozenConn) Write(p []byte) (int, error) {
+	if c.frozen.Load() {
+		return io.Discard.Write(p)
+	}
+	return c.Conn.Write(p)
+}
+
+func TestMemberThatNeverAnswersStillHasAPage(t *testing.T) {
+	t.Parallel()
+	b := start(t)
+	b.act("topics-new", "name", "orders")
+	var frozen atomic.Bool
+	c := b.client(client.WithTimeout(time.Minute), client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		return frozenConn{conn, &frozen}, err
+	}))
+	b.consume(c, "billing", "orders", "", func(*client.Delivery) error { return nil })
+	frozen.Store(true)
+	defer b.server.DropConnections() // or the client would wait for answers when it closes
+	defer frozen.Store(false)
+	a := b.get(b.get("groups/billing").links("clients/consumer")[0])
+	require.Equal(t, http.StatusOK, a.status)
+	require.Regexp(t, "No answer.*Next step", a.text())
+}

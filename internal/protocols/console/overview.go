@@ -1,0 +1,104 @@
+package console
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/message"
+)
+
+func (v *view) overview() (*ui.Page, error) {
+	firing, _, total, err := v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Limit: fewRows})
+	if err != nil {
+		return nil, err
+	}
+	all := &v.sample.Totals
+	tiles := ui.Tiles{
+		v.tile("Messages in", history.In, "", all.InRate, rate),
+		v.tile("Messages out", history.Out, "", all.OutRate, rate),
+		v.tile("Lag", history.Lag, "", float64(all.Lag), amount),
+		v.tile("Dead letters", history.DeadLetters, "", float64(all.DeadLetters), amount),
+		v.tile("Connections", history.Connections, "", float64(all.Connections), amount),
+		v.tile("Disk used", history.DiskUse, "", all.DiskUse, percent),
+	}
+	for i, address := range []string{"topics?sort=in", "groups?sort=out", "groups?sort=lag", "dead-letters", "clients", "nodes"} {
+		tiles[i].URL = root + address
+	}
+	p := &ui.Page{Title: v.T("Overview"), Refresh: refresh}
+	return p.Add(v.health(firing, total), tiles,
+		ui.Columns{
+			v.card("Groups furthest behind", v.furthestBehind()).With(v.link("All groups", with(at("groups"), "sort", "age"))),
+			v.card("Busiest topics", v.busiest()).With(v.link("All topics", with(at("topics"), "sort", "in"))),
+		},
+		ui.Columns{
+			v.card("Firing alarms", v.alarmSteps(firing)).With(v.link("All alarms", at("alarms"))),
+			v.recentChanges("Recent changes", "", ""),
+		}), nil
+}
+
+// health says in one sentence what is worst.
+func (v *view) health(firing []alarm.Alarm, total int) ui.Notice {
+	nodes := []ui.Link{v.link("Look at the nodes", at("nodes"))}
+	full := slices.IndexFunc(v.sample.Replicas, func(r sample.Replica) bool { return r.DiskFull != "" })
+	switch {
+	case len(v.sample.Missing) > 0:
+		return ui.Notice{Tone: ui.Bad, Title: v.T("These shards did not answer: %s", strings.Join(v.sample.Missing, ", ")), Actions: nodes}
+	case len(v.sample.Down) > 0:
+		down := strings.Join(slices.Sorted(maps.Keys(v.sample.Down)), ", ")
+		return ui.Notice{Tone: ui.Bad, Title: v.T("These nodes did not answer: %s", down), Actions: nodes}
+	case full >= 0:
+		return ui.Notice{Tone: ui.Bad, Title: v.T("A disk takes no more messages."), Text: v.sample.Replicas[full].DiskFull, Actions: nodes}
+	case len(firing) > 0:
+		worst := &firing[0]
+		return ui.Notice{
+			Tone: alarmTone(worst), Title: v.counted(int64(total), "%s alarm needs attention.", "%s alarms need attention."),
+			Text: v.alarmTitle(worst), Actions: []ui.Link{v.link("See cause and remedy", at("alarms", worst.ID))},
+		}
+	case v.sample.At.IsZero():
+		return ui.Notice{Tone: ui.Neutral, Title: v.T("The first measurement is under way.")}
+	}
+	return ui.Notice{Tone: ui.Good, Title: v.T("All is well: every node answers, and no alarm is firing."), Text: v.T("Measured %s.", v.relative(v.sample.At))}
+}
+
+// top picks the few items with the highest positive values.
+func top[T any](items []T, value func(*T) float64) (best []*T) {
+	for i := range items {
+		x, place := value(&items[i]), len(best)
+		for place > 0 && value(best[place-1]) < x {
+			place--
+		}
+		if x > 0 && place < fewRows {
+			best = head(slices.Insert(best, place, &items[i]), fewRows)
+		}
+	}
+	return best
+}
+
+func (v *view) furthestBehind() *ui.Table {
+	t := v.table("Group", "Lag", "Oldest waiting")
+	t.Empty = v.empty("No group is behind.", "")
+	for _, g := range top(v.sample.Groups, func(g *sample.Group) float64 { return g.LagAge.Seconds() + float64(min(g.Lag, 1)) }) {
+		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), amount), v.oldestWaiting(g))
+	}
+	return t
+}
+
+func (v *view) busiest() *ui.Table {
+	t := v.table("Topic", "Messages in", "Messages out")
+	t.Empty = v.empty("Nothing is being sent right now.", sendCommand("Greetings"))
+	inRate := func(s *sample.Topic) float64 {
+		if s.InRate == 0 || message.IsSystemTopic(s.Name) {
+			return 0
+		}
+		return s.InRate
+	}
+	for _, s := range top(v.sample.Topics, inRate) {
+		t.Add(topicLink(s.Name), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate))
+	}
+	return t
+}

@@ -1,0 +1,105 @@
+package console
+
+import (
+	"net/http"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// pages change nothing. Paths are below root.
+var pages = map[string]page{
+	"{$}":                        (*view).overview,
+	"search":                     (*view).search,
+	"topics":                     (*view).topics,
+	"topics/{name}":              (*view).topic,
+	"groups":                     (*view).groups,
+	"groups/{name}":              (*view).group,
+	"messages":                   (*view).messages,
+	"messages/tail":              (*view).tail,
+	messagePath:                  (*view).message,
+	messagePath + "/body":        (*view).downloadBody,
+	messagePath + "/json":        (*view).downloadMessage,
+	"dead-letters":               (*view).deadLetterGroups,
+	"dead-letters/{name}":        (*view).deadLetters,
+	"dead-letters/{name}/export": (*view).exportDeadLetters,
+	"delayed":                    (*view).delayed,
+	"transactions":               (*view).transactions,
+	"clients":                    (*view).clients,
+	"clients/consumer":           (*view).consumer,
+	"nodes":                      (*view).nodes,
+	"alarms":                     (*view).alarms,
+	"alarms/{name}":              (*view).alarm,
+	"alarms/silences":            (*view).silences,
+	"alarms/rules":               (*view).rules,
+	"applications":               (*view).applications,
+	"applications/unowned":       (*view).unowned,
+	applicationPath:              (*view).application,
+	"people":                     (*view).people,
+	"account":                    (*view).account,
+	"changes":                    (*view).changes,
+}
+
+const (
+	messagePath     = "messages/{shard}/{position}"
+	applicationPath = "applications/{kind}/{name}"
+)
+
+// actions are explained by GET, and made by POST.
+var actions = map[string]func(*view) (*action, error){
+	"topics-new":                               (*view).createTopic,
+	"topics/{name}/edit":                       (*view).editTopic,
+	"topics/{name}/delete":                     (*view).deleteTopic,
+	"groups-new":                               (*view).createGroup,
+	"groups/{name}/edit":                       (*view).editGroup,
+	"groups/{name}/delete":                     (*view).deleteGroup,
+	"groups/{name}/reset":                      (*view).resetOffsets,
+	"groups/{name}/skip":                       (*view).skipMessage,
+	"messages/send":                            (*view).send,
+	messagePath + "/resend":                    (*view).resend,
+	messagePath + "/consume":                   (*view).consumeNow,
+	"dead-letters/{name}/resend":               (*view).resendDeadLetters,
+	"dead-letters/{name}/stop":                 (*view).stopResend,
+	"delayed/{shard}/{position}/recall":        (*view).recall,
+	"transactions/{shard}/{position}/commit":   (*view).commit,
+	"transactions/{shard}/{position}/rollback": (*view).rollBack,
+	"alarms/{name}/take":                       (*view).takeAlarm,
+	"alarms/{name}/release":                    (*view).releaseAlarm,
+	"alarms/silences/new":                      (*view).silence,
+	"alarms/silences/end":                      (*view).endSilence,
+	"alarms/rules/edit":                        (*view).editRule,
+	"alarms/rules/reset":                       (*view).resetRule,
+	"applications/new":                         (*view).apply,
+	"applications/adopt":                       (*view).adopt,
+	applicationPath + "/approve":               (*view).approve,
+	applicationPath + "/reject":                (*view).rejectApplication,
+	applicationPath + "/renew":                 (*view).renew,
+	applicationPath + "/transfer":              (*view).transfer,
+	applicationPath + "/end":                   (*view).endApplication,
+	"people/new":                               (*view).addUser,
+	"people/{name}/edit":                       (*view).editUser,
+	"people/{name}/remove":                     (*view).removeUser,
+	"people/{name}/password":                   (*view).setPassword,
+	"people/{name}/sign-out":                   (*view).signOutEverywhere,
+	"people/tokens/new":                        (*view).createToken,
+	"people/tokens/revoke":                     (*view).revokeToken,
+}
+
+func (o *Options) routes() *http.ServeMux {
+	const get, post, anybody = "GET " + root, "POST " + root, ""
+	mux := http.NewServeMux()
+	for path, p := range pages {
+		mux.Handle(get+path, o.serve(broker.Viewer, p))
+	}
+	for path, a := range actions { // their use cases ask for higher roles
+		mux.Handle(get+path, o.serve(broker.Viewer, acting(a)))
+		mux.Handle(post+path, o.serve(broker.Viewer, acting(a)))
+	}
+	mux.HandleFunc(get+"assets/{name}", ui.ServeAsset)
+	mux.Handle(get+"preferences", o.serve(anybody, (*view).preferences))
+	mux.Handle(get+"sign-in", o.serve(anybody, (*view).signIn))
+	mux.Handle(post+"sign-in", o.serve(anybody, (*view).signIn))
+	mux.Handle(post+"sign-out", o.serve(anybody, (*view).signOut))
+	mux.Handle(get, o.serve(broker.Viewer, (*view).notFound))
+	return mux
+}

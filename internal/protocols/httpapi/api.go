@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"cmp"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+// Where the API and the console are.
+const (
+	Prefix        = "/api/v1"
+	ConsolePrefix = "/console/"
+)
+
+// Options are what the routes call.
+type Options struct {
+	Manage   *manage.Service
+	Access   *access.Service   // may be nil
+	Approval *approval.Service // may be nil
+	Alarms   *alarm.Service    // may be nil
+
+	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
+	Authenticate func(c *broker.Caller, secret string) error
+
+	Console http.Handler // may be nil
+	History *history.History
+
+	Config  Config
+	Version string       // of the program
+	Log     *slog.Logger // for what clients can cause at any rate; may be nil
+}
+
+// Config is what may change while the API serves.
+type Config struct {
+	Hosts           []string // names of this server besides localhost; "*" stands for any
+	MaxMessageBytes int
+}
+
+// API is the handler of [Prefix] and [ConsolePrefix].
+type API struct {
+	opts    Options
+	conf    atomic.Pointer[Config]
+	mux     func() *http.ServeMux
+	origins http.CrossOriginProtection
+	reading atomic.Int64 // bytes of the large requests that are being served
+	streams atomic.Int64 // that are open
+}
+
+// New makes the API.
+func New(o Options) *API {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.History = cmp.Or(o.History, new(history.History))
+	a := &API{opts: o}
+	a.mux = sync.OnceValue(a.build)
+	a.Configure(o.Config)
+	return a
+}
+
+// Configure puts a configuration into force.
+func (a *API) Configure(c Config) { a.conf.Store(&c) }
+
+// HasConsole says whether a console is served.
+func (a *API) HasConsole() bool { return a.opts.Console != nil }
+
+// ServeHTTP serves a client.
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if a.origins.Check(r) != nil {
+		problem.Write(w, problem.New(http.StatusForbidden, "cross-origin", "a page from another origin may not change anything here",
+			"use the console of this server, or a program"))
+		return
+	}
+	a.inspect(r)
+	if answeredByAnyNode(r.URL.Path) || !a.forward(w, r) {
+		a.serve(w, r)
+	}
+}
+
+// serve answers a request at this node.
+func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+	if a.dropAbandoned(w, r) {
+		return
+	}
+	if a.HasConsole() && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
+		a.opts.Console.ServeHTTP(w, r)
+		return
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	a.mux().ServeHTTP(longAnswer{w}, r)
+}

@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+// SessionCookie has the secret of a person who has signed in.
+const SessionCookie = "metaq_session"
+
+// strangeHostHeader marks a request for a name that the node which the client has reached does not know as its own.
+const strangeHostHeader = "Metaq-Strange-Host"
+
+// inspect notes in a request what only the first node can see.
+func (a *API) inspect(r *http.Request) {
+	if !a.knows(r.Host) {
+		r.Header.Set(strangeHostHeader, "1")
+	}
+	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
+		if r.Header[name] != nil && remoteAddr(r).Addr().IsLoopback() { // a proxy on this machine speaks for anybody
+			r.RemoteAddr = proxied(r).String()
+		}
+	}
+}
+
+// proxied is the client of a proxy on this machine, and never loopback. Only the last hop counts: the client may have written the others.
+func proxied(r *http.Request) netip.AddrPort {
+	hops := strings.Join(r.Header.Values("X-Forwarded-For"), ",")
+	last := strings.TrimSpace(hops[strings.LastIndex(hops, ",")+1:])
+	from, err := netip.ParseAddrPort(last)
+	if err != nil {
+		ip, _ := netip.ParseAddr(last) // not valid if it is none
+		from = netip.AddrPortFrom(ip, 0)
+	}
+	if ip := from.Addr().Unmap().WithZone(""); ip.IsValid() && !ip.IsLoopback() {
+		return netip.AddrPortFrom(ip, from.Port())
+	}
+	return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+}
+
+func remoteAddr(r *http.Request) netip.AddrPort {
+	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	if err != nil { // a caller without an address would be the server itself
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
+	}
+	return netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
+}
+
+// knows says whether a Host header names this server. A web page can point a name of its own at it (DNS rebinding), but not an address.
+func (a *API) knows(hostPort string) bool {
+	host := strings.TrimSuffix((&url.URL{Host: hostPort}).Hostname(), ".")
+	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {
+		return true
+	}
+	return slices.ContainsFunc(a.conf.Load().Hosts, func(name string) bool { return name == "*" || strings.EqualFold(name, host) })
+}
+
+// Caller finds out who makes a request that has come through the API. One who has to sign in and has not has no role.
+func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
+	c := &broker.Caller{Identity: broker.Identity{Protocol: "http", Addr: remoteAddr(r)}}
+	switch {
+	case a.opts.Authenticate != nil:
+		if err := a.opts.Authenticate(c, secretOf(r)); err != nil {
+			return c, err
+		}
+	case c.Addr.Addr().IsLoopback():
+		c.Role = broker.Administrator
+	default:
+		c.Role = broker.Viewer
+	}
+	if c.User == "" && c.Role != "" && r.Header[strangeHostHeader] != nil { // a page under another name has nobody's secret
+		c.Role = ""
+		p := problem.New(http.StatusForbidden, "unknown-host", fmt.Sprintf("this server has no users, and does not know %.100q as its name", r.Host),
+			"use its IP address, add the name to the setting http-hosts, or run `metaq access init`")
+		p.Setting = "http-hosts"
+		return c, p
+	}
+	return c, nil
+}
+
+// secretOf is the token or the session of a request, or "".
+func secretOf(r *http.Request) string {
+	if scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		return strings.TrimSpace(token)
+	}
+	if cookie, err := r.Cookie(SessionCookie); err == nil {
+		return cookie.Value
+	}
+	return ""
+}

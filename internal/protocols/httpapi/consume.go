@@ -1,0 +1,65 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+)
+
+// Consumer is a group that consumes a topic.
+type Consumer struct {
+	TopicName
+	Group string `query:"group" required:"true" maxLength:"255" example:"billing"`
+}
+
+type receiving struct {
+	Consumer
+	QueueChoice
+	Max       int32  `query:"max" minimum:"1" maximum:"32" default:"1"`
+	Wait      span   `query:"wait" example:"10ms" doc:"For messages, if there are none; up to 20s."`
+	Invisible span   `query:"invisible" example:"30s" doc:"Until messages that are not acknowledged come again; 30s unless given."`
+	Tag       string `query:"tag" doc:"A tag, or several like a||b. The group passes over other messages."`
+	SQL       string `query:"sql" doc:"Or an SQL92 condition on properties."`
+	Ordered   bool   `query:"ordered" doc:"A queue gives nothing more until what it gave is acknowledged."`
+	Attempt   string `query:"attempt" maxLength:"128" doc:"With ordered: a request that repeats this name gets the same messages."`
+	From      string `query:"from" enum:"earliest,latest" default:"earliest" doc:"Where a new group begins; latest skips only a queue with old messages (new-group-start-bytes)."`
+}
+
+const defaultInvisible = 30 * time.Second
+
+type receipt struct {
+	Receipt string `json:"receipt"`
+}
+
+func (a *API) consumeRoutes(r routes) {
+	m := a.opts.Manage
+	type ack struct {
+		Consumer
+		Body struct {
+			Receipts []string `json:"receipts" maxItems:"1000"`
+		}
+	}
+	type extension struct {
+		Consumer
+		Invisible span `query:"invisible" required:"true" example:"30s" doc:"From now until it comes again."`
+		Body      receipt
+	}
+	route(r, "POST /topics/{topic}/receive", "receive", "Receive messages for a group",
+		func(ctx context.Context, c *broker.Caller, in *receiving) (manage.Page[manage.Delivery], error) {
+			return listed(m.Receive(ctx, c, manage.Receive{
+				Topic: in.Topic, Group: in.Group, Max: in.Max, Wait: in.Wait.value, Invisible: cmp.Or(in.Invisible.value, defaultInvisible),
+				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
+			}))
+		})
+	route(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {
+		return none{}, m.Ack(ctx, c, in.Group, in.Topic, in.Body.Receipts)
+	})
+	route(r, "POST /topics/{topic}/extend", "change-invisible", "Keep a message longer, or give it back sooner",
+		func(ctx context.Context, c *broker.Caller, in *extension) (receipt, error) {
+			renewed, err := m.ChangeInvisible(ctx, c, in.Group, in.Topic, in.Body.Receipt, in.Invisible.value)
+			return receipt{renewed}, err
+		})
+}

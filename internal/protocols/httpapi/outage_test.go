@@ -1,0 +1,35 @@
+package httpapi
+
+import (
+	"net/http/httptest"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+)
+
+func TestAShardWithoutALeaderIsNamedAndAvoided(t *testing.T) {
+	t.Parallel()
+	r := start(t)
+	r.fill(2)
+	r.do("POST /groups", `{"name":"G"}`)
+	m := manage.New(manage.Options{Broker: r.b, Cluster: &manage.Cluster{
+		Shards: func() []string { return []string{"broker-a", "broker-b"} },
+		Leader: func(name string) broker.Leader { return map[string]broker.Leader{"broker-a": r.b.Leader()}[name] },
+		Borrow: func(string) (*broker.Broker, func()) { return r.b, func() {} },
+	}})
+	r = &rig{t: t, b: r.b, server: httptest.NewServer(New(Options{Manage: m, Config: Config{MaxMessageBytes: 1}}))}
+	defer r.server.Close()
+	for _, target := range []string{"/topics", "/topics/T", "/topics/T/messages", "/groups", "/groups/G", "/dead-letters", "/timers", "/clients", "/shards"} {
+		require.Contains(t, r.do("GET "+target, ""), `"missing":["broker-b"]`, target)
+	}
+	r.refused("503 unavailable", "POST /groups/G/reset", `{"topic":"T","to":"latest"}`)
+	r.refused("503 unavailable", "GET /dead-letters/G/export", "")
+	r.refused("503 not-leading", "POST /topics/T/messages?order_key=h", "x")
+	for range 10 {
+		r.do("POST /topics/T/messages", "x")
+	}
+	require.Len(t, r.receive("max=32"), 12, "the reset has changed nothing")
+}

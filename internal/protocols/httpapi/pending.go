@@ -1,0 +1,30 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/message"
+)
+
+// pendingRoutes are those of the messages that wait: for their time, or for a decision.
+func (a *API) pendingRoutes(r routes) {
+	m := a.opts.Manage
+	route(r, "GET /timers", "list-timers", "List delayed messages", direct(m.Timers))
+	route(r, "GET /timers/{shard}/{position}", "get-timer", "Show a delayed message", direct(m.Timer))
+	route(r, "DELETE /timers/{shard}/{position}", "recall-timer", "Cancel a delayed message", func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+		return none{}, m.RecallTimer(ctx, c, *at)
+	})
+	route(r, "GET /transactions", "list-transactions", "List open transactions", direct(m.Transactions))
+	route(r, "GET /transactions/{shard}/{position}", "get-transaction", "Show an open transaction", direct(m.Transaction))
+	for verb, summary := range map[string]string{"commit": "Commit a transaction", "rollback": "Roll a transaction back"} {
+		route(r, "POST /transactions/{shard}/{position}/"+verb, verb+"-transaction", summary, func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+			return none{}, m.EndTransaction(ctx, c, *at, verb == "commit")
+		})
+	}
+	route(r, "POST /transactions/{shard}/{position}/resume", "resume-transaction", "Resume the checks of a message in "+message.TopicTransactionStale,
+		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+			return none{}, m.ResumeTransaction(ctx, c, *at)
+		})
+}

@@ -1,0 +1,88 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/operations/manage"
+)
+
+func (a *API) produceRoutes(r routes) {
+	type recall struct {
+		TopicName
+		Body struct {
+			Handle string `json:"recall_handle"`
+		}
+	}
+	type recalled struct {
+		ID string `json:"id"`
+	}
+	route(r, "POST /topics/{topic}/messages", "send", "Send the request's body as a message", a.send, func(op *huma.Operation) {
+		op.Metadata = map[string]any{messageRoom: 1}
+		op.RequestBody = &huma.RequestBody{Content: map[string]*huma.MediaType{bytesType: {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
+	})
+	op := operation("POST /topics/{topic}/batch", "send-batch", "Send several messages")
+	op.Metadata = map[string]any{messageRoom: 2} // base64 and JSON take room
+	huma.Register(r.API, op, a.sendBatch)
+	responses := r.OpenAPI().Paths[op.Path].Post.Responses
+	responses["207"] = &huma.Response{Description: "Only some are stored", Content: responses["200"].Content}
+	route(r, "POST /topics/{topic}/recall", "recall", "Recall a delayed message", func(ctx context.Context, c *broker.Caller, in *recall) (recalled, error) {
+		id, err := a.opts.Manage.Recall(ctx, c, in.Topic, in.Body.Handle)
+		return recalled{id}, err
+	})
+}
+
+type oneMessage struct {
+	TopicName
+	QueueChoice
+	ID         string    `query:"id" doc:"The unique key, for a topic that drops duplicates."`
+	Tag        string    `query:"tag"`
+	Keys       []string  `query:"key,explode" doc:"By which it can be found; it has no spaces."`
+	OrderKey   string    `query:"order_key" doc:"Messages with the same one go to the same queue."`
+	Properties []string  `query:"property,explode" doc:"NAME=VALUE."`
+	Delay      span      `query:"delay" example:"30s"`
+	DeliverAt  time.Time `query:"deliver_at"`
+}
+
+func (a *API) send(ctx context.Context, c *broker.Caller, in *oneMessage) (manage.Sent, error) {
+	o := manage.Outgoing{
+		BodyBase64: exchangeOf(ctx).body, ID: in.ID, Tag: in.Tag, Keys: in.Keys, OrderKey: in.OrderKey, Properties: map[string]string{},
+		DelayMillis: in.Delay.value.Milliseconds(), DeliverAt: in.DeliverAt, Shard: in.Shard, Queue: &in.Queue,
+	}
+	for _, p := range in.Properties {
+		name, value, ok := strings.Cut(p, "=")
+		if !ok {
+			return manage.Sent{}, refusal.New(refusal.InvalidParameter, "property %.100q is not NAME=VALUE", p)
+		}
+		o.Properties[name] = value
+	}
+	return a.opts.Manage.Send(ctx, c, in.Topic, o)
+}
+
+type batch struct {
+	TopicName
+	Body struct {
+		Messages []manage.Outgoing `json:"messages" minItems:"1" maxItems:"1000" nullable:"false"`
+	}
+}
+
+type batchResult struct {
+	Status int
+	Body   manage.Page[manage.Outcome]
+}
+
+func (a *API) sendBatch(ctx context.Context, in *batch) (*batchResult, error) {
+	page, err := listed(a.opts.Manage.SendAll(ctx, exchangeOf(ctx).caller, in.Topic, in.Body.Messages))
+	result := &batchResult{http.StatusOK, page}
+	if slices.ContainsFunc(page.Items, func(o manage.Outcome) bool { return o.Problem != nil }) {
+		result.Status = http.StatusMultiStatus
+	}
+	return result, a.explain(ctx, err)
+}

@@ -1,0 +1,130 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/storage/shard"
+)
+
+// rig is a broker in memory behind the API.
+type rig struct {
+	t      testing.TB
+	b      *broker.Broker
+	api    *API
+	server *httptest.Server
+	ahead  atomic.Int64 // ns by which the broker's clock is
+}
+
+func start(t testing.TB, change ...func(*Options)) *rig {
+	r := &rig{t: t}
+	b, _, err := broker.Open(broker.Options{
+		Shard:  shard.Options{FS: vfs.NewMem(), Dir: "shard", RingBytes: 4 << 20, SegmentBytes: 4 << 20, SlowSync: time.Hour, Durability: shard.Async},
+		Config: broker.Defaults(), Now: func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) },
+	})
+	require.NoError(t, err)
+	var running sync.WaitGroup
+	running.Go(func() { b.Run(t.Context()) })
+	o := Options{Manage: manage.New(manage.Options{Broker: b}), Config: Config{MaxMessageBytes: 300 << 10}}
+	for _, f := range change {
+		f(&o)
+	}
+	r.b, r.api = b, New(o)
+	r.server = httptest.NewServer(r.api)
+	t.Cleanup(func() {
+		r.server.Close()
+		o.Manage.Close()
+		running.Wait()
+		require.NoError(t, b.Close())
+	})
+	return r
+}
+
+// pass moves the broker's clock.
+func (r *rig) pass(d time.Duration) {
+	r.ahead.Add(int64(d))
+	require.NoError(r.t, r.b.ClockSet(r.t.Context()))
+}
+
+// open makes a request like "GET /topics", with pairs of header and value, as curl -d would.
+func (r *rig) open(line, body string, headers ...string) *http.Response {
+	r.t.Helper()
+	method, target, _ := strings.Cut(line, " ")
+	request, err := http.NewRequestWithContext(r.t.Context(), method, r.server.URL+Prefix+target, strings.NewReader(body))
+	require.NoError(r.t, err)
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	for pair := range slices.Chunk(headers, 2) {
+		request.Header.Set(pair[0], pair[1])
+	}
+	request.Host = request.Header.Get("Host")
+	response, err := r.server.Client().Do(request)
+	require.NoError(r.t, err)
+	r.t.Cleanup(func() { response.Body.Close() })
+	return response
+}
+
+// do makes a request that has to succeed, and gives the answer.
+func (r *rig) do(line, body string, headers ...string) string {
+	r.t.Helper()
+	response := r.open(line, body, headers...)
+	answer, err := io.ReadAll(response.Body)
+	require.NoError(r.t, err)
+	require.Less(r.t, response.StatusCode, 300, "%s: %s", line, answer)
+	return string(answer)
+}
+
+func ask[T any](r *rig, line, body string) (out T) {
+	r.t.Helper()
+	require.NoError(r.t, json.Unmarshal([]byte(r.do(line, body)), &out))
+	return out
+}
+
+func items[T any](r *rig, line string) []T {
+	r.t.Helper()
+	return ask[manage.Page[T]](r, line, "").Items
+}
+
+// all follows the cursors of a list.
+func all[T any](r *rig, target string) []T {
+	r.t.Helper()
+	list, err := apiclient.All[T](r.t.Context(), &apiclient.Client{Address: r.server.URL}, target, 0)
+	require.NoError(r.t, err)
+	return list
+}
+
+// refused makes a request that has to fail with a status and code, like "404 not-found".
+func (r *rig) refused(want, line, body string, headers ...string) (p problem.Problem) {
+	r.t.Helper()
+	response := r.open(line, body, headers...)
+	require.Equal(r.t, problem.MediaType, response.Header.Get("Content-Type"), line)
+	require.NoError(r.t, json.NewDecoder(response.Body).Decode(&p))
+	require.Equal(r.t, want, fmt.Sprint(response.StatusCode, " ", p.Code), "%s: %s", line, p.Cause)
+	require.NotEmpty(r.t, p.Cause)
+	require.NotEmpty(r.t, p.Next)
+	return p
+}
+
+func bodies[T interface{ Bytes() []byte }](messages []T) (list []string) {
+	for _, m := range messages {
+		list = append(list, string(m.Bytes()))
+	}
+	return list
+}
+
+func at(ref manage.Ref) string { return fmt.Sprintf("%s/%d", ref.Shard, ref.Position) }

@@ -1,0 +1,119 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"reflect"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+// routes is what routes are added to.
+type routes struct {
+	huma.API
+	a *API
+}
+
+// none is the input of a route without parameters, or the result of one that answers 204.
+type none struct{}
+
+// exchange is a request that is being served. Its context has it.
+type exchange struct {
+	w      http.ResponseWriter
+	r      *http.Request
+	caller *broker.Caller
+	body   []byte
+}
+
+type exchangeKey struct{}
+
+func exchangeOf(ctx context.Context) *exchange { return ctx.Value(exchangeKey{}).(*exchange) }
+
+// route adds an operation like "GET /topics/{topic}". The tags of In say where its fields come from, and its field Body is the request's JSON.
+func route[In, Out any](r routes, pattern, id, summary string, serve func(context.Context, *broker.Caller, *In) (Out, error), change ...func(*huma.Operation)) {
+	op := operation(pattern, id, summary, change...)
+	if reflect.TypeFor[Out]() == reflect.TypeFor[none]() {
+		huma.Register(r.API, op, func(ctx context.Context, in *In) (*none, error) {
+			_, err := serve(ctx, exchangeOf(ctx).caller, in)
+			return nil, r.a.explain(ctx, err)
+		})
+		return
+	}
+	huma.Register(r.API, op, func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
+		out, err := serve(ctx, exchangeOf(ctx).caller, in)
+		return &struct{ Body Out }{out}, r.a.explain(ctx, err)
+	})
+}
+
+func operation(pattern, id, summary string, change ...func(*huma.Operation)) huma.Operation {
+	method, path, _ := strings.Cut(pattern, " ")
+	op := huma.Operation{
+		Method: method, Path: path, OperationID: id, Summary: summary, Tags: strings.Split(path, "/")[1:2],
+		MaxBodyBytes: -1, BodyReadTimeout: -1, // the adapter has read it
+	}
+	for _, f := range change {
+		f(&op)
+	}
+	return op
+}
+
+// explain turns an error, if there is one, into a problem.
+func (a *API) explain(ctx context.Context, err error) error {
+	if err == nil {
+		return nil
+	}
+	p, x := problem.Of(err), exchangeOf(ctx)
+	p.SetHeaders(x.w.Header())
+	if p.Status == http.StatusInternalServerError {
+		a.opts.Log.Error("a request of the HTTP API has failed", "route", x.r.Pattern, "error", err)
+	}
+	return p
+}
+
+// adapter puts huma's operations on a mux, behind authentication and the limits of bodies.
+type adapter struct {
+	*http.ServeMux
+	a *API
+}
+
+// Handle implements [huma.Adapter].
+func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
+	d.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) {
+		c, err := d.a.Caller(r)
+		if err == nil {
+			err = checkText(r.URL)
+		}
+		if err != nil {
+			problem.Write(w, err)
+			return
+		}
+		body, held, err := d.a.readBody(r, op, c)
+		defer d.a.reading.Add(-held)
+		if err != nil {
+			problem.Write(w, err)
+			return
+		}
+		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, &exchange{w, r, c, body}))
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		r.Header.Del("Content-Type") // it is JSON, whatever curl -d says
+		serve(humago.NewContext(op, r, w))
+	})
+}
+
+// checkText refuses a URL of which parts would be dropped or changed unnoticed.
+func checkText(u *url.URL) error {
+	query, err := url.QueryUnescape(u.RawQuery)
+	if err != nil || strings.Contains(u.RawQuery, ";") || !utf8.ValidString(query) || !utf8.ValidString(u.Path) {
+		return problem.New(http.StatusBadRequest, "malformed-request", "the URL is not percent-encoded UTF-8", "write % as %25, and ; as %3B")
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/operations/manage"
+)
+
+func (a *API) serverRoutes(r routes) {
+	m := a.opts.Manage
+	type version struct {
+		Version string `json:"version"`
+	}
+	route(r, "GET /version", "get-version", "Show the server's version", func(context.Context, *broker.Caller, *none) (version, error) {
+		return version{a.opts.Version}, nil
+	})
+	route(r, "GET /settings", "list-settings", "List settings", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.Setting], error) {
+		return listed(m.Settings(ctx, c))
+	})
+	route(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
+		return none{}, m.ChangeSettings(ctx, c, in.Body)
+	})
+	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.ShardInfo], error) {
+		return m.Shards(ctx, c)
+	})
+	streamRoute(r, "GET /shards/events", "watch-shards", "Watch the shards", func(ctx context.Context, s *stream, l *Lasting) error {
+		return watch(ctx, s, *l, "shards", func(ctx context.Context) (manage.Page[manage.ShardInfo], error) { return m.Shards(ctx, s.caller) })
+	}, eventsType)
+}
+
+// NodeChange is about one node.
+type NodeChange struct {
+	Node   string `json:"node" minLength:"1" maxLength:"300" doc:"Its address, as the cluster's status has it."`
+	DryRun bool   `json:"dry_run,omitempty"`
+}
+
+type clusterOutcome struct {
+	Outcome string `json:"outcome" doc:"What was done or, in a dry run, would be."`
+}
+
+// clusterRoute adds an operation that changes the cluster.
+func clusterRoute[Body any](r routes, verb, summary string, do func(context.Context, *broker.Caller, Body) (string, error)) {
+	route(r, "POST /cluster/"+verb, "cluster-"+verb, summary, func(ctx context.Context, c *broker.Caller, in *struct{ Body Body }) (clusterOutcome, error) {
+		outcome, err := do(ctx, c, in.Body)
+		return clusterOutcome{outcome}, err
+	})
+}
+
+func (a *API) clusterRoutes(r routes) {
+	m := a.opts.Manage
+	type leaderMove struct {
+		Shard  string `json:"shard,omitempty" maxLength:"255" doc:"The control shard unless given."`
+		Node   string `json:"node,omitempty" maxLength:"300" doc:"Any other one unless given."`
+		DryRun bool   `json:"dry_run,omitempty"`
+	}
+	type replacement struct {
+		NodeChange
+		By string `json:"by,omitempty" maxLength:"300" doc:"The new node; unless given, one at the same address."`
+	}
+	type rebalancing struct {
+		Shards int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
+		DryRun bool `json:"dry_run,omitempty"`
+	}
+	type shardRecovery struct {
+		Shard  string `json:"shard" minLength:"1" maxLength:"255"`
+		Node   string `json:"node,omitempty" maxLength:"300" doc:"Whose log is kept; the most complete one unless given."`
+		DryRun bool   `json:"dry_run,omitempty"`
+	}
+	route(r, "GET /cluster", "get-cluster", "Show the nodes, and who leads", func(ctx context.Context, c *broker.Caller, _ *none) (cluster.Status, error) {
+		return m.Cluster(ctx, c)
+	})
+	clusterRoute(r, "move-leader", "Give a lead to another node", func(ctx context.Context, c *broker.Caller, in leaderMove) (string, error) {
+		return m.MoveLeader(ctx, c, in.Shard, in.Node, in.DryRun)
+	})
+	clusterRoute(r, "add", "Give a node that joins its share of the shards", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
+		return m.AddNode(ctx, c, in.Node, in.DryRun)
+	})
+	clusterRoute(r, "promote", "Make a learner a voter", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
+		return m.PromoteNode(ctx, c, in.Node, in.DryRun)
+	})
+	clusterRoute(r, "replace", "Replace a node", func(ctx context.Context, c *broker.Caller, in replacement) (string, error) {
+		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DryRun)
+	})
+	clusterRoute(r, "rebalance", "Spread shards evenly, or add some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
+		return m.Rebalance(ctx, c, in.Shards, in.DryRun)
+	})
+	clusterRoute(r, "recover", "Recover a shard whose majority is gone", func(ctx context.Context, c *broker.Caller, in shardRecovery) (string, error) {
+		return m.RecoverShard(ctx, c, in.Shard, in.Node, in.DryRun)
+	})
+	clusterRoute(r, "remove", "Take a node out", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
+		return m.RemoveNode(ctx, c, in.Node, in.DryRun)
+	})
+}

@@ -1,0 +1,121 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"math"
+	"net/http"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+)
+
+const (
+	maxStreams  = 1024        // answers that go on, at a time
+	watchPeriod = time.Second // between two looks at what a client watches
+)
+
+// stream is an answer that a route writes itself.
+type stream struct {
+	http.ResponseWriter
+	*exchange
+	a     *API
+	begun bool
+}
+
+func (s *stream) Write(p []byte) (int, error) {
+	s.begun = true
+	return s.ResponseWriter.Write(p)
+}
+
+// Unwrap is for [http.ResponseController].
+func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// check fails when the caller's token or session has ended meanwhile.
+func (s *stream) check() error {
+	c, err := s.a.Caller(s.r)
+	return cmp.Or(err, c.Require(broker.Viewer))
+}
+
+const eventsType = "text/event-stream"
+
+// streamRoute is route for such an answer, which has one of some media types. An error after its beginning is the last event, or breaks the
+// connection, so that a part is not taken for the whole.
+func streamRoute[In any](r routes, pattern, id, summary string, serve func(context.Context, *stream, *In) error, mediaTypes ...string) {
+	op := operation(pattern, id, summary)
+	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{}}}
+	for _, name := range mediaTypes {
+		op.Responses["200"].Content[name] = &huma.MediaType{}
+	}
+	huma.Register(r.API, op, func(ctx context.Context, in *In) (*huma.StreamResponse, error) {
+		return &huma.StreamResponse{Body: func(huma.Context) {
+			s := &stream{ResponseWriter: exchangeOf(ctx).w, exchange: exchangeOf(ctx), a: r.a}
+			err := refusal.New(refusal.Busy, "too many streams are open, the limit is %d", maxStreams)
+			defer r.a.streams.Add(-1)
+			if r.a.streams.Add(1) <= maxStreams {
+				err = serve(ctx, s, in)
+			}
+			switch {
+			case err == nil:
+			case !s.begun:
+				s.Header().Del("Content-Disposition")
+				problem.Write(s, r.a.explain(ctx, err))
+			case mediaTypes[0] == eventsType:
+				_ = Events(s).Send("problem", "", problem.Of(err)) // the client may be gone
+			default:
+				panic(http.ErrAbortHandler)
+			}
+		}}, nil
+	})
+}
+
+// Lasting is the parameter of all streams of events.
+type Lasting struct {
+	For span `query:"for" example:"1s" doc:"End the stream after so long."`
+}
+
+// run runs a stream for as long as is wanted. follow calls begin with each event: the time counts from the first.
+func (l Lasting) run(ctx context.Context, follow func(ctx context.Context, begin func()) error) error {
+	ctx, end := context.WithCancelCause(ctx)
+	defer end(nil)
+	limit := time.AfterFunc(math.MaxInt64, func() { end(io.EOF) })
+	defer limit.Stop()
+	err := follow(ctx, sync.OnceFunc(func() { limit.Reset(cmp.Or(l.For.value, math.MaxInt64)) }))
+	if errors.Is(context.Cause(ctx), io.EOF) || errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
+
+// watch sends what look gives, whenever that has changed and now and then if not, until look gives io.EOF with it.
+func watch[T any](ctx context.Context, s *stream, l Lasting, event string, look func(context.Context) (T, error)) error {
+	return l.run(ctx, func(ctx context.Context, begin func()) error {
+		var last T
+		for n := 0; ; n++ {
+			now, end := look(ctx)
+			if err := cmp.Or(s.check(), end); err != nil && !errors.Is(err, io.EOF) {
+				return err
+			}
+			if n%15 == 0 || !reflect.DeepEqual(now, last) {
+				if err := cmp.Or(Events(s).Send(event, "", now), end); err != nil {
+					return err
+				}
+			}
+			begin()
+			select {
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			case <-time.After(watchPeriod):
+				last = now
+			}
+		}
+	})
+}

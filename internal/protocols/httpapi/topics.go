@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
+)
+
+// newTopic is a topic that is to be created.
+type newTopic struct {
+	Name string `json:"name" example:"orders"`
+	manage.TopicChange
+}
+
+func (a *API) topicRoutes(r routes) {
+	m := a.opts.Manage
+	type update struct {
+		TopicName
+		Body manage.TopicChange
+	}
+	type deletion struct {
+		TopicName
+		Shard string `query:"shard" maxLength:"255" doc:"Only on this shard."`
+	}
+	route(r, "GET /topics", "list-topics", "List topics", direct(m.Topics))
+	route(r, "POST /topics", "create-topic", "Create a topic", func(ctx context.Context, c *broker.Caller, in *struct{ Body newTopic }) (manage.TopicConfig, error) {
+		return m.CreateTopic(ctx, c, in.Body.Name, in.Body.TopicChange)
+	}, status(http.StatusCreated))
+	route(r, "GET /topics/{topic}", "get-topic", "Show a topic and its queues", func(ctx context.Context, c *broker.Caller, in *TopicName) (manage.Topic, error) {
+		return m.Topic(ctx, c, in.Topic)
+	})
+	route(r, "PATCH /topics/{topic}", "update-topic", "Change a topic", func(ctx context.Context, c *broker.Caller, in *update) (manage.TopicConfig, error) {
+		return m.UpdateTopic(ctx, c, in.Topic, in.Body)
+	})
+	route(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
+		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard)
+	})
+}

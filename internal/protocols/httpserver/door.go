@@ -1,0 +1,127 @@
+package httpserver
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"log/slog"
+	"net"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// Limits of a connection. Whoever asks for metrics is near and asks for little; slower ones hold a connection for nothing.
+const (
+	headerTime  = 5 * time.Second  // until the request's header is there
+	requestTime = 30 * time.Second // until all of the request is there
+	answerTime  = 30 * time.Second // until the answer is taken; profiles get their own duration on top
+	idleTime    = 2 * time.Minute  // between requests
+	maxHeader   = 16 << 10
+	endTime     = 2 * time.Second        // for requests under way when the server stops
+	waitTime    = 250 * time.Millisecond // of that, until their contexts end: streams and long polls would go on
+)
+
+var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down")
+
+// Options say what a door tells about.
+type Options struct {
+	Broker *broker.Broker
+	// Brokers yields those of all shards on this node, each open while it is yielded; by default only Broker.
+	Brokers iter.Seq[*broker.Broker]
+	// Connections counts the connections of all ports.
+	Connections func() remoting.Stats
+	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
+	BrokerAt func(port int) (b *broker.Broker, release func())
+	// Ready says why the node's other shards are not ready; may be nil.
+	Ready func() error
+	// Failures says why replicas of the node's other shards are closed, by shard; may be nil.
+	Failures func() map[string]string
+	// Version is that of the program.
+	Version string
+	// Started is when the process began.
+	Started time.Time
+	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
+	Address string
+	// API serves /api/ and, if Console is set, /console/. Nodes serves the connections of ServeNode. Both may be nil.
+	API, Nodes http.HandlerFunc
+	Console    bool
+	Config     Config
+	Log        *slog.Logger
+}
+
+// Config is what may change while a door serves.
+type Config struct {
+	MaxLags   int  // pairs of group and topic in /metrics
+	Top       int  // topics, groups or pairs with series of their own in the other metrics
+	Profiling bool // /debug/pprof is served
+}
+
+// Door serves HTTP.
+type Door struct {
+	opts   Options
+	log    *slog.Logger
+	conf   atomic.Pointer[Config]
+	conns  *connListener
+	server *http.Server
+
+	collector *collector
+}
+
+// New makes a door. Connections are served once Run runs.
+func New(o Options) *Door {
+	if o.Brokers == nil {
+		o.Brokers = slices.Values([]*broker.Broker{o.Broker})
+	}
+	if o.Failures == nil {
+		o.Failures = func() map[string]string { return nil }
+	}
+	d := &Door{opts: o, log: o.Log, conns: newConnListener(o.Address)}
+	d.collector = &collector{door: d}
+	if d.log == nil {
+		d.log = slog.New(slog.DiscardHandler)
+	}
+	d.Configure(o.Config)
+	d.server = &http.Server{
+		Handler: d.routes(), ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
+		MaxHeaderBytes: maxHeader, ConnContext: markNodes,
+		ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug), // broken requests of strangers: of no interest to an operator
+	}
+	return d
+}
+
+// Configure puts a configuration into force.
+func (d *Door) Configure(c Config) { d.conf.Store(&c) }
+
+// ServeConn serves a connection that begins with an HTTP/1 request. It is closed in the end, at once when Run has ended.
+// It returns when the connection is taken.
+func (d *Door) ServeConn(c net.Conn) { d.conns.put(c) }
+
+// Run serves connections until ctx ends; requests under way get a moment to finish. It is called once.
+func (d *Door) Run(ctx context.Context) error {
+	requests, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer interrupt(errStopping)
+	d.server.BaseContext = func(net.Listener) context.Context { return requests }
+	ended := make(chan error, 1)
+	go func() { ended <- d.server.Serve(d.conns) }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	defer time.AfterFunc(waitTime, func() { interrupt(errStopping) }).Stop()
+	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
+	defer cancel()
+	if d.server.Shutdown(stop) != nil {
+		_ = d.server.Close() // who has not taken its answer by now does not get it
+	}
+	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

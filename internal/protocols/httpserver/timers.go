@@ -1,0 +1,101 @@
+package httpserver
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/storage/view/timer"
+	"github.com/metaqio/metaq/message"
+)
+
+const timersPath = "/timers"
+
+// timerList is the answer of /timers. Times are ms since 1970.
+type timerList struct {
+	Shard   string     `json:"shard"`
+	Pending int        `json:"pending"` // so many are there, for all topics
+	Timers  []timerRow `json:"timers"`
+	Next    string     `json:"next,omitempty"` // the next ones come with from=this
+}
+
+type timerRow struct {
+	Position     int64  `json:"position"` // of the message, in the broker's log
+	Due          int64  `json:"due"`
+	Size         int32  `json:"size"`
+	Topic        string `json:"topic,omitempty"` // it is for
+	Queue        int32  `json:"queue"`
+	Level        int32  `json:"level,omitempty"` // delay level, if it has one
+	Stored       int64  `json:"stored,omitempty"`
+	ID           string `json:"id,omitempty"` // unique key
+	Keys         string `json:"keys,omitempty"`
+	Born         int64  `json:"born,omitempty"`
+	RecallHandle string `json:"recall_handle,omitempty"`
+	Problem      string `json:"problem,omitempty"` // why it cannot be read
+}
+
+// timers lists messages that wait for their time, the next ones first, or the one at a position.
+func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
+	q, at, err := timerQuery(r.URL.Query())
+	if err != nil {
+		fail(w, http.StatusBadRequest, "bad-request", err.Error())
+		return
+	}
+	var found timers.List
+	if at < 0 {
+		found, err = b.Admin(callerOf(r)).Timers(q)
+	} else {
+		found, err = b.Admin(callerOf(r)).Timer(at)
+	}
+	if err != nil {
+		fail(w, http.StatusInternalServerError, "internal", err.Error())
+		return
+	}
+	list := timerList{Shard: b.Config().Name, Pending: found.Pending, Timers: []timerRow{}}
+	if found.More {
+		list.Next = placeText(found.Next)
+	}
+	for _, t := range found.Timers {
+		list.Timers = append(list.Timers, timerRow{
+			Position: int64(t.Position), Due: t.Due, Size: t.Size, Topic: t.Topic, Queue: t.QueueID, Level: t.Level, Stored: t.Stored,
+			ID: t.Key, Keys: t.Keys, Born: t.Born, RecallHandle: t.Handle, Problem: t.Problem,
+		})
+	}
+	writeJSON(w, http.StatusOK, list)
+}
+
+// timerQuery reads the parameters; at is the position of the one that is asked for, or negative.
+func timerQuery(v url.Values) (q timers.Query, at message.Position, err error) {
+	position, err := number(v.Get("position"), 0, 1<<62, -1)
+	if err != nil {
+		return q, at, fmt.Errorf("position: %w", err)
+	}
+	limit, err := number(v.Get("limit"), 1, store.MaxListed, usualLimit)
+	if err != nil {
+		return q, at, fmt.Errorf("limit: %w", err)
+	}
+	q.Topic, q.Limit = v.Get("topic"), int(limit)
+	q.From, err = parsePlace(v.Get("from"))
+	return q, message.Position(position), err
+}
+
+// placeText is a place in the order of delivery: time and position.
+func placeText(p timer.Place) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
+
+func parsePlace(text string) (p timer.Place, err error) {
+	if text == "" {
+		return p, nil
+	}
+	due, at, _ := strings.Cut(text, "-")
+	var n [2]int64
+	for i, word := range []string{due, at} {
+		if n[i], err = number(word, 0, 1<<62, 0); err != nil {
+			return p, fmt.Errorf("from: %w", err)
+		}
+	}
+	return timer.Place{Due: n[0], Position: message.Position(n[1])}, nil
+}

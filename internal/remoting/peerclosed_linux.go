@@ -1,7 +1,0 @@
-package remoting
-
-import "github.com/metaqio/metaq/internal/eventloop"
-
-func (s *sessionSocket) peerClosed() bool { return s.PeerClosed() }
-
-func descriptorClosed(fd uintptr) bool { return eventloop.PeerClosed(int(fd)) }

@@ -1,0 +1,115 @@
+package shard
+
+import (
+	"errors"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/message"
+)
+
+// Errors of a batch. Doors turn them into codes.
+var (
+	// ErrStopped: the shard has failed or was closed; nothing is accepted any more.
+	ErrStopped = errors.New("shard is stopped")
+	// ErrNotLeader: another replica leads.
+	ErrNotLeader = raftlog.ErrNotLeader
+	// ErrFull: the disk has no room, or is read-only; the error around it has the cause. Nothing was stored; it may be tried again.
+	ErrFull = errors.New("disk takes no writes")
+	// ErrBusy: too much is under way that is not committed yet.
+	ErrBusy = errors.New("too many uncommitted bytes")
+	// ErrTooLarge: the batch does not fit into one frame.
+	ErrTooLarge = errors.New("batch exceeds the largest frame")
+	// ErrLost: another leader replaced the entry before it was committed. It was not stored.
+	ErrLost = errors.New("entry was replaced by another leader's")
+)
+
+// Target is a queue of [Options.Queues]. The tail's holder calls it, under the state lock.
+type Target interface {
+	// Append indexes a message. It returns false when the target is not what the log
+	// would find under the message's topic and queue any more; the record is then folded by name.
+	Append(off message.QueueOffset, pos message.Position, size, tag int32) bool
+}
+
+// Msg is one message of a batch.
+type Msg struct {
+	Target Target
+	Start  int32 // of the record in Records
+	Size   int32 // of the record
+	Tag    int32 // hash of the tag, 0 without one
+	// TimeAt is where in the record the store time is (message.StoreTimeAt).
+	TimeAt int32
+	// Watched says that further views than the queue index want the record.
+	Watched bool
+	// Omitted is set when the message was left out: see [Batch.Omit].
+	Omitted bool
+	// Gone is set when the message was stored but counts for nothing, because its topic was deleted meanwhile.
+	Gone   bool
+	byName bool // Target was out of date
+	// Offset is set at admission.
+	Offset message.QueueOffset
+}
+
+// Key is a key by which a message is to be found.
+type Key struct {
+	Hash uint64
+	Msg  int32 // number of the message
+}
+
+// Batch is what one door submits together: message records with holes (queue offset,
+// position, store time), and commands. It is true as a whole or not at all.
+type Batch struct {
+	Records []byte
+	Msgs    []Msg
+	Keys    []Key   // of the messages, for the key index
+	Claims  []Claim // in the order of Msgs
+	// Epoch tells a [BatchView] whether the claims were made for the state that it is in; 0: they were not.
+	Epoch    uint64
+	Commands []byte // run of commands, see package entry
+	// Lazy says that nobody is told that the batch is stored: it need not be synced before it counts.
+	Lazy bool
+	// Late says that the batch may wait for the next one, a few ms at the most: nobody waits for it.
+	Late bool
+	// Term, when it is not 0, is the leadership (see [Shard.LeadingTerm]) in which the batch makes sense: it was decided
+	// by what views said then. In another one it fails with ErrNotLeader.
+	Term uint64
+	// Done is called exactly one time, when the batch has been folded or has failed (Err); on the
+	// submitting goroutine when it held the tail, else on the holder's. It must not block.
+	Done func(*Batch)
+	// Stuck, when it is set, is called if Submit does not return because the disk hangs: somebody else has to do what the submitter would have done
+	// next, for Submit returns when the disk answers. It may come late, when Submit has returned after all. It must not block.
+	Stuck func()
+
+	// What the tail says of it.
+	Base message.Position // of Records[0] in the log
+	Time int64            // store time, ms
+	Err  error
+
+	omitted []omission // in the order of Msgs
+	earlier []earlier  // records that were fetched for its admission
+	fetched bool       // it has stepped aside for them
+}
+
+// Reset makes the batch empty for the next use and keeps its memory.
+func (b *Batch) Reset() {
+	clear(b.Msgs) // no target is held by a batch that waits in a pool
+	b.Records, b.Msgs, b.Keys, b.Commands = b.Records[:0], b.Msgs[:0], b.Keys[:0], b.Commands[:0]
+	clear(b.Claims)
+	clear(b.omitted)
+	b.Claims, b.Epoch, b.omitted, b.earlier, b.fetched = b.Claims[:0], 0, b.omitted[:0], nil, false
+	b.Lazy, b.Late, b.Term, b.Base, b.Time, b.Err = false, false, 0, 0, 0, nil
+}
+
+// Empty says whether there is nothing in it.
+func (b *Batch) Empty() bool { return len(b.Msgs) == 0 && len(b.Commands) == 0 }
+
+// Command adds a command.
+func (b *Batch) Command(c entry.Command) { b.Commands = entry.Append(b.Commands, c) }
+
+// Record is that of message i, as it was submitted.
+func (b *Batch) Record(i int) []byte { return b.Records[b.Msgs[i].Start:][:b.Msgs[i].Size] }
+
+func (b *Batch) size() int { return len(b.Records) - b.cut() + len(b.Commands) }
+
+// stored is how many of its messages are stored.
+func (b *Batch) stored() int { return len(b.Msgs) - len(b.omitted) }

@@ -1,0 +1,227 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// leastCheck is how many bytes a round over the log takes the time for, however small the log is: an idle server is woken seldom.
+const leastCheck = 512 << 20
+
+// Check reads the log in the background, again and again, at Options.CheckRate, until ctx ends. What the disk has damaged is put back, where it is known; else
+// it is reported, and no reader gets it any more: see [commitlog.ErrDamaged].
+func (s *Shard) Check(ctx context.Context) error {
+	if s.opts.CheckRate <= 0 {
+		return nil
+	}
+	c := &checker{shard: s, ctx: ctx, rate: s.opts.CheckRate, told: map[message.Position]bool{}}
+	for {
+		err := c.round()
+		if ctx.Err() != nil || errors.Is(err, errClosed) {
+			return nil
+		}
+		if err != nil {
+			s.opts.Log.Warn("the log could not be checked; it is tried again", "dir", s.opts.Dir, "error", err)
+		}
+		if c.wait(max(leastCheck-c.read, c.rate)) != nil {
+			return nil
+		}
+	}
+}
+
+// CheckNow is one round of Check, as fast as the disk is, and returns the messages that are lost.
+func (s *Shard) CheckNow(ctx context.Context) ([]Lost, error) {
+	c := &checker{shard: s, ctx: ctx, told: map[message.Position]bool{}}
+	err := c.round()
+	return c.lost, err
+}
+
+// errClosed ends a check with its shard.
+var errClosed = errors.New("shard is closed")
+
+// checker is a Check that runs.
+type checker struct {
+	shard *Shard
+	ctx   context.Context
+	rate  int64 // bytes a second; 0: no limit
+	read  int64 // in this round
+	owed  int64 // bytes whose time is still to be waited for
+	told  map[message.Position]bool
+	lost  []Lost
+}
+
+// round checks the whole log.
+func (c *checker) round() error {
+	c.read, c.lost = 0, nil
+	return c.shard.log.Check(commitlog.Checker{Pace: c.pace, Sound: soundFrame, Found: c.found})
+}
+
+// pace waits after what may be read in a second.
+func (c *checker) pace(n int) error {
+	if c.owed += int64(n); c.rate == 0 || c.owed < c.rate {
+		return c.ctx.Err()
+	}
+	n, c.owed = int(c.owed), 0
+	c.read += int64(n)
+	return c.wait(int64(n))
+}
+
+// wait takes the time that n bytes take.
+func (c *checker) wait(n int64) error {
+	t := time.NewTimer(time.Duration(float64(n) / float64(c.rate) * float64(time.Second)))
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return nil
+	case <-c.ctx.Done():
+		return c.ctx.Err()
+	case <-c.shard.closed:
+		return errClosed
+	}
+}
+
+// found tells of a damaged part of the log, and says what of it must not be read: all that does not prove to be whole.
+func (c *checker) found(d commitlog.Damage) []commitlog.Span {
+	s, bad := c.shard, unproven(d)
+	lost := c.missing(d, bad)
+	c.lost = append(c.lost, lost...)
+	if !c.told[d.From] {
+		c.told[d.From] = true
+		s.opts.Log.Error("the disk has damaged a part of the log: consumers do not get the messages in it, and get all others",
+			"file", d.File, "position", int64(d.From), "bytes", int64(d.To-d.From), "lost", DescribeLost(lost), "reason", d.Why,
+			"do", "check the disk; nothing else is needed for now. To take the damage out of the log, stop the server and run: metaq log repair "+s.opts.Dir)
+	}
+	return bad
+}
+
+// around is how much of the log before and behind a damaged part is read to find out which messages were in it.
+const around = 32 << 20
+
+// missing names the messages in the bad parts of what is damaged: those that the offsets of the others around them leave out.
+func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost) {
+	s, l, seen := c.shard, NewLosses(max(d.From, 1)), false
+	if d.From < around {
+		l = NewLosses(s.log.Start())
+	}
+	damaged := func() {
+		if !seen {
+			seen = true
+			l.damaged(d, bad)
+		}
+	}
+	end := min(s.log.Synced(), d.To+around)
+	fs := &commitlog.Patient{FS: s.opts.FS, Pace: c.pace}
+	err := commitlog.Walk(s.opts.FS.PathJoin(s.opts.Dir, "log"), fs, max(0, d.From-around), func(_ string, f commitlog.Frame) error {
+		if f.Position >= d.To {
+			damaged()
+		}
+		if f.Position >= end {
+			return errWalked
+		}
+		l.Entry(&f)
+		if f.Position+message.Position(f.Size) >= end {
+			return errWalked
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errWalked) {
+		s.opts.Log.Warn("what is around a damaged part of the log could not be read", "position", int64(d.From), "error", err)
+	}
+	damaged()
+	for _, gap := range l.Missing() {
+		lost = append(lost, gap...)
+	}
+	return lost
+}
+
+// errWalked ends a walk.
+var errWalked = errors.New("enough was read")
+
+// unproven is what is left of a damaged part without the records that prove to be whole: those that have their place and their body, and behind which the
+// next one begins, or a run of commands that can be read. If nothing follows, the damage may have begun in the record's properties, which prove nothing.
+func unproven(d commitlog.Damage) (bad []commitlog.Span) {
+	var l Losses
+	from, seen := 0, false // seen: where the damage is
+	add := func(to int) {
+		if to > from {
+			bad = append(bad, commitlog.Span{From: d.From + message.Position(from), To: d.From + message.Position(to)})
+		}
+	}
+	for i := 0; i+minRecord <= len(d.Bytes); {
+		n := l.remains(d.Bytes[i:], d.From+message.Position(i))
+		if n == 0 {
+			i++
+			continue
+		}
+		whole := l.record.CheckBody() == nil
+		seen = seen || !whole || i != from && i != commitlog.HeaderSize
+		if next := d.Bytes[i+n:]; whole && (len(next) >= minRecord && l.remains(next, d.From+message.Position(i+n)) > 0 || soundCommands(next)) {
+			add(i)
+			from = i + n
+		}
+		i += n
+	}
+	if d.Bytes == nil || !seen && soundCommands(d.Bytes[from:]) { // it is in what nothing proves
+		return []commitlog.Span{d.Span}
+	}
+	add(len(d.Bytes))
+	return bad
+}
+
+// minRecord is less than any record has.
+const minRecord = message.RecordPositionAt + 8
+
+// damaged takes a damaged part, of which some spans are bad and the rest are whole records.
+func (l *Losses) damaged(d commitlog.Damage, bad []commitlog.Span) {
+	if d.Bytes == nil {
+		l.Gap()
+		return
+	}
+	at := d.From
+	for _, s := range bad {
+		for at < s.From {
+			at += message.Position(l.remains(d.Bytes[at-d.From:], at))
+			l.whole()
+		}
+		l.Gap()
+		l.Remains(d.Bytes[s.From-d.From:], int(s.To-s.From), s.From)
+		at = s.To
+	}
+	for at < d.To {
+		at += message.Position(l.remains(d.Bytes[at-d.From:], at))
+		l.whole()
+	}
+}
+
+// soundFrame says whether what is in a frame can be what was written: every record is at its place and has its body, and every command can be read.
+func soundFrame(f commitlog.Frame) bool {
+	if f.Kind != commitlog.KindMessages {
+		return true
+	}
+	run, at := f.Payload, f.Position+commitlog.HeaderSize
+	var r message.Record
+	for range f.Count {
+		n, err := r.Parse(run)
+		if err != nil || r.Position != at || r.CheckBody() != nil {
+			return false
+		}
+		run, at = run[n:], at+message.Position(n)
+	}
+	return soundCommands(run)
+}
+
+// soundCommands says whether every command of a run can be read.
+func soundCommands(run []byte) bool {
+	commands := entry.NewReader(run)
+	for c, ok := commands.Next(); ok; c, ok = commands.Next() {
+		if _, err := c.Parse(); err != nil {
+			return false
+		}
+	}
+	return commands.Err() == nil
+}

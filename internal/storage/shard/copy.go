@@ -1,0 +1,200 @@
+package shard
+
+import (
+	"compress/gzip"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"io"
+	iofs "io/fs"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	// Folders beside the shard's: a snapshot that is being received, and what a discarded replica must not forget.
+	copySuffix, oldSuffix = "+copy", "+old"
+	// stateName is the file of term and vote. The names of raft's other files begin with it.
+	stateName = "raft"
+	// endName says where the log of a discarded replica ended.
+	endName = stateName + ".end"
+)
+
+// Copy is one attempt to receive a snapshot: OpenCopy, Receive, Install, Close. The shard's folder appears whole or not at all.
+type Copy struct {
+	// Has is the part of the log that earlier attempts have left, for [Shard.WriteSnapshot].
+	Has commitlog.Span
+
+	opts Options
+	dir  string
+	log  commitlog.Importer
+}
+
+// OpenCopy begins an attempt. The shard's folder must be missing or empty.
+func OpenCopy(o Options) (_ *Copy, err error) {
+	o.ensureDefaults()
+	c := &Copy{opts: o, dir: o.Dir + copySuffix}
+	c.log = commitlog.Importer{FS: o.FS, Dir: o.FS.PathJoin(c.dir, "log"), SegmentBytes: o.SegmentBytes}
+	if err := errors.Join(keepOnly(o.FS, o.Dir+oldSuffix, stateName), keepOnly(o.FS, c.dir, "log"), makeFolder(o.FS, c.dir)); err != nil {
+		return nil, err
+	}
+	if c.Has, err = c.log.Resume(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+// Receive reads and verifies a snapshot. Damage in its log is a [*commitlog.CorruptError].
+func (c *Copy) Receive(r io.Reader) error {
+	z, err := gzip.NewReader(r)
+	if err != nil {
+		return err
+	}
+	fs, from := c.opts.FS, gob.NewDecoder(z)
+	for range 2 {
+		if err := c.log.Import(from); err != nil {
+			return err
+		}
+	}
+	var seed raftlog.Seed
+	end, err := c.log.Complete()
+	if err := errors.Join(err, c.log.Close(), from.Decode(&seed)); err != nil {
+		return err
+	}
+	store, err := kv.Open(fs, fs.PathJoin(c.dir, viewsName), c.opts.Log)
+	if err != nil {
+		return err
+	}
+	store.Hurry() // a full disk is an error here
+	if err := errors.Join(store.Import(from), store.Close()); err != nil {
+		return err
+	}
+	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
+		return err
+	}
+	old := c.opts.Dir + oldSuffix
+	return seed.Plant(fs, fs.PathJoin(c.dir, stateName), fs.PathJoin(old, stateName), c.opts.ID, endedBy(fs, old, end))
+}
+
+// Install makes what was received the shard's folder.
+func (c *Copy) Install() error {
+	fs, dir := c.opts.FS, c.opts.Dir
+	_ = fs.Remove(dir) // if it is there, and empty
+	if err := renameFolder(fs, c.dir, dir); err != nil {
+		return err
+	}
+	_ = fs.RemoveAll(dir + oldSuffix) // beside the shard's folder it means nothing
+	return nil
+}
+
+// Close keeps the log that has arrived for the next attempt.
+func (c *Copy) Close() error { return c.log.Close() }
+
+// Discard deletes the data of a replica that is closed, to make room for a copy. Its term and vote are kept for that, whenever it crashes.
+func Discard(o Options) error {
+	o.ensureDefaults()
+	fs, old := o.FS, o.Dir+oldSuffix
+	if _, err := fs.Stat(fs.PathJoin(o.Dir, stateName)); err == nil {
+		if err := fs.RemoveAll(old); err != nil {
+			return err
+		}
+		if err := renameFolder(fs, o.Dir, old); err != nil {
+			return err
+		}
+		if h, err := commitlog.Newest(fs.PathJoin(old, "log"), fs); err == nil {
+			defer noteEnd(fs, old, h.Position+message.Position(h.Size)) // when there is room
+		}
+	} else if !errors.Is(err, iofs.ErrNotExist) {
+		return err
+	}
+	return errors.Join(keepOnly(fs, old, stateName), fs.RemoveAll(o.Dir), fs.RemoveAll(o.Dir+copySuffix))
+}
+
+// noteEnd writes down where a discarded log ended. If that is lost, the copy merely begins in doubt.
+func noteEnd(fs vfs.FS, old string, end message.Position) {
+	if f, err := fs.Create(fs.PathJoin(old, endName), vfs.WriteCategoryUnspecified); err == nil {
+		fmt.Fprintf(f, "%d.", int64(end))
+		_ = errors.Join(f.Sync(), f.Close(), syncFolder(fs, old))
+	}
+}
+
+// endedBy says that a discarded log is known to have had nothing behind a position.
+func endedBy(fs vfs.FS, old string, pos message.Position) bool {
+	f, err := fs.Open(fs.PathJoin(old, endName))
+	if err != nil {
+		return false
+	}
+	var end int64
+	_, err = fmt.Fscanf(f, "%d.", &end)
+	return errors.Join(err, f.Close()) == nil && end <= int64(pos)
+}
+
+// Discarded says that a replica needs a copy before it is opened, be it a founder.
+func Discarded(o Options) bool {
+	o.ensureDefaults()
+	_, now := o.FS.Stat(o.FS.PathJoin(o.Dir, stateName))
+	_, old := o.FS.Stat(o.Dir + oldSuffix)
+	return errors.Is(now, iofs.ErrNotExist) && !errors.Is(old, iofs.ErrNotExist)
+}
+
+// Inspect gives the newest entry and the members of a replica that is closed. It changes nothing.
+func Inspect(o Options) (commitlog.Header, raftlog.Status, error) {
+	o.ensureDefaults()
+	status, _ := raftlog.ReadStatus(o.FS, o.FS.PathJoin(o.Dir, stateName)) // the log is worth saving without
+	newest, err := commitlog.Newest(o.FS.PathJoin(o.Dir, "log"), o.FS)
+	return newest, status, err
+}
+
+// Secede makes a replica that is closed, if there is one, the only member: see [raftlog.Secede]. What is left of copies is deleted.
+func Secede(o Options) error {
+	o.ensureDefaults()
+	state := o.FS.PathJoin(o.Dir, stateName)
+	if _, err := o.FS.Stat(state); !errors.Is(err, iofs.ErrNotExist) {
+		if err := raftlog.Secede(o.FS, state, o.ID); err != nil {
+			return err
+		}
+	}
+	return errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix))
+}
+
+// Abandon sets the folder of a closed replica aside, with a number in its name, and returns that name; "" if there was none. Leftovers of copies are deleted.
+func Abandon(o Options, number int) (folder string, err error) {
+	o.ensureDefaults()
+	switch _, err := o.FS.Stat(o.Dir); {
+	case err == nil:
+		folder = fmt.Sprintf("%s+abandoned-%d", o.Dir, number)
+		if err := o.FS.Rename(o.Dir, folder); err != nil {
+			return "", err
+		}
+	case !errors.Is(err, iofs.ErrNotExist):
+		return "", err
+	}
+	return folder, errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
+}
+
+func renameFolder(fs vfs.FS, from, to string) error {
+	if err := fs.Rename(from, to); err != nil {
+		return err
+	}
+	return syncFolder(fs, fs.PathDir(to))
+}
+
+// keepOnly removes all from a folder, if that is there, whose name lacks a prefix.
+func keepOnly(fs vfs.FS, dir, prefix string) error {
+	names, err := fs.List(dir)
+	if errors.Is(err, iofs.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		if !strings.HasPrefix(name, prefix) {
+			err = errors.Join(err, fs.RemoveAll(fs.PathJoin(dir, name)))
+		}
+	}
+	return err
+}

@@ -1,0 +1,209 @@
+package shard
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/message"
+)
+
+// reserve is how much of the last segment is kept on a full disk for batches without messages, see mayUseReserve.
+func (s *Shard) reserve() int64 { return min(s.opts.SegmentBytes/8, 1<<20) }
+
+// fitting refuses batches with messages when the disk is full but for the reserve, and returns what is left.
+func (s *Shard) fitting(batches []*Batch) []*Batch {
+	size := int64(0)
+	for _, b := range batches {
+		size += int64(b.size())
+	}
+	err := s.log.EnsureRoom(size + s.reserve())
+	if err == nil {
+		return batches
+	}
+	if !errors.Is(err, commitlog.ErrFull) {
+		return batches // the log has failed, and will say so
+	}
+	kept := batches[:0]
+	for _, b := range batches {
+		if s.mayUseReserve(b) {
+			kept = append(kept, b)
+			continue
+		}
+		if full := s.noteFull(err, size); !s.dropWithoutRoom(b, err) {
+			b.Err = full
+		}
+		b.Done(b)
+	}
+	return kept
+}
+
+// mayPropose says why nothing can be proposed now.
+func (s *Shard) mayPropose() error {
+	if !s.node.Leading() {
+		return ErrNotLeader
+	}
+	if n := s.unfolded(); n > int64(s.opts.RingBytes/2) { // the shard is stopped: else what waits would go on waiting
+		return fmt.Errorf("%w: %d, limit %d (half of ring-bytes)", ErrBusy, n, s.opts.RingBytes/2)
+	}
+	return nil
+}
+
+// propose stores batches and answers those that admission has emptied; or it refuses them all.
+func (s *Shard) propose(batches, emptied []*Batch) {
+	from, err := s.proposeAll(batches)
+	if err != nil { // substitutes may be in what is refused
+		s.refuse(batches[from:], err)
+		s.refuse(emptied, err)
+	} else if len(emptied) > 0 {
+		s.answerEmptied(emptied)
+	}
+}
+
+// proposeAll lays the batches out as frames, writes them and proposes them. With an error, those from a number on are not in the log.
+func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
+	if len(batches) == 0 {
+		return 0, nil
+	}
+	s.split(batches)
+	begin, first, promise := s.log.Tail(), s.node.NextIndex(), s.node.Promise()
+	lazy := true
+	for i := range s.tail.groups {
+		g := &s.tail.groups[i]
+		if err := s.layout(batches[g.from:g.to], g, first+uint64(i), promise); err != nil {
+			return 0, s.takeBack(batches, begin, err)
+		}
+		for _, b := range batches[g.from:g.to] {
+			lazy = lazy && b.Lazy
+		}
+	}
+	if err := s.log.Write(); err != nil {
+		return 0, s.takeBack(batches, begin, err)
+	}
+	s.tail.lazy = lazy
+	if s.Full() && slices.ContainsFunc(batches, func(b *Batch) bool { return len(b.Msgs) > 0 }) {
+		s.noteRoom()
+	}
+	for _, g := range s.tail.groups {
+		index := s.node.NextIndex()
+		if err := s.node.Propose(g.pos, g.size); err != nil { // the groups before it are on their way
+			return g.from, s.takeBack(batches[g.from:], begin, err)
+		}
+		begin = g.pos + message.Position(g.size) // not where the next one lies: a pad before that has to go too
+		part := batches[g.from:g.to]
+		s.tail.proposals = append(s.tail.proposals, proposal{index: index, term: s.node.Term(), time: part[0].Time, batches: append([]*Batch(nil), part...)})
+	}
+	return 0, nil
+}
+
+// split forms groups of batches whose frames are not too large.
+func (s *Shard) split(batches []*Batch) {
+	s.tail.groups = s.tail.groups[:0]
+	limit, size := s.maxFrame(), 0
+	for i, b := range batches {
+		n := b.size()
+		if i == 0 || size+n > limit {
+			s.tail.groups = append(s.tail.groups, group{from: i})
+			size = 0
+		}
+		size += n
+		s.tail.groups[len(s.tail.groups)-1].to = i + 1
+		s.tail.groups[len(s.tail.groups)-1].size = size
+	}
+}
+
+// layout stamps the messages of a group and lays its frame into the ring.
+func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message.Position) error {
+	frame, pos, err := s.log.Reserve(g.size)
+	if err != nil {
+		return err
+	}
+	now := s.opts.Now()
+	term := s.node.Term()
+	at := commitlog.HeaderSize
+	count := 0
+	for _, b := range batches {
+		b.Base, b.Time = pos+message.Position(at), now
+		count += b.stored()
+		n := b.copyRecords(frame[at:])
+		stamp(frame[at:at+n], b)
+		at += n
+	}
+	for _, b := range batches {
+		at += copy(frame[at:], b.Commands)
+	}
+	h := commitlog.Header{
+		Kind: commitlog.KindMessages, Count: uint32(count), Term: term, Index: index, Position: pos, Time: now, Size: len(frame),
+		Group: uint32(pos - promise),
+	}
+	if s.opts.Durability == Async {
+		h.Flags = commitlog.FlagAsync
+	}
+	s.log.Seal(frame, h)
+	g.pos, g.size = pos, len(frame)
+	return nil
+}
+
+// stamp fills the holes of a batch's records, which lie in the frame.
+func stamp(records []byte, b *Batch) {
+	be := binary.BigEndian
+	cut, left := int32(0), 0 // what was left out so far
+	for i := range b.Msgs {
+		m := &b.Msgs[i]
+		if m.Omitted {
+			b.locate(left)
+			cut, left = cut+m.Size, left+1
+			continue
+		}
+		start := m.Start - cut
+		r := records[start : start+m.Size]
+		be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
+		be.PutUint64(r[message.RecordPositionAt:], uint64(b.Base)+uint64(start))
+		be.PutUint64(r[m.TimeAt:], uint64(b.Time))
+	}
+}
+
+// takeBack undoes what admit and propose did, the newest first.
+func (s *Shard) takeBack(batches []*Batch, begin message.Position, err error) error {
+	for _, b := range slices.Backward(batches) {
+		b.withdraw(s.admittersOf(b))
+	}
+	if e := s.log.Rollback(begin); e != nil && !errors.Is(err, commitlog.ErrFailed) {
+		err = e
+	}
+	switch {
+	case errors.Is(err, commitlog.ErrFailed):
+		s.failTail(err)
+		return s.Failure()
+	case errors.Is(err, commitlog.ErrFull):
+		return s.noteFull(err, 0)
+	}
+	return err
+}
+
+// sync syncs the log and keeps an eye on how long that takes.
+func (s *Shard) sync() error {
+	start := clock()
+	s.syncs.begin(start)
+	err := s.log.Sync()
+	end := clock()
+	s.syncs.end(end)
+	s.Stats.Sync.Observe(end - start)
+	return err
+}
+
+// syncInline is the sync of the tail's holder: it decides who holds the tail.
+func (s *Shard) syncInline() error {
+	if s.tail.lazy && s.alone() {
+		return nil // nobody is told, and nobody else counts on it
+	}
+	start := clock()
+	if err := s.sync(); err != nil {
+		return err
+	}
+	s.tail.slowness += (clock() - start - s.tail.slowness) / 16
+	s.slow.Store(s.tail.slowness > s.opts.SlowSync)
+	return nil
+}

@@ -1,0 +1,152 @@
+package shard
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/message"
+)
+
+// Retention takes entries from the log that made topics, groups, offsets and much else. The store of the views has what came of them, and if the disk damages
+// that, the log cannot say it again. So it is kept a second time, in a small store of its own beside views/, which is opened when segments are about to go
+// and when the views are folded again, and at no other time. It has the keys that views name ([Restorer]), as they were at the last checkpoint, and the
+// records that are needed for longer than the log has them. Of these, only what is new is copied, and only what was released is removed.
+
+// memoryDir is the folder of that store, in the shard's.
+const memoryDir = "memory"
+
+// memoryRoom is how many bytes have to be free for it to be written: it must not hold up what makes room.
+const memoryRoom = 32 << 20
+
+// remember keeps what the log will not say any more when its segments before a position are gone, so that the views can be folded again without them. It
+// is called before they are removed. If it fails, the older copy stays, and with it all but the newest settings and offsets.
+func (s *Shard) remember(before message.Position) error {
+	s.remembering.Lock()
+	defer s.remembering.Unlock()
+	err := error(kv.ErrFull)
+	if total, free := s.DiskSize(); total == 0 || free >= memoryRoom {
+		err = s.copyLasting(before)
+	}
+	if err != nil {
+		s.opts.Log.Warn("the second copy of settings and offsets was not renewed; it is tried again with the next segment that goes", "error", err)
+	}
+	return nil
+}
+
+// rememberFirst makes the copy after an upgrade: the log has lost its beginning already.
+func (s *Shard) rememberFirst() {
+	start := s.log.Start()
+	if start == 0 {
+		return
+	}
+	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, memoryDir)); err == nil {
+		return
+	}
+	_ = s.remember(start)
+}
+
+// openMemory opens the second copy. One that is damaged itself is made anew.
+func (s *Shard) openMemory() (*kv.Store, error) {
+	dir := s.opts.FS.PathJoin(s.opts.Dir, memoryDir)
+	m, err := kv.Open(s.opts.FS, dir, s.opts.Log)
+	if errors.Is(err, kv.ErrDamaged) {
+		if err = s.opts.FS.RemoveAll(dir); err == nil {
+			m, err = kv.Open(s.opts.FS, dir, s.opts.Log)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	m.Hurry() // nobody waits for room on the disk here
+	return m, nil
+}
+
+func (s *Shard) copyLasting(before message.Position) (err error) {
+	from := s.store.Snapshot()
+	defer func() { err = errors.Join(err, from.Close()) }()
+	at, ok, err := from.Reached()
+	if err != nil || !ok {
+		return err
+	}
+	m, err := s.openMemory()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, m.Close()) }()
+	copied, err := m.Copied()
+	if err != nil {
+		return err
+	}
+	c := copier{s: s, to: m, batch: m.NewBatch()}
+	if m.Applied().Position > at.Position { // the log has lost its end, and may have got back its beginning
+		copied = min(copied, before)
+		c.batch.UnkeepFrom(copied)
+	}
+	if err := from.EachKept(copied, before, c.keep); err != nil || c.err != nil {
+		return errors.Join(err, c.err)
+	}
+	var released []message.Position
+	if err := from.EachReleased(func(pos message.Position) { released = append(released, pos) }); err != nil {
+		return err
+	}
+	for _, pos := range released {
+		c.batch.Unkeep(pos)
+	}
+	if err := s.copyKeys(from.Reader, c.batch); err != nil {
+		return err
+	}
+	c.batch.SetCopied(max(copied, before))
+	if err := m.Commit(c.batch, at); err != nil {
+		return err
+	}
+	if err := m.Flush(); err != nil || len(released) == 0 {
+		return err
+	}
+	b := s.store.NewBatch()
+	for _, pos := range released {
+		b.ForgetReleased(pos)
+	}
+	return s.store.CommitKept(b, 0)
+}
+
+// copyKeys puts all lasting keys of a store into a batch, in place of those that were there.
+func (s *Shard) copyKeys(from kv.Reader, b *kv.Batch) error {
+	for _, v := range s.views() {
+		r, ok := v.(Restorer)
+		if !ok {
+			continue
+		}
+		for _, prefix := range r.Lasting() {
+			first, end := []byte(prefix), kv.PrefixEnd([]byte(prefix))
+			b.DeleteRange(first, end)
+			if err := from.Scan(first, end, func(k, value []byte) bool { b.Set(k, value); return true }); err != nil {
+				return fmt.Errorf("copy keys of a view: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// copier puts records into a store, in batches of about keepBatch bytes.
+type copier struct {
+	s     *Shard
+	to    *kv.Store
+	batch *kv.Batch
+	bytes int
+	err   error
+}
+
+func (c *copier) keep(pos message.Position, record []byte) (more bool) {
+	c.batch.Keep(pos, record)
+	if c.bytes += len(record); c.bytes >= keepBatch {
+		c.err = c.to.CommitKept(c.batch, pos+1)
+		c.batch, c.bytes = c.to.NewBatch(), 0
+	}
+	select {
+	case <-c.s.closed:
+		c.err = ErrStopped
+	default:
+	}
+	return c.err == nil
+}

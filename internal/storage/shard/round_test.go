@@ -1,0 +1,192 @@
+package shard_test
+
+import (
+	"errors"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// patience is how long a test waits for something that should happen soon.
+const patience = 30 * time.Second
+
+// stall is a disk whose syncs of the log can be made to hang.
+type stall struct {
+	hangs atomic.Bool
+	held  chan struct{} // gets one for each sync that hangs
+	open  chan struct{}
+}
+
+func newStall() *stall { return &stall{held: make(chan struct{}, 100), open: make(chan struct{})} }
+
+func (s *stall) fs() vfs.FS {
+	return errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".log") && s.hangs.Load() {
+			s.held <- struct{}{}
+			<-s.open
+		}
+		return nil
+	}))
+}
+
+// release lets the disk answer, for good.
+func (s *stall) release() {
+	s.hangs.Store(false)
+	close(s.open)
+}
+
+func await(t *testing.T, ch <-chan struct{}, what string) {
+	t.Helper()
+	select {
+	case <-ch:
+	case <-time.After(patience):
+		require.FailNow(t, "this did not happen: "+what)
+	}
+}
+
+// While a sync takes long, more is submitted than half a ring has room for: all of it is stored in its order, but for the one batch that could never be.
+func TestMoreThanARoundIsStoredInItsOrder(t *testing.T) {
+	for _, segment := range []int64{64 << 10, 1 << 20} {
+		disk := newStall()
+		r := mustOpen(t, setup{fs: disk.fs(), segment: segment})
+		r.command(t, putTopic("T", 1))
+		disk.hangs.Store(true)
+		var all sync.WaitGroup
+		submit := func(b *shard.Batch) {
+			all.Add(1)
+			b.Done = func(*shard.Batch) { all.Done() }
+			r.Submit(b)
+		}
+		first := &shard.Batch{}
+		require.True(t, r.add(first, "T", 0, "first"))
+		go submit(first)
+		await(t, disk.held, "a sync hangs")
+		batches := make([]*shard.Batch, 60) // 1.8 MB; the ring has 1 MiB
+		for i := range batches {
+			batches[i] = &shard.Batch{}
+			require.True(t, r.add(batches[i], "T", 0, strings.Repeat("x", 30_000)))
+			submit(batches[i])
+		}
+		tooLarge := &shard.Batch{}
+		require.True(t, r.add(tooLarge, "T", 0, strings.Repeat("x", r.MaxBatch())))
+		submit(tooLarge)
+		last := &shard.Batch{}
+		require.True(t, r.add(last, "T", 0, "last"))
+		submit(last)
+		disk.release()
+		all.Wait()
+		require.NoError(t, first.Err)
+		for i, b := range append(batches, last) {
+			require.NoError(t, b.Err)
+			require.Equal(t, message.QueueOffset(i+1), b.Msgs[0].Offset)
+		}
+		require.ErrorIs(t, tooLarge.Err, shard.ErrTooLarge)
+		require.NoError(t, r.Close())
+	}
+}
+
+// Others go on submitting without end; who found the tail free is not kept by that.
+func TestWhoHoldsTheTailGetsRidOfIt(t *testing.T) {
+	r := mustOpen(t, setup{fs: vfs.NewMem(), durability: shard.Async, slow: time.Nanosecond})
+	r.command(t, putTopic("T", 1))
+	var returned atomic.Bool
+	ended := make(chan struct{})
+	var next func(*shard.Batch)
+	next = func(*shard.Batch) {
+		if returned.Load() {
+			close(ended)
+			return
+		}
+		b := &shard.Batch{Done: next}
+		b.Command(putTopic("T", 1))
+		r.Submit(b)
+	}
+	next(nil)
+	returned.Store(true)
+	await(t, ended, "what was left is processed")
+	require.NoError(t, r.Close())
+}
+
+// What waits for the tail is counted: who brings messages is to wait first, then who brings anything, until half of it is gone.
+func TestWhoBringsMoreIsToldToWait(t *testing.T) {
+	disk := newStall()
+	r := mustOpen(t, setup{fs: disk.fs()})
+	r.command(t, putTopic("T", 1))
+	disk.hangs.Store(true)
+	var all sync.WaitGroup
+	submit := func(bytes int) {
+		all.Add(1)
+		b := &shard.Batch{Done: func(b *shard.Batch) {
+			if b.Err != nil {
+				panic(b.Err)
+			}
+			all.Done()
+		}}
+		if !r.add(b, "T", 0, strings.Repeat("x", bytes)) {
+			panic("no topic")
+		}
+		r.Submit(b)
+	}
+	go submit(1)
+	await(t, disk.held, "a sync hangs")
+	const ring = 1 << 20
+	for waits := 0; waits < ring; waits += 100_000 {
+		require.False(t, r.Crowded(true))
+		submit(100_000)
+	}
+	require.True(t, r.Crowded(true))
+	require.False(t, r.Crowded(false))
+	for range 11 {
+		submit(100_000)
+	}
+	require.True(t, r.Crowded(false))
+	relieved := make(chan struct{})
+	r.Relieved(func() { close(relieved) })
+	select {
+	case <-relieved:
+		require.FailNow(t, "the disk still hangs")
+	default:
+	}
+	disk.release()
+	await(t, relieved, "there is room again")
+	all.Wait()
+	require.False(t, r.Crowded(true))
+	again := make(chan struct{})
+	r.Relieved(func() { close(again) })
+	await(t, again, "who comes late is told at once")
+	require.NoError(t, r.Close())
+}
+
+// While a sync hangs, the submitter's other work is given away, views are read, and it is told; then everything is as if nothing had been.
+func TestADiskThatHangsKeepsOnlyTheHolder(t *testing.T) {
+	disk := newStall()
+	r := mustOpen(t, setup{fs: disk.fs()})
+	r.command(t, putTopic("T", 1))
+	require.NoError(t, r.Hangs())
+	disk.hangs.Store(true)
+	stuck, done := make(chan struct{}), make(chan struct{})
+	b := &shard.Batch{Stuck: func() { close(stuck) }, Done: func(*shard.Batch) { close(done) }}
+	require.True(t, r.add(b, "T", 0, "x"))
+	go r.Submit(b)
+	await(t, disk.held, "a sync hangs")
+	await(t, stuck, "the submitter is told to be stuck")
+	second := &shard.Batch{Done: func(*shard.Batch) {}}
+	require.True(t, r.add(second, "T", 0, "y"), "views are read")
+	r.Submit(second)
+	require.Eventually(t, func() bool { return r.Hangs() != nil }, patience, 10*time.Millisecond)
+	require.ErrorIs(t, r.Hangs(), shard.ErrHangs)
+	require.ErrorContains(t, r.Hangs(), "every acknowledged message is safe")
+	disk.release()
+	await(t, done, "the batch is done")
+	require.Eventually(t, func() bool { return r.Hangs() == nil }, patience, time.Millisecond)
+	require.NoError(t, errors.Join(b.Err, second.Err, r.Close()))
+}

@@ -1,0 +1,259 @@
+package shard
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/message"
+)
+
+// seen is what folding has to know of a frame's records. It comes from the frame alone, so that recovery can look at the next
+// frames while this one is folded.
+type seen struct {
+	msgs   []seenMsg
+	topics [][]byte // of runs of messages
+	hashes []uint64 // of the messages' keys
+	rest   []byte   // the commands behind the records
+	err    error
+
+	record Record // the last one that was parsed; its unique key is that of the newest
+	topic  uint64 // what the hashes of its keys have in common
+	tag    int32
+	magic  uint32
+	tail   []byte // see [message.TailAt]
+	keyAt  int    // where its unique key is in the tail; 0 without one
+}
+
+// seenMsg is a message of a frame.
+type seenMsg struct {
+	offset  message.QueueOffset
+	size    int32 // of the record
+	tag     int32
+	queueID int32
+	keys    int32 // how many of the hashes are its
+	another bool  // its topic is not that of the message before
+}
+
+// look takes down what folding has to know of a frame. Any goroutine.
+func (s *Shard) look(f *commitlog.Frame) any {
+	n, _ := s.looks.Get().(*seen)
+	if n == nil {
+		n = &seen{}
+	}
+	n.look(f, s.opts.Keys)
+	return n
+}
+
+func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
+	n.msgs, n.topics, n.hashes, n.rest, n.err, n.keyAt = n.msgs[:0], n.topics[:0], n.hashes[:0], f.Payload, nil, 0
+	if f.Kind != commitlog.KindMessages {
+		return
+	}
+	for i := 0; i < int(f.Count) && n.err == nil; i++ {
+		n.err = n.add(keys)
+	}
+	if n.err != nil {
+		n.err = fmt.Errorf("record at %d: %w", f.Position+message.Position(len(f.Payload)-len(n.rest))+commitlog.HeaderSize, n.err)
+	}
+}
+
+// add looks at the next record.
+func (n *seen) add(keys KeyIndex) error {
+	size, err := message.RecordSize(n.rest)
+	if err != nil {
+		return err
+	}
+	b, another := n.rest[:size], false
+	if !n.again(b) {
+		if another, err = n.parse(b, keys); err != nil {
+			return err
+		}
+	}
+	before := len(n.hashes)
+	if keys != nil {
+		n.hashes = keys.Hashes(n.hashes, n.topic, &n.record.Labels)
+	}
+	n.rest = n.rest[size:]
+	n.msgs = append(n.msgs, seenMsg{
+		offset: message.QueueOffset(binary.BigEndian.Uint64(b[message.RecordQueueOffsetAt:])), tag: n.tag, size: int32(size),
+		queueID: int32(binary.BigEndian.Uint32(b[message.RecordQueueIDAt:])), keys: int32(len(n.hashes) - before), another: another,
+	})
+	return nil
+}
+
+// parse reads a record.
+func (n *seen) parse(b []byte, keys KeyIndex) (another bool, err error) {
+	r := &n.record
+	topic := r.Topic
+	if _, err = r.ParseIndexed(b); err != nil {
+		return false, err
+	}
+	r.find(r.Properties)
+	n.tag, n.magic, n.tail, n.keyAt = message.TagHash(r.Tags), binary.BigEndian.Uint32(b[4:]), b[message.TailAt(b):], 0
+	if r.uniqueAt > 0 {
+		n.keyAt = len(n.tail) - len(r.Properties) + r.uniqueAt
+	}
+	if another = len(n.msgs) == 0 || !bytes.Equal(r.Topic, topic); another {
+		n.topics = append(n.topics, r.Topic)
+		if keys != nil {
+			n.topic = keys.Topic(r.Topic)
+		}
+	}
+	return another, nil
+}
+
+// again tells whether a record has the topic and the properties of the one that was parsed last, but for the unique key, which it takes: most do.
+func (n *seen) again(b []byte) bool {
+	at := message.TailAt(b)
+	if n.keyAt == 0 || at < 0 || len(b)-at != len(n.tail) || binary.BigEndian.Uint32(b[4:]) != n.magic {
+		return false
+	}
+	tail, begin, end := b[at:], n.keyAt, n.keyAt+len(n.record.UniqueKey)
+	if string(tail[:begin]) != string(n.tail[:begin]) || string(tail[end:]) != string(n.tail[end:]) || bytes.IndexByte(tail[begin:end], 2) >= 0 {
+		return false
+	}
+	n.record.UniqueKey = tail[begin:end]
+	return true
+}
+
+// foldLog folds an entry from its frame: after a restart, or on a replica that does not lead.
+func (s *Shard) foldLog(e raftlog.Entry) error {
+	f := e.Frame
+	if f == nil {
+		frame, err := s.readFrame(e)
+		if err != nil {
+			return err
+		}
+		f = &frame
+		f.Seen = s.look(f)
+	}
+	n := f.Seen.(*seen)
+	defer s.looks.Put(n)
+	s.state.Lock()
+	defer s.state.Unlock()
+	if err := s.foldSeen(f, n); err != nil {
+		return err
+	}
+	commands := n.rest
+	if n.err != nil {
+		var err error
+		if commands, err = s.foldBehind(*f, n); err != nil {
+			return err
+		}
+	}
+	s.Stats.Messages.Add(int64(f.Count))
+	s.Stats.Bytes.Add(int64(len(f.Payload) - len(commands)))
+	at := At{Index: f.Index, Time: f.Time, Position: f.Position}
+	cut, _, err := s.foldCommands(at, commands)
+	if err != nil {
+		return err
+	}
+	s.passOverCut(at, cut)
+	s.folded(e)
+	return nil
+}
+
+// foldLost folds the messages that were saved of an entry that the disk has damaged.
+func (s *Shard) foldLost(e raftlog.Entry) error {
+	f := e.Frame
+	if f == nil {
+		frame, err := s.log.FrameAt(e.Position)
+		if err != nil {
+			return err
+		}
+		f = &frame
+	}
+	s.state.Lock()
+	defer s.state.Unlock()
+	s.opts.Queues.Lost()
+	payload := f.Position + commitlog.HeaderSize
+	for at, r := range f.Saved() { // each as if it had a frame of its own
+		one := &commitlog.Frame{
+			Header:  commitlog.Header{Kind: commitlog.KindMessages, Count: 1, Index: f.Index, Time: r.StoreTime, Position: at.From - commitlog.HeaderSize},
+			Payload: f.Payload[at.From-payload : at.To-payload],
+		}
+		if err := s.foldSeen(one, s.look(one).(*seen)); err != nil {
+			return err
+		}
+	}
+	s.folded(e)
+	return nil
+}
+
+// foldBehind folds the records of a frame behind one that cannot be read, and returns the commands. If that does not even say its size, there is no telling
+// where the next one begins: the rest of the entry is lost.
+func (s *Shard) foldBehind(f commitlog.Frame, n *seen) (commands []byte, err error) {
+	for n.err != nil {
+		s.passOverRecord(f.Position+message.Position(len(f.Payload)-len(n.rest))+commitlog.HeaderSize, n.err)
+		size, err := message.RecordSize(n.rest)
+		if err != nil {
+			return nil, nil
+		}
+		rest := n.rest[size:]
+		f.Position += message.Position(len(f.Payload) - len(rest))
+		f.Count -= uint32(len(n.msgs) + 1)
+		f.Payload = rest
+		n = s.look(&f).(*seen)
+		if err := s.foldSeen(&f, n); err != nil {
+			return nil, err
+		}
+	}
+	return n.rest, nil
+}
+
+// readFrame reads an entry; the frame is valid until the next call.
+func (s *Shard) readFrame(e raftlog.Entry) (commitlog.Frame, error) {
+	frame, err := s.log.Read(s.tail.read[:0], e.Position, e.Size)
+	if err != nil {
+		return commitlog.Frame{}, err
+	}
+	s.tail.read = frame
+	if cap(s.tail.read) > 1<<20 {
+		s.tail.read = nil
+	}
+	return commitlog.ParseFrame(frame)
+}
+
+// foldSeen folds the records of a frame. REQUIRES: state held.
+func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
+	at := At{Index: f.Index, Time: f.Time}
+	topics, hashes, rest := n.topics, n.hashes, f.Payload
+	var topic []byte
+	watched := false
+	for i := range n.msgs {
+		m := &n.msgs[i]
+		if m.another {
+			topic, topics = topics[0], topics[1:]
+			watched = s.watches(topic)
+		}
+		at.Position, at.Size = f.Position+message.Position(len(f.Payload)-len(rest))+commitlog.HeaderSize, m.size
+		t := s.opts.Queues.Target(topic, m.queueID)
+		counts := t != nil && t.Append(m.offset, at.Position, m.size, m.tag)
+		if !counts || watched {
+			var err error
+			if counts, err = s.foldRecord(at, rest[:m.size], counts, s.records); err != nil {
+				return err
+			}
+		}
+		if counts {
+			for _, h := range hashes[:m.keys] {
+				s.opts.Keys.Append(h, at)
+			}
+		}
+		hashes, rest = hashes[m.keys:], rest[m.size:]
+	}
+	return nil
+}
+
+// watches says whether a view wants the records of a topic.
+func (s *Shard) watches(topic []byte) bool {
+	for _, v := range s.records {
+		if v.Watches(topic) {
+			return true
+		}
+	}
+	return false
+}

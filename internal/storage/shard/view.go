@@ -1,0 +1,129 @@
+package shard
+
+import (
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/message"
+)
+
+// At is the place and time of what is folded.
+type At struct {
+	Position message.Position // of the record, or of the frame that holds the command
+	Index    uint64
+	Time     int64 // ms, the leader's clock
+	Size     int32 // of the record
+}
+
+// View is a deterministic fold over the log: no clock, no random number, no
+// address, so that the same log gives the same view everywhere. Fold and
+// Checkpoint are called under the state lock by one goroutine at a time.
+type View interface {
+	// Load restores the view from the last checkpoint. It is called before anything else.
+	Load(s *kv.Store) error
+	// Checkpoint takes down what changed since the last call, without copying more
+	// than it must, and returns the function that writes it. That function runs in
+	// the background, beside later folds; done is called when its batch is durable.
+	Checkpoint() (write func(*kv.Batch), done func())
+}
+
+// CommandView is a view that folds commands.
+type CommandView interface {
+	View
+	// Commands are the kinds that FoldCommand wants; several views may want the same kind.
+	Commands() []entry.Kind
+	// FoldCommand folds one command. One that cannot be read ([entry.ErrMalformed]) changes nothing and is passed over. With any other error the
+	// shard stops.
+	FoldCommand(at At, c entry.Raw) error
+}
+
+// RecordView is a view that folds message records.
+type RecordView interface {
+	View
+	// FoldRecord folds one stored record, which is valid until it returns. It says
+	// whether the record counts: a message to a topic that is gone does not.
+	FoldRecord(at At, r *Record) (counts bool, err error)
+}
+
+// Watcher is a view that folds the records of some topics. FoldRecord passes over others.
+type Watcher interface {
+	RecordView
+	// Watches says whether it wants those of a topic. That changes only with commands.
+	Watches(topic []byte) bool
+}
+
+// BatchView is a watcher that can fold the leader's batches from their claims, without parsing records.
+type BatchView interface {
+	Watcher
+	Comparer
+	// FoldBatch folds a batch that was admitted in a term. If it returns false, FoldRecord is called with its records.
+	FoldBatch(at At, term uint64, b *Batch) (done bool)
+}
+
+// QueueView is the view that all messages are indexed by. Its Admit sets [Msg.Offset].
+type QueueView interface {
+	RecordView
+	Admitter
+	// Target is a queue as FoldRecord would find it, or nil.
+	Target(topic []byte, queueID int32) Target
+	// Start is the position before which retention gave up the log.
+	Start() message.Position
+	// Lost says that messages are missing at this place of the log: queues go on where the next ones say, after each loss.
+	Lost()
+	// Refold has the index made anew from messages in the log, although the view knows topics and queues already, as they were when the log had come to a
+	// place. Settle is called there, and says where queues end that have no messages in the log any more.
+	Refold()
+	Settle(at message.Position)
+}
+
+// KeyIndex is a view of the keys of messages. Its FoldRecord is Hashes and Append in one.
+type KeyIndex interface {
+	RecordView
+	// Topic is what the hashes of a topic's keys have in common. Any goroutine.
+	Topic(name []byte) uint64
+	// Hashes appends what stands for the keys of a message, given that of its topic. It knows nothing else. Any goroutine.
+	Hashes(dst []uint64, topic uint64, l *Labels) []uint64
+	// Append folds one key of the record at a place.
+	Append(hash uint64, at At)
+}
+
+// Holder is a view that refers to records in the log, and may need them for longer than the log has them. They can be read
+// with [Shard.ReadKept] until the batch of a checkpoint releases them ([kv.Batch.Release]), which the view has to do for
+// each record that it needs no more. A record belongs to one view.
+type Holder interface {
+	View
+	// Needed calls f with the records between two positions that the view needs, in any order. next is the first position
+	// behind them that it needs, a negative number if there is none, or to if it may come to need records that are there
+	// already. It goes by what the view wrote at the last checkpoint, and runs in the background.
+	Needed(s kv.Reader, from, to message.Position, f func(pos message.Position, size int32) error) (next message.Position, err error)
+}
+
+// Restorer is a view whose part of the store can be made anew. All are.
+type Restorer interface {
+	View
+	// Reset makes the view empty again, as it was before a Load that came upon damage.
+	Reset()
+	// Lasting are the prefixes of the keys in the store that the log does not say for ever: retention takes the entries that made them. They are kept
+	// a second time. A view without any can be folded from what the log still has, and from the records that are kept.
+	Lasting() []string
+}
+
+// Truncater is a view whose lasting keys have positions in them.
+type Truncater interface {
+	Restorer
+	// Truncate forgets what lay in the log from a position on: the log has lost it, and other entries will be written there.
+	Truncate(end message.Position)
+}
+
+// Recaller is a view that knows from a record that was kept what it is needed for.
+type Recaller interface {
+	Restorer
+	// Recall folds such a record, which was stored before the start of the log, in order.
+	Recall(at At, r *Record) error
+}
+
+// Loser is a view that can go on without a part of what it had.
+type Loser interface {
+	Restorer
+	// Lost is why Load did not find everything, or nil.
+	Lost() error
+}

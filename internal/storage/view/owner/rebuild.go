@@ -1,0 +1,11 @@
+package owner
+
+import "github.com/metaqio/metaq/internal/storage/shard"
+
+// Lasting implements shard.Restorer.
+func (*View) Lasting() []string { return []string{string([]byte{prefix})} }
+
+// Reset implements shard.Restorer.
+func (v *View) Reset() { *v = *New() }
+
+var _ shard.Restorer = (*View)(nil)

@@ -1,0 +1,184 @@
+package pop
+
+import (
+	"math/bits"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Refusal says that something of an entry did not count. It is kept until the next entry is folded, for whoever asked for it.
+type Refusal struct {
+	Group, Topic string
+	Queue        int32
+	Time         int64               // of the pop
+	Offset       message.QueueOffset // of a pop that would have given messages, the group's offset; else of the first message
+	Bits         uint64              // of the messages from there that are out still, or come again; of a pop, 0
+	Hide         bool                // it was a change of their time
+}
+
+func (v *View) refuse(t *table, queue int32, time int64, from message.QueueOffset, b uint64) {
+	v.refused = append(v.refused, Refusal{t.group, t.topic, queue, time, from, b, false})
+}
+
+// Refused is what did not count of the entry that was folded last. It is for the Done of that entry's batches.
+func (v *View) Refused() []Refusal { return v.refused }
+
+// Held says what became of a popped message.
+type Held byte
+
+// What may have become of it.
+const (
+	NotHeld   Held = iota // it is not out: acknowledged, returned long ago, or never popped
+	HeldOut               // the group has it
+	HeldEnded             // its time is over, and it comes again
+	HeldOther             // another pop gave it: the receipt is not the one
+)
+
+// Held says what became of a message that the receipt of a pop at a time is for.
+func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, time int64) Held {
+	var l *lease
+	var o *ordered
+	if q := v.find(group, topic).queue(queue); q != nil {
+		l, o = q.find(off), q.order
+	}
+	switch {
+	case l != nil && l.ended:
+		return HeldEnded
+	case l != nil && l.named(time), o.has(off) && o.first <= time && time <= o.popped:
+		return HeldOut
+	case l != nil, o.has(off):
+		return HeldOther
+	case v.returned.among(group, topic, queue, off, 1, time) != 0:
+		return HeldEnded
+	}
+	return NotHeld
+}
+
+// Has gives those of some messages that the group has by the receipt of a pop at a time; bit i is the message at base+i.
+func (v *View) Has(group, topic []byte, queue int32, base message.QueueOffset, b uint64, time int64) (has uint64) {
+	q := v.find(group, topic).queue(queue)
+	if q == nil {
+		return 0
+	}
+	for b != 0 {
+		l := q.find(base + message.QueueOffset(bits.TrailingZeros64(b)))
+		if l == nil || l.ended || !l.named(time) {
+			b &= b - 1
+			continue
+		}
+		found := b & window(l.left, l.base, base)
+		has |= found
+		b &^= found
+	}
+	return has
+}
+
+// Len is how many messages are out, without those that were popped in order.
+func (v *View) Len() int { return v.out }
+
+// Out is how many messages of a queue a group has, without those that were popped in order.
+func (v *View) Out(group, topic []byte, queue int32) int {
+	if q := v.find(group, topic).queue(queue); q != nil {
+		return q.out
+	}
+	return 0
+}
+
+// Next is when the time of the first pop is over, in ms; ok is false when there is none.
+func (v *View) Next() (due int64, ok bool) {
+	if len(v.due) == 0 {
+		return 0, false
+	}
+	return v.due[0].due, true
+}
+
+// Ended is a message whose time is over, and which is to be returned.
+type Ended struct {
+	Group, Topic string
+	Queue        int32
+	Offset       message.QueueOffset
+	Place        entry.Place // of its record
+	Popped       int64       // ms, when it was popped first
+}
+
+// Ended appends messages that are to be returned, about limit.
+func (v *View) Ended(dst []Ended, limit int) []Ended {
+	for _, l := range v.ended {
+		for rest := l.left; rest != 0; rest &= rest - 1 {
+			i := bits.TrailingZeros64(rest)
+			t := l.queue.table
+			dst = append(dst, Ended{t.group, t.topic, l.queue.id, l.base + message.QueueOffset(i), l.place(i), l.first})
+		}
+		if len(dst) >= limit {
+			break
+		}
+	}
+	return dst
+}
+
+// Outstanding is how many messages a group has of a queue, and how many of them wait to be returned.
+type Outstanding struct {
+	Topic     string
+	Queue     int32
+	Out, Back int
+}
+
+// OutOf appends what a group has popped, in no order.
+func (v *View) OutOf(dst []Outstanding, group string) []Outstanding {
+	for topic, t := range v.groups[group] {
+		for id, q := range t.queues {
+			if q.empty() {
+				continue
+			}
+			o := Outstanding{Topic: topic, Queue: id, Out: q.out}
+			if q.order != nil {
+				o.Out += bits.OnesCount64(q.order.left)
+			}
+			for _, l := range q.runs {
+				if l.ended {
+					o.Back += bits.OnesCount64(l.left)
+				}
+			}
+			for _, l := range q.singles {
+				if l.ended {
+					o.Back++
+				}
+			}
+			dst = append(dst, o)
+		}
+	}
+	return dst
+}
+
+// InOrder is what a group has got of a queue in order and has not acknowledged as a whole.
+type InOrder struct {
+	Base, Next message.QueueOffset
+	Left       uint64 // bit i: Base+i
+	Until      int64  // ms, when it may be given again
+	Attempt    string
+	Count      int32 // so often it was popped before
+}
+
+// InOrder finds what blocks a queue for pops in order.
+func (v *View) InOrder(group, topic []byte, queue int32) (o InOrder, ok bool) {
+	q := v.find(group, topic).queue(queue)
+	if q == nil || q.order == nil {
+		return o, false
+	}
+	r := q.order
+	return InOrder{r.base, r.next, r.left, r.end(), r.attempt, r.count}, true
+}
+
+// Places appends where the records are of what is left of a pop in order.
+func (v *View) Places(dst []entry.Place, group, topic []byte, queue int32) []entry.Place {
+	q := v.find(group, topic).queue(queue)
+	if q == nil || q.order == nil {
+		return dst
+	}
+	l := lease{all: q.order.all, places: q.order.places}
+	for rest := q.order.left; rest != 0; rest &= rest - 1 {
+		dst = append(dst, l.place(bits.TrailingZeros64(rest)))
+	}
+	return dst
+}

@@ -1,0 +1,46 @@
+package pop
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// Lasting implements shard.Restorer.
+func (*View) Lasting() []string { return []string{string([]byte{prefix})} }
+
+// Reset implements shard.Restorer.
+func (v *View) Reset() { *v = *New(v.offsets) }
+
+// Truncate implements shard.Truncater.
+func (v *View) Truncate(end message.Position) {
+	v.dropped = min(v.dropped, end)
+	for _, l := range slices.Concat(v.due, v.ended) {
+		l.queue.take(l, l.left&behind(end, l.all, l.places))
+	}
+	for _, topics := range v.groups {
+		for _, t := range topics {
+			for _, q := range t.queues {
+				q.tidy()
+				if o := q.order; o != nil {
+					v.ackInOrder(q, &entry.Acked{Time: o.first, Base: o.base, Bits: behind(end, o.all, o.places)})
+				}
+			}
+		}
+	}
+}
+
+// behind gives the bits of the messages that lie at a position or behind it.
+func behind(pos message.Position, all uint64, places []byte) uint64 {
+	rest := all
+	each(all, all, places, func(p entry.Place) {
+		if p.Position < pos { // these come first
+			rest &= rest - 1
+		}
+	})
+	return rest
+}
+
+var _ shard.Truncater = (*View)(nil)

@@ -1,0 +1,67 @@
+package queue
+
+import (
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// Messages may be missing in the log: the disk has damaged them, or retention took the part that they were in and the index is made again. Queues go on
+// where the next message says then. Otherwise an offset that is not the next one is that of a message to an older topic of the name, and counts for nothing.
+
+// maxGap bounds how many offsets of a queue may be missing at one place: there were never so many messages in what can be lost at once.
+const maxGap = 1 << 26
+
+// Lost implements shard.QueueView.
+func (v *View) Lost() { v.losses++ }
+
+// made notes that a topic begins: offsets of one that had its name before are none of its.
+func (t *Topic) made() {
+	if _, ok := t.view.deleted[t.Name]; ok {
+		t.losses = t.view.losses
+	}
+}
+
+// forgotten notes that a topic has ended, as long as that matters.
+func (v *View) forgotten(t *Topic) {
+	if v.losses == 0 {
+		return
+	}
+	if v.deleted == nil {
+		v.deleted = map[string]struct{}{}
+	}
+	v.deleted[t.Name] = struct{}{}
+}
+
+// leap says whether a message may come that is not the next one, and has the queue go on there. What is missing before it has entries without a size,
+// unless it is the first that the queue has.
+func (q *Queue) leap(off message.QueueOffset, pos message.Position) bool {
+	t := q.topic
+	switch {
+	case t.gone || off < q.end:
+		return false
+	case t.kind == light: // it has gaps where topics were deleted
+		return true
+	case t.view.losses <= t.losses || off-q.end > maxGap && q.end > 0:
+		return false
+	case t.kind != dense:
+		q.end = off
+		return true
+	case q.end == 0:
+		return q.startAt(off)
+	}
+	for ; q.end < off; q.end++ {
+		if !q.put(q.end, pos, 0, 0) {
+			return false
+		}
+	}
+	return true
+}
+
+// startAt has a queue without entries begin at an offset.
+func (q *Queue) startAt(off message.QueueOffset) bool {
+	q.end, q.persisted = off, off
+	q.raise(off)
+	return true
+}
+
+var _ shard.QueueView = (*View)(nil)

@@ -1,0 +1,93 @@
+package timer
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/message"
+)
+
+// Moment is the view at one moment. It may read the disk, and needs no lock.
+type Moment struct {
+	store      kv.Snapshot
+	young, old changes
+}
+
+// Now takes the view of this moment down, which costs next to nothing. It is to be closed soon.
+func (v *View) Now() *Moment { return &Moment{store: v.store.Snapshot(), young: v.young, old: v.old} }
+
+// Close ends the use of a moment.
+func (m *Moment) Close() error { return m.store.Close() }
+
+// From returns what is pending from a place on, in the order of delivery: about limit messages, or all; next is the place
+// from which on there may be more.
+func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err error) {
+	next = end
+	stored := 0
+	err = scan(m.store.Reader, from, func(p Parked) bool {
+		if stored == limit {
+			next = p.Place
+			return false
+		}
+		stored++
+		list = append(list, p)
+		return true
+	})
+	if err != nil {
+		return nil, from, err
+	}
+	// What a checkpoint is just writing may be in the store already.
+	within := func(p Place) bool { return !p.before(from) && p.before(next) }
+	for _, c := range []*changes{&m.old, &m.young} {
+		c.made.each(func(p *Parked) {
+			if within(p.Place) {
+				list = append(list, *p)
+			}
+		})
+	}
+	over := map[message.Position]struct{}{}
+	for _, c := range []*changes{&m.old, &m.young} {
+		c.done.each(func(p *Place) {
+			if within(*p) {
+				over[p.Position] = struct{}{}
+			}
+		})
+	}
+	slices.SortFunc(list, func(p, q Parked) int { return p.compare(q.Place) })
+	list = slices.Compact(list)
+	if len(over) > 0 {
+		list = slices.DeleteFunc(list, func(p Parked) bool { _, ok := over[p.Position]; return ok })
+	}
+	return list, next, nil
+}
+
+// Pending finds those of some places at which a message is pending.
+func (m *Moment) Pending(places []Place) (map[Place]Parked, error) {
+	found := map[Place]Parked{}
+	asked := make(map[Place]struct{}, len(places))
+	for _, p := range places {
+		asked[p] = struct{}{}
+		err := m.store.Get(p.key(), func(b []byte) (err error) {
+			found[p], err = parse(p.key(), b)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for _, c := range []*changes{&m.old, &m.young} {
+		c.made.each(func(p *Parked) {
+			if _, ok := asked[p.Place]; ok {
+				found[p.Place] = *p
+			}
+		})
+	}
+	for _, c := range []*changes{&m.old, &m.young} {
+		c.done.each(func(p *Place) {
+			if _, ok := asked[*p]; ok {
+				delete(found, *p)
+			}
+		})
+	}
+	return found, nil
+}

@@ -1,0 +1,332 @@
+package archtest
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+const module = "github.com/metaqio/metaq"
+
+// A room is one row of the table of floors.
+type room struct {
+	path   string // below the module, whose own package is "."; "x/*" stands for each direct child of x, "x/..." for x and all below
+	floor  int    // a package imports lower floors only
+	step   int    // of the broker's or the command's packages, which share a floor: from 1; they import lower steps too
+	onlyBy string // when set, the only folders whose packages may import this one, with spaces between
+}
+
+// floors is the house, from the ground up: see docs/ARCHITECTURE.md.
+// Packages on one floor never import each other, which is also why views do not know each other.
+var floors = []room{
+	{path: "message", floor: 0},
+	{path: "internal/base/stats", floor: 0},
+	{path: "internal/cluster/placement", floor: 0},
+	{path: "internal/base/period", floor: 0},
+	{path: "client/sqldb", floor: 0},
+	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
+	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"}, // tests only
+
+	{path: "client/internal/compress", floor: 1},
+	{path: "client/internal/namespace", floor: 1},
+	{path: "internal/storage/entry", floor: 1},
+	{path: "internal/transport/protocol", floor: 1},
+	{path: "internal/storage/commitlog", floor: 1},
+	{path: "internal/storage/kv", floor: 1},
+	{path: "internal/transport/eventloop", floor: 1},
+	{path: "internal/filter/sql", floor: 1},
+	{path: "internal/base/waiters", floor: 1},
+	{path: "internal/operations/sample", floor: 1},
+	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/operations/doctor"},
+
+	{path: "internal/transport/remoting", floor: 2},
+	{path: "client/internal/progress", floor: 2},
+	{path: "internal/storage/raftlog", floor: 2},
+	{path: "internal/storage/catalog", floor: 2},
+	{path: "internal/filter", floor: 2},
+
+	{path: "internal/storage/shard", floor: 3},
+	{path: "client/internal/cluster", floor: 3},
+	{path: "client/admin", floor: 3},
+	{path: "internal/operations/bench", floor: 3, onlyBy: "cmd"},
+
+	{path: "client", floor: 4},
+	{path: "internal/cluster", floor: 4},
+	{path: "internal/storage/view/*", floor: 4},
+
+	{path: "client/prom", floor: 5},
+	{path: "client/oteltrace", floor: 5},
+	{path: "client/bodies", floor: 5},
+	{path: "client/outbox", floor: 5},
+	{path: "client/dedup", floor: 5},
+	{path: "client/txoffset", floor: 5},
+	{path: "internal/protocols/nameserver", floor: 5},
+
+	{path: "internal/broker/refusal", floor: 5, step: 1},
+	{path: "internal/broker/config", floor: 5, step: 1},
+	{path: "internal/broker/clock", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/pool", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/longpoll", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/admission", floor: 5, step: 2},
+	{path: "internal/broker/store", floor: 5, step: 2},
+	{path: "internal/broker/records", floor: 5, step: 3},
+	{path: "internal/broker/registry", floor: 5, step: 3},
+	{path: "internal/broker/metrics", floor: 5, step: 3},
+	{path: "internal/broker/clients", floor: 5, step: 3},
+	{path: "internal/broker/match", floor: 5, step: 3, onlyBy: "internal/broker"},
+	{path: "internal/broker/search", floor: 5, step: 3},
+	{path: "internal/testing/storetest", floor: 5, step: 3, onlyBy: "nobody"}, // tests only
+	{path: "internal/broker/audit", floor: 5, step: 4},
+	{path: "internal/broker/sending", floor: 5, step: 4},
+	{path: "internal/broker/pulling", floor: 5, step: 4},
+	{path: "internal/broker/retention", floor: 5, step: 4, onlyBy: "internal/broker"},
+	{path: "internal/broker/retries", floor: 5, step: 5},
+	{path: "internal/broker/sampling", floor: 5, step: 5},
+	{path: "internal/broker/replies", floor: 5, step: 5},
+	{path: "internal/broker/timers", floor: 5, step: 5},
+	{path: "internal/broker/transactions", floor: 5, step: 5},
+	{path: "internal/broker/popping", floor: 5, step: 6},
+	{path: "internal/broker/admin", floor: 5, step: 7},
+	{path: "internal/broker", floor: 5, step: 8},
+	{path: "internal/operations/access", floor: 5, step: 9},
+	{path: "internal/operations/approval", floor: 5, step: 10},
+
+	{path: "client/outbox/*", floor: 6},
+	{path: "client/dedup/*", floor: 6},
+	{path: "internal/protocols/classic", floor: 6},
+	{path: "internal/protocols/httpserver", floor: 6},
+	{path: "internal/grpcdoor", floor: 6},
+	{path: "internal/testing/conformance", floor: 6, onlyBy: "nobody"}, // tests only
+
+	{path: "internal/protocols/problem", floor: 6, step: 11},
+	{path: "internal/protocols/apiclient", floor: 6, step: 12},
+	{path: "internal/operations/manage", floor: 6, step: 12},
+	{path: "internal/operations/alarm/notify", floor: 6, step: 11},
+	{path: "internal/operations/alarm", floor: 6, step: 14},
+	{path: "internal/operations/history", floor: 6, step: 14},
+	{path: "internal/operations/journey", floor: 6, step: 14},
+	{path: "internal/protocols/httpapi", floor: 6, step: 15},
+	{path: "internal/protocols/console/ui", floor: 6, step: 15, onlyBy: "internal/protocols/console"},
+	{path: "internal/protocols/console", floor: 6, step: 16},
+
+	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
+	{path: "internal/server", floor: 7, step: 31},
+	{path: "internal/operations/doctor", floor: 7, onlyBy: "cmd"},
+
+	{path: ".", floor: 8},
+	{path: "metaqtest", floor: 8},
+	{path: "cmd/metaq/internal/cli", floor: 8, step: 1},
+	{path: "cmd/metaq/internal/*", floor: 8, step: 2},
+	{path: "cmd/*", floor: 8, step: 3, onlyBy: "nobody"},
+	{path: "test/...", floor: 9, onlyBy: "nobody"},
+	{path: "examples/*", floor: 9, onlyBy: "nobody"},
+}
+
+// extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
+var extra = map[string][]string{
+	"client":       {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client/admin": {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "client/internal/compress", "internal/filter", "internal/filter/sql"},
+}
+
+// An owner is a big library and the packages that may import it.
+type owner struct {
+	module string   // import path; covers everything below it
+	by     []string // as room.path
+	tests  bool     // tests of any package may import it too
+	why    string
+}
+
+// owners keeps a change of a big library a change of one package.
+var owners = []owner{
+	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft stays behind the door of raftlog"},
+	{
+		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
+		by:  []string{"internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		why: "vfs is the seam to the disk for those who write files",
+	},
+	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},
+	{
+		module: "github.com/prometheus", by: []string{"internal/protocols/httpserver", "client/prom"},
+		why: "rooms count with atomics and export plain statistics; httpserver alone turns them into metrics, and client/prom those of clients",
+	},
+	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/protocols/httpserver"}, why: "a client that wants no spans should not compile them"},
+	{module: "github.com/minio/minio-go/v7", by: []string{"client/bodies", "test/client/bodies"}, why: "who stores no bodies in S3 should not compile its client"},
+	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
+	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},
+	{module: "github.com/jackc/pgx/v5", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
+	{module: "github.com/go-sql-driver/mysql", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},
+	{module: "modernc.org/sqlite", by: []string{"test/testdb", "examples/*"}, why: "which driver an application has is its choice"},
+	{module: "github.com/danielgtaylor/huma/v2", by: []string{"internal/protocols/httpapi"}, why: "use cases have plain types"},
+	{module: "github.com/spf13", by: []string{"cmd/..."}, why: "flags belong to the program"},
+	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/..."}, why: "tables are how the program prints"},
+	{module: "github.com/knadh/koanf", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
+	{
+		module: "github.com/magiconair/properties", by: []string{"internal/daemon", "internal/protocols/classic"},
+		why: "configuration is read in one place; the classic protocol sends changes of it in this form",
+	},
+	{module: "go.yaml.in/yaml", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
+	{module: "github.com/KimMachineGun/automemlimit", by: []string{"internal/daemon"}, why: "the process shell sets the memory limit"},
+	{module: "google.golang.org/grpc", by: []string{"internal/grpcdoor", "client"}, why: "gRPC stays behind its door and in the SDK"},
+}
+
+// public packages end up in other people's programs: these libraries must not come with them, not even indirectly. Those that run a server
+// bring everything that it needs.
+var public = map[string][]string{
+	".":         nil,
+	"metaqtest": nil,
+	"message":   {"github.com/", "go.etcd.io/", "google.golang.org/", "go.yaml.in/"},
+	"client": {
+		"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/prometheus/", "github.com/spf13/",
+		"github.com/knadh/", "go.yaml.in/", "go.opentelemetry.io/", "github.com/minio/",
+	},
+	"client/admin":             {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/prometheus/", "github.com/spf13/", "go.yaml.in/"},
+	"client/prom":              {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "go.opentelemetry.io/", "github.com/minio/"},
+	"client/oteltrace":         {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "github.com/prometheus/", "github.com/minio/"},
+	"client/outbox":            {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "github.com/prometheus/", "go.opentelemetry.io/", "github.com/minio/"},
+	"client/outbox/outboxfile": {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "github.com/prometheus/", "go.opentelemetry.io/", "github.com/minio/"},
+	"client/outbox/outboxsql":  {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/jackc/", "modernc.org/"},
+	"client/dedup":             {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/prometheus/", "github.com/redis/"},
+	"client/dedup/dedupsql":    {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/jackc/", "modernc.org/", "github.com/redis/"},
+	"client/dedup/dedupredis":  {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/prometheus/"},
+	"client/txoffset":          {"go.etcd.io/", "github.com/cockroachdb/pebble/", "github.com/jackc/", "modernc.org/", "github.com/redis/"},
+	"client/sqldb":             {"github.com/", "go.etcd.io/", "modernc.org/"},
+	"client/bodies":            {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "github.com/prometheus/", "go.opentelemetry.io/"},
+}
+
+// covers reports whether pattern (a room.path) stands for the package at rel.
+func covers(pattern, rel string) bool {
+	if below, ok := strings.CutSuffix(pattern, "/..."); ok {
+		return rel == below || strings.HasPrefix(rel, below+"/")
+	}
+	if parent, ok := strings.CutSuffix(pattern, "/*"); ok {
+		return path.Dir(rel) == parent
+	}
+	return rel == pattern
+}
+
+func coversAny(patterns []string, rel string) bool {
+	for _, p := range patterns {
+		if covers(p, rel) {
+			return true
+		}
+	}
+	return false
+}
+
+// below is an import path as the table of floors has it; false when it is not of this module.
+func below(imp string) (rel string, ours bool) {
+	if imp == module {
+		return ".", true
+	}
+	return strings.CutPrefix(imp, module+"/")
+}
+
+// roomOf finds the row of a package. A program below a room (a code generator) belongs to that room.
+func roomOf(p pkg) (room, bool) {
+	for _, r := range floors {
+		if covers(r.path, p.rel) {
+			return r, true
+		}
+	}
+	if p.Name != "main" {
+		return room{}, false
+	}
+	for dir := path.Dir(p.rel); dir != "."; dir = path.Dir(dir) {
+		for _, r := range floors {
+			if covers(r.path, dir) {
+				return room{path: p.rel, floor: r.floor, onlyBy: "nobody"}, true
+			}
+		}
+	}
+	return room{}, false
+}
+
+// checkFloors returns one line for every import that does not point down.
+func checkFloors(pkgs []pkg) (problems []string) {
+	rooms := map[string]room{}
+	for _, p := range pkgs {
+		r, ok := roomOf(p)
+		if !ok {
+			problems = append(problems, fmt.Sprintf("%s is not in the table of floors: decide which floor it stands on "+
+				"(what does it know?), then add a line to internal/testing/archtest/floors_test.go and to docs/ARCHITECTURE.md", p.rel))
+			continue
+		}
+		rooms[p.rel] = r
+	}
+	for _, p := range pkgs {
+		from, ok := rooms[p.rel]
+		if !ok {
+			continue
+		}
+		for _, imp := range p.Imports {
+			rel, ours := below(imp)
+			if to, known := rooms[rel]; ours && known {
+				problems = append(problems, checkImport(p.rel, rel, from, to)...)
+			}
+		}
+	}
+	return problems
+}
+
+func checkImport(from, to string, fromRoom, toRoom room) (problems []string) {
+	if stepsDown := 0 < toRoom.step && toRoom.step < fromRoom.step; toRoom.floor >= fromRoom.floor && !stepsDown {
+		why := "imports point down only"
+		if strings.HasPrefix(from, "internal/storage/view/") && strings.HasPrefix(to, "internal/storage/view/") {
+			why = "views never know each other; the broker combines them"
+		}
+		problems = append(problems, fmt.Sprintf("%s (floor %d) imports %s (floor %d): %s. Pass what is needed in by a small interface or "+
+			"a callback, or move the shared type down", from, fromRoom.floor, to, toRoom.floor, why))
+	}
+	within := func(folder string) bool { return from == folder || strings.HasPrefix(from, folder+"/") }
+	if by := strings.Fields(toRoom.onlyBy); len(by) > 0 && !slices.ContainsFunc(by, within) {
+		problems = append(problems, fmt.Sprintf("%s imports %s, which only %s may import", from, to, strings.Join(by, ", ")))
+	}
+	if allowed, limited := extra[from]; limited && !coversAny(allowed, to) {
+		problems = append(problems, fmt.Sprintf("%s imports %s: of ours it may import only %s", from, to, strings.Join(allowed, ", ")))
+	}
+	return problems
+}
+
+// ownerOf finds the first row that covers an import path; rows of sub-packages stand before those of their parents.
+func ownerOf(imp string) (owner, bool) {
+	for _, o := range owners {
+		if imp == o.module || strings.HasPrefix(imp, o.module+"/") {
+			return o, true
+		}
+	}
+	return owner{}, false
+}
+
+// checkOwners returns one line for every big library imported by a package that does not own it.
+func checkOwners(pkgs []pkg) (problems []string) {
+	for _, p := range pkgs {
+		for _, imp := range p.Imports {
+			if o, ok := ownerOf(imp); ok && !coversAny(o.by, p.rel) {
+				problems = append(problems, notOwner(p.rel, imp, o))
+			}
+		}
+		for _, imp := range append(p.TestImports, p.XTestImports...) {
+			if o, ok := ownerOf(imp); ok && !o.tests && !coversAny(o.by, p.rel) {
+				problems = append(problems, notOwner(p.rel+" (test)", imp, o))
+			}
+		}
+	}
+	return problems
+}
+
+func notOwner(from, imp string, o owner) string {
+	return fmt.Sprintf("%s imports %s: only %s may, because %s", from, imp, strings.Join(o.by, ", "), o.why)
+}
+
+// checkPublic returns one line for every library that would come along with a public package.
+func checkPublic(rel string, deps []string) (problems []string) {
+	for _, banned := range public[rel] {
+		for _, d := range deps {
+			if strings.HasPrefix(d, banned) && !strings.HasPrefix(d, module+"/") {
+				problems = append(problems, fmt.Sprintf("%s drags in %s: it is public, and its users would build that too", rel, d))
+			}
+		}
+	}
+	return problems
+}

@@ -1,0 +1,157 @@
+package archtest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// house makes packages from lines "path: import import"; imports without a dot are ours.
+func house(lines ...string) (pkgs []pkg) {
+	for _, line := range lines {
+		rel, imports, _ := strings.Cut(line, ":")
+		p := pkg{rel: rel, ImportPath: module + "/" + rel, Name: rel[strings.LastIndex(rel, "/")+1:]}
+		if strings.HasSuffix(rel, "/gen") || strings.HasPrefix(rel, "cmd/") {
+			p.Name = "main"
+		}
+		for imp := range strings.FieldsSeq(imports) {
+			if !strings.Contains(imp, ".") {
+				imp = module + "/" + imp
+			}
+			p.Imports = append(p.Imports, imp)
+		}
+		pkgs = append(pkgs, p)
+	}
+	return pkgs
+}
+
+func TestFloorsRule(t *testing.T) {
+	for _, c := range []struct{ name, lines, problem string }{
+		{"down", "message:|internal/storage/kv: message", ""},
+		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (floor 0) imports internal/storage/kv (floor 1)"},
+		{"same floor", "internal/storage/kv: internal/storage/commitlog|internal/storage/commitlog:", "imports point down only"},
+		{"views", "internal/storage/view/topic: internal/storage/view/group|internal/storage/view/group:", "views never know each other"},
+		{"a feature and the store", "internal/broker/store:|internal/broker/sending: internal/broker/store", ""},
+		{"features on one step", "internal/broker/pulling:|internal/broker/sending: internal/broker/pulling", "imports point down only"},
+		{"a feature and the broker", "internal/broker:|internal/broker/admin: internal/broker", "imports point down only"},
+		{"unknown", "internal/pop:", "internal/pop is not in the table of floors"},
+		{"unknown below a room", "internal/storage/shard/sim:", "not in the table of floors"},
+		{"generator below a room", "message:|internal/transport/protocol/gen: message", ""},
+		{"generator climbs", "internal/storage/kv:|internal/transport/protocol/gen: internal/storage/kv", "imports point down only"},
+		{"daemon by cmd", "internal/daemon:|cmd/metaq: internal/daemon", ""},
+		{"daemon by the node", "internal/daemon:|internal/server: internal/daemon", ""},
+		{"daemon by the broker", "internal/daemon:|internal/broker: internal/daemon", "which only cmd, internal/server, internal/operations/doctor may import"},
+		{"cmd is not a library", "cmd/metaq:|test/cluster: cmd/metaq", "which only nobody may import"},
+		{"client and the log", "internal/storage/commitlog:|client: internal/storage/commitlog", "of ours it may import only"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			problems := checkFloors(house(strings.Split(c.lines, "|")...))
+			if c.problem == "" {
+				require.Empty(t, problems)
+				return
+			}
+			require.NotEmpty(t, problems)
+			require.Contains(t, strings.Join(problems, "\n"), c.problem)
+		})
+	}
+}
+
+func TestOwnersRule(t *testing.T) {
+	require.Empty(t, checkOwners(house(
+		"internal/storage/raftlog: go.etcd.io/raft/v3 go.etcd.io/raft/v3/raftpb github.com/cockroachdb/pebble/v2/vfs",
+		"internal/storage/kv: github.com/cockroachdb/pebble/v2 github.com/cockroachdb/pebble/v2/bloom",
+		"cmd/metaq: github.com/spf13/cobra github.com/spf13/pflag",
+	)))
+	problems := checkOwners(house(
+		"internal/broker: go.etcd.io/raft/v3 github.com/cockroachdb/pebble/v2/vfs github.com/prometheus/client_golang/prometheus",
+		"internal/storage/shard: github.com/cockroachdb/pebble/v2 github.com/cockroachdb/pebble/v2/vfs/errorfs",
+	))
+	require.Len(t, problems, 4)
+	require.Contains(t, problems[0], "raft stays behind the door of raftlog")
+
+	test := pkg{rel: "internal/broker", XTestImports: []string{"github.com/cockroachdb/pebble/v2/vfs", "go.etcd.io/raft/v3"}}
+	problems = checkOwners([]pkg{test})
+	require.Len(t, problems, 1, "tests may use the in-memory disk, not raft")
+}
+
+func TestPublicRule(t *testing.T) {
+	require.Empty(t, checkPublic("client", []string{"fmt", module + "/message", "golang.org/x/sys/unix"}))
+	require.Len(t, checkPublic("client", []string{"github.com/cockroachdb/pebble/v2/vfs"}), 1)
+	require.Empty(t, checkPublic("internal/storage/kv", []string{"github.com/cockroachdb/pebble/v2"}))
+}
+
+func TestSourceRules(t *testing.T) {
+	long := strings.Repeat("\tprintln()\n", maxFunc)
+	table := "\tx := []int{\n" + strings.Repeat("\t\t1,\n", maxFunc) + "\t}\n\t_ = x\n"
+	cases := "\tswitch {\n" + strings.Repeat("\tcase true:\n\t\tprintln()\n", maxFunc) + "\t}\n"
+	for _, c := range []struct{ name, file, src, problem string }{
+		{"short", "a.go", "package a\nfunc f() {\n}\n", ""},
+		{"long function", "a.go", "package a\nfunc f() {\n" + long + "}\n", "f has 72 lines"},
+		{"long function in a test", "a_test.go", "package a\nfunc f() {\n" + long + "}\n", ""},
+		{"table", "a.go", "package a\nfunc f() {\n" + table + "}\n", ""},
+		{"switch of one-liners", "a.go", "package a\nfunc f() {\n" + cases + "}\n", ""},
+		{"long file", "a.go", "package a\n" + strings.Repeat("\n", maxFile), "has 501 lines"},
+		{"generated", "a.go", "// Code generated by x. DO NOT EDIT.\npackage a\n" + strings.Repeat("\n", maxFile), ""},
+		{"promise", "a.go", "package a\n// TO" + "DO: later\n", "do it now"},
+		{"word inside a word", "a.go", "package a\n// TO" + "DOS was a system\n", ""},
+		{"sleep in a test", "a_test.go", "package a\nimport \"time\"\nfunc f() { time.Sleep(1) }\n", "wait for the event itself"},
+		{"sleep elsewhere", "a.go", "package a\nimport \"time\"\nfunc f() { time.Sleep(1) }\n", ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			problems := checkSource(c.file, []byte(c.src))
+			if c.problem == "" {
+				require.Empty(t, problems)
+				return
+			}
+			require.Len(t, problems, 1)
+			require.Contains(t, problems[0], c.problem)
+		})
+	}
+}
+
+func TestSurfaceRule(t *testing.T) {
+	const head = "package a\nimport \"" + module + "/internal/broker\"\nimport log \"" + module + "/internal/storage/commitlog\"\n"
+	for _, c := range []struct {
+		src      string
+		problems int
+	}{
+		{"func F() { broker.Open() }", 0},
+		{"func f(*broker.Broker) {}", 0},
+		{"func F(int, ...*broker.Broker) {}", 1},
+		{"func (t *T[P]) M() (map[string]log.Log, error) { return nil, nil }", 1},
+		{"func (t *t) M() log.Log {}", 0},
+		{"type T struct { b broker.Broker; log.Log; C []log.Log }", 2},
+		{"type I interface { m(log.Log); M(log.Log) }", 1},
+		{"type T = broker.Broker", 1},
+		{"type t = broker.Broker", 0},
+		{"var V broker.Broker; var v broker.Broker; const C int = broker.Max", 1},
+	} {
+		require.Len(t, checkSurface("a.go", []byte(head+c.src)), c.problems, c.src)
+	}
+}
+
+func TestCasesRule(t *testing.T) {
+	const list = "| C001 | x | `TestC001C002Both` |\n| C002 | x | `TestC001C002Both`, `TestC002Gone` |\n| C003 | x | none |\n| C003 | x | none |\n"
+	require.Equal(t, []string{
+		"testdata/cases.md has C003 twice",
+		"testdata/cases.md names TestC002Gone: there is no such test",
+		"TestC003New replays C003: name it in the row C003 of testdata/cases.md",
+		"TestC004 replays C004: name it in the row C004 of testdata/cases.md",
+	}, checkCases(list, []string{"TestC001C002Both", "TestC003New", "TestC004"}))
+}
+
+func TestDocRule(t *testing.T) {
+	require.NotEmpty(t, checkDoc(pkg{rel: "x", Dir: t.TempDir(), GoFiles: []string{"x.go"}}))
+	require.Empty(t, checkDoc(pkg{rel: "x", Dir: t.TempDir()}), "a package of tests only")
+	require.Empty(t, checkDoc(pkg{rel: "internal/testing/archtest", Dir: ".", GoFiles: []string{"doc.go"}}))
+}
+
+func TestSizeRule(t *testing.T) {
+	half := []byte("package p" + strings.Repeat("\n", maxPackage/2))
+	generated := append([]byte("// Code generated by gen. DO NOT EDIT.\n\n"), half...)
+	require.Empty(t, checkSize("internal/p", [][]byte{half, half, generated}))
+	over := [][]byte{half, half, []byte("package p\n")}
+	require.Contains(t, checkSize("internal/p", over)[0], "6001 lines")
+	require.Empty(t, checkSize("client", over))
+}

@@ -1,0 +1,185 @@
+package remoting
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// read reads whenever it is this goroutine's turn, until the connection is over. Then it ends the calls that are left.
+func (c *Client) read() {
+	defer close(c.done)
+	for range c.turns.own {
+		if err := c.serve(); err != nil {
+			c.fail(fmt.Errorf("read: %w", err))
+			break
+		}
+	}
+	c.mu.Lock()
+	c.turns.watch.Stop()
+	calls := c.calls.takeIf(func(*pendingCall) bool { return true })
+	err := c.closedErr()
+	c.mu.Unlock()
+	for i := range calls {
+		calls[i].finish(nil, err)
+	}
+}
+
+// serve reads, and calls everybody who waits for an answer, until Calls may read, or for ever. The connection is over after an error.
+func (c *Client) serve() error {
+	c.conn.SetReadDeadline(time.Time{}) // a Call's was there
+	c.in.called = false
+	for {
+		if c.ticked.Load() {
+			c.timeOut()
+		}
+		used, err := c.dispatch()
+		c.in.drop(used)
+		if err == nil {
+			err = c.in.err
+		}
+		if err != nil {
+			return err
+		}
+		if c.in.called && c.lend() {
+			return nil
+		}
+		if !c.in.fill(c.conn) {
+			c.conn.SetReadDeadline(time.Time{})
+		}
+	}
+}
+
+// lend lets Calls read, if nobody else waits for anything.
+func (c *Client) lend() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.idle() {
+		return false
+	}
+	c.turns.lend()
+	return true
+}
+
+// dispatch takes the whole frames that have come and returns their length.
+func (c *Client) dispatch() (n int, err error) {
+	if c.in.kept == 0 {
+		return 0, nil
+	}
+	c.cork()
+	defer c.uncork()
+	for {
+		frame, cmd, err := c.in.frame(n, c.o.MaxFrame)
+		if frame == nil || err != nil {
+			return n, err
+		}
+		n += len(frame)
+		if cmd.IsResponse() {
+			c.answer(frame, cmd)
+		} else if c.o.OnRequest != nil {
+			c.request(cmd)
+		}
+	}
+}
+
+// cork leaves out unwritten while callbacks run, so that what they add leaves in one write.
+func (c *Client) cork() {
+	c.mu.Lock()
+	c.corked = true
+	c.mu.Unlock()
+}
+
+// uncork has out written by another goroutine: if this one waited for the server to read, which perhaps waits for us to
+// read, nobody would move again.
+func (c *Client) uncork() {
+	c.mu.Lock()
+	c.corked = false
+	c.flushSoon()
+	c.drained.Broadcast()
+	c.mu.Unlock()
+}
+
+// answer gives an answer to whoever waits for it.
+func (c *Client) answer(frame []byte, cmd *protocol.Command) {
+	c.mu.Lock()
+	p, ok := c.calls.take(cmd.Opaque)
+	c.mu.Unlock()
+	c.in.called = ok && p.ch != nil
+	switch {
+	case !ok:
+	case p.fn != nil:
+		p.fn(cmd, nil)
+	default:
+		p.answer(frame, cmd)
+	}
+}
+
+// answer ends a Call or Ask.
+func (p *pendingCall) answer(frame []byte, cmd *protocol.Command) {
+	if p.take == nil {
+		p.finish(copyCommand(frame))
+		return
+	}
+	p.take(cmd)
+	p.finish(nil, nil)
+}
+
+// request gives a request of the server to OnRequest.
+func (c *Client) request(cmd *protocol.Command) {
+	reply := c.o.OnRequest(c, cmd)
+	if reply == nil || cmd.IsOneway() {
+		return
+	}
+	out := *reply
+	out.Opaque = cmd.Opaque
+	out.Flag = out.Flag&^protocol.FlagOneway | protocol.FlagResponse
+	c.mu.Lock()
+	c.out = out.Append(c.out)
+	c.mu.Unlock()
+}
+
+// finish ends a call.
+func (p *pendingCall) finish(cmd *protocol.Command, err error) {
+	if p.fn != nil {
+		p.fn(cmd, err)
+		return
+	}
+	p.ch <- callResult{cmd, err}
+}
+
+// tick starts the timer of the calls of Go, if it does not run. mu is held.
+func (c *Client) tick() {
+	if c.ticking {
+		return
+	}
+	c.ticking = true
+	// The reading goroutine calls back, so the timer only ends a read.
+	time.AfterFunc(c.o.Timeout/callTicks, func() {
+		c.ticked.Store(true)
+		c.mu.Lock()
+		c.turns.take()
+		c.mu.Unlock()
+		c.interrupt()
+	})
+}
+
+// timeOut ends the calls of Go whose time is over.
+func (c *Client) timeOut() {
+	c.mu.Lock()
+	c.ticked.Store(false)
+	c.ticking = false
+	c.calls.ticks++
+	now := c.calls.ticks
+	old := c.calls.takeIf(func(p *pendingCall) bool { return p.fn != nil && now-p.tick > p.ticks })
+	if c.calls.async > 0 {
+		c.tick()
+	}
+	c.corked = true
+	c.mu.Unlock()
+	defer c.uncork()
+	for i := range old {
+		old[i].finish(nil, fmt.Errorf("call %s: %w", c.conn.RemoteAddr(), context.DeadlineExceeded))
+	}
+}

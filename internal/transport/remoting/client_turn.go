@@ -1,0 +1,182 @@
+package remoting
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// Sizes of a client's read buffer. It grows while reads fill it, and as far as a frame needs, as its bytes come.
+const (
+	clientRead    = 8 << 10
+	clientReadMax = 512 << 10
+)
+
+// lent is how long nobody may read before the client's own goroutine does. A request of the server waits for twice as long at most.
+const lent = 10 * time.Millisecond
+
+// turns tells whose turn it is to read: the client's own goroutine's, or that of a Call which found nobody reading. Such a Call reads its answer
+// itself, and saves two changes of goroutine (and often of processor) on its way. What is not an answer to a Call it leaves to the client's goroutine:
+// callbacks may need locks that its caller holds. mu of the client guards the fields.
+type turns struct {
+	own     chan struct{} // the client's goroutine may read
+	taken   bool          // somebody reads, or is about to
+	expects int           // callers of Expect who still wait
+	lends   int           // how often it became free
+	seen    int           // lends, when watch looked last
+	watch   *time.Timer   // looks whether nobody reads for too long
+	watches bool          // that runs
+}
+
+// take has the client's own goroutine read, if nobody does.
+func (t *turns) take() {
+	if !t.taken {
+		t.taken = true
+		t.own <- struct{}{}
+	}
+}
+
+// lend lets the next Call read.
+func (t *turns) lend() {
+	t.taken = false
+	t.lends++
+	if !t.watches {
+		t.watches = true
+		t.watch.Reset(lent)
+	}
+}
+
+// look takes the turn back when no Call has read since the last look.
+func (t *turns) look() {
+	t.watches = false
+	switch {
+	case t.taken: // who reads lends it again, or passes it on
+	case t.lends == t.seen:
+		t.take()
+	default:
+		t.seen = t.lends
+		t.watches = true
+		t.watch.Reset(lent)
+	}
+}
+
+// incoming is what has been read and is still to be dealt with. It belongs to whoever reads.
+type incoming struct {
+	buf     []byte
+	kept    int
+	answers protocol.Decoder
+	called  bool  // the last answer was a Call's
+	err     error // nothing more comes
+}
+
+// frame decodes the frame that begins at a byte; nil when it is not whole.
+func (in *incoming) frame(at, most int) (frame []byte, cmd *protocol.Command, err error) {
+	b := in.buf[at:in.kept]
+	size, err := protocol.FrameSize(b, most)
+	if err != nil || size == 0 || size > len(b) {
+		return nil, nil, err
+	}
+	frame = b[:size:size]
+	cmd, err = in.answers.Decode(frame)
+	return frame, cmd, err
+}
+
+// fill reads once. It is false when the time was over.
+func (in *incoming) fill(conn net.Conn) bool {
+	n, err := conn.Read(in.buf[in.kept:])
+	in.kept += n
+	if err != nil && isTimeout(err) {
+		return false
+	}
+	in.err = err
+	return true
+}
+
+// drop forgets the first bytes, and gives the buffer the size that is needed.
+func (in *incoming) drop(used int) {
+	buf, rest := in.buf, in.buf[used:in.kept]
+	switch {
+	case len(rest) == len(buf), in.kept == len(buf) && len(buf) < clientReadMax:
+		buf = make([]byte, 2*len(buf))
+	case len(buf) > clientReadMax && used > 0 && len(rest) <= clientReadMax/2:
+		buf = make([]byte, clientReadMax) // the long frame is through
+	case used == 0:
+		return // a long frame is not moved each time that some of it comes
+	}
+	in.buf, in.kept = buf, copy(buf, rest)
+}
+
+// readFor reads until ch has a result or ctx is over, if nobody else reads.
+func (c *Client) readFor(ctx context.Context, ch chan callResult) {
+	c.mu.Lock()
+	free := !c.turns.taken
+	c.turns.taken = true
+	c.mu.Unlock()
+	if !free {
+		return
+	}
+	until, _ := ctx.Deadline()
+	c.conn.SetReadDeadline(until)
+	if outer := untimed(ctx); outer.Done() != nil {
+		defer context.AfterFunc(outer, c.interrupt)()
+	}
+	ours := true
+	for ours && len(ch) == 0 && c.in.err == nil && !c.ticked.Load() {
+		ours = c.in.fill(c.conn) && c.takeAnswers()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if ours && c.idle() {
+		c.turns.lend()
+		return
+	}
+	c.turns.own <- struct{}{}
+}
+
+// Expect has requests of the server read as soon as they come, until done is called. Otherwise they may wait for twice the time of lent.
+func (c *Client) Expect() (done func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.turns.expects++
+	c.turns.take()
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.turns.expects--
+	}
+}
+
+// idle tells whether nobody waits for something to be read. mu is held.
+func (c *Client) idle() bool {
+	return c.err == nil && c.in.err == nil && !c.ticked.Load() && c.calls.underWay() == 0 && c.turns.expects == 0
+}
+
+// takeAnswers gives answers to Calls that wait for them. It is false when something else has come.
+func (c *Client) takeAnswers() bool {
+	n := 0
+	defer func() { c.in.drop(n) }()
+	for {
+		frame, cmd, err := c.in.frame(n, c.o.MaxFrame)
+		if frame == nil && err == nil {
+			return true
+		}
+		if err != nil || !cmd.IsResponse() {
+			return false
+		}
+		c.mu.Lock()
+		p, ours := c.calls.takeCall(cmd.Opaque)
+		c.mu.Unlock()
+		if !ours {
+			return false
+		}
+		n += len(frame)
+		if p.ch != nil { // else it came too late
+			p.answer(frame, cmd)
+		}
+	}
+}
+
+// interrupt ends a read that waits.
+func (c *Client) interrupt() { c.conn.SetReadDeadline(time.Unix(1, 0)) }
