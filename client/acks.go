@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -129,7 +130,7 @@ func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Contex
 		r.mu.Lock()
 		until := l.until
 		r.mu.Unlock()
-		if err == nil || !passing(err) || r.m.ctx.Err() != nil || time.Now().After(until) || pause(ctx, rest) != nil {
+		if err == nil || !passing(err) || r.m.ctx.Err() != nil || time.Now().After(until) || !period.Sleep(ctx, rest) {
 			return r.m.c.closedOr(err)
 		}
 	}

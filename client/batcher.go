@@ -1,6 +1,10 @@
 package client
 
-import "time"
+import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+)
 
 // batcher feeds a BatchHandler. Each queue that has had messages has a goroutine which collects them, across pulls.
 type batcher struct {
@@ -75,7 +79,7 @@ func (w *batcher) inOrder(l *lane, items []item) []item {
 	var wait time.Duration
 	defer func() {
 		if w.exit(l); wait > 0 {
-			_ = pause(l.ctx, wait) // enter looks whether the queue is over
+			period.Sleep(l.ctx, wait) // enter looks whether the queue is over
 		}
 	}()
 	if len(items) == 0 || l.void(items[0].batch) {

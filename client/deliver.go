@@ -112,18 +112,6 @@ func patience(err error, try int) time.Duration {
 	return time.Duration(most/2 + rand.Int64N(most/2))
 }
 
-// pause waits.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // attempt sends a parcel once and waits for the answer. Afterwards pc.link is nil if it has not left.
 func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)

@@ -3,6 +3,8 @@ package client
 import (
 	"errors"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // orderly has each queue handled by one worker at a time, in order.
@@ -60,7 +62,7 @@ func (o *orderly) work(l *lane) {
 // still waits until it is certain whether the queue is ours, and tells.
 func (l *lane) still() bool {
 	for !l.ours(time.Now()) {
-		if pause(l.ctx, minSuspend) != nil {
+		if !period.Sleep(l.ctx, minSuspend) {
 			return false
 		}
 	}

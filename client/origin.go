@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -43,8 +44,8 @@ func (m *member) mark() {
 		}
 	}
 	asking.Wait()
-	_ = m.file.Write()                 // the next commit tries again, and tells
-	_ = pause(ctx, time.Until(o.time)) // when ctx ends, that time has come, or m is closed
+	_ = m.file.Write()                    // the next commit tries again, and tells
+	period.Sleep(ctx, time.Until(o.time)) // when ctx ends, that time has come, or m is closed
 }
 
 func (m *member) markTopic(ctx context.Context, topic string) {
@@ -144,8 +145,8 @@ func (l *lane) storedByElders(ctx context.Context) (int64, error) {
 		if ids, err := l.m.memberIDs(ctx, l.b); err != nil || len(ids) < 2 {
 			return at, err
 		}
-		if err := pause(ctx, firstRest); err != nil {
-			return at, err
+		if !period.Sleep(ctx, firstRest) {
+			return at, ctx.Err()
 		}
 	}
 }

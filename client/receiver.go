@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -84,13 +85,13 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 			if idle = min(2*idle+time.Millisecond, eager); time.Since(start) > eager {
 				idle = 0
 			}
-			_ = pause(ctx, idle) // the server does not wait: what there was is not for us, or somebody was faster
+			period.Sleep(ctx, idle) // the server does not wait: what there was is not for us, or somebody was faster
 		case ctx.Err() != nil:
 		case !passing(err):
 			return nil, fmt.Errorf("receive: %w", err)
 		default:
 			problem = err
-			_ = pause(ctx, rest) // the loop looks whether ctx has ended
+			period.Sleep(ctx, rest) // the loop looks whether ctx has ended
 			rest = min(2*rest, maxRest)
 		}
 	}

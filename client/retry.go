@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -86,7 +87,7 @@ func (l *lane) sendBack(d *Delivery, level int32) error {
 		if try == 1 {
 			l.m.c.o.log.Warn("cannot send a message back; it is tried again until it works", "message", d.ID(), "queue", l.queue, "error", err)
 		}
-		if pause(l.ctx, rest) != nil {
+		if !period.Sleep(l.ctx, rest) {
 			return err
 		}
 		rest = min(2*rest, maxRest)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -204,7 +205,8 @@ func (m *member) handOver(ctx context.Context) error {
 		return nil
 	}
 	m.waited = true
-	return pause(ctx, handOverTime)
+	period.Sleep(ctx, handOverTime)
+	return ctx.Err()
 }
 
 // take begins with the queues that are new.

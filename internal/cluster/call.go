@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // callTime bounds the work on a request.
@@ -112,7 +114,7 @@ func (o Operator) Rebalance(ctx context.Context, shards int, dryRun bool) (outco
 func (o Operator) await(ctx context.Context, r request) (outcome string, err error) {
 	var last pending
 	r.Audited = o.audited
-	for again := true; again; again = pause(ctx, urgentSurvey) {
+	for again := true; again; again = period.Sleep(ctx, urgentSurvey) {
 		err = o.call(ctx, r, &outcome)
 		if p, ok := errors.AsType[pending](err); ok {
 			if p != last && o.Progress != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -49,7 +50,7 @@ func (n *Node) change(ctx context.Context, from *state, voters, learners []uint6
 		return err
 	}
 	voters, learners = slices.Sorted(slices.Values(voters)), slices.Sorted(slices.Values(learners))
-	for pause(ctx, retryPause) {
+	for period.Sleep(ctx, retryPause) {
 		now := n.state()
 		if slices.Equal(now.Voters, voters) && slices.Equal(now.Learners, learners) && len(now.Outgoing) == 0 {
 			return nil
@@ -98,7 +99,7 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 		if _, err := n.moveLeader(ctx, request{}); err != nil {
 			return "", err
 		}
-		pause(ctx, 2*retryPause) // a new leader changes nothing before it has heard its followers
+		period.Sleep(ctx, 2*retryPause) // a new leader changes nothing before it has heard its followers
 		r.Forwarded = false
 		return n.forward(ctx, r)
 	}
@@ -123,7 +124,7 @@ func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
 	if err != nil || r.DryRun {
 		return fmt.Sprintf("the lead would move from %s to %s", self.Address, to.Address), err
 	}
-	for again := true; again; again = pause(ctx, retryPause) {
+	for again := true; again; again = period.Sleep(ctx, retryPause) {
 		switch n.state().Leader {
 		case to.ID:
 			return fmt.Sprintf("the lead has moved from %s to %s", self.Address, to.Address), nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -16,7 +17,7 @@ func (n *Node) DiscardDamaged(ctx context.Context, name string, o shard.Options,
 	for !slices.ContainsFunc(n.survey(ctx, n.everywhere()...), leads) {
 		n.opts.Throttled.Warn("a damaged replica waits until another node leads its shard: start the other nodes, or see `metaq cluster recover`",
 			"shard", name, "error", cause)
-		if !pause(ctx, urgentSurvey) {
+		if !period.Sleep(ctx, urgentSurvey) {
 			return context.Cause(ctx)
 		}
 	}

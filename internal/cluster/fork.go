@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -66,7 +67,7 @@ func (n *Node) recoverShard(ctx context.Context, r request) (string, error) {
 	if err := n.saveFork(ctx, l, next); err != nil {
 		return "", err
 	}
-	for pause(ctx, retryPause) {
+	for period.Sleep(ctx, retryPause) {
 		v := n.view.Load()
 		if id, _ := v.leader(r.Shard); id != 0 && v.peers[id].replica(r.Shard).Leading {
 			return outcome(statement, "%s is recovered", r.Shard), nil

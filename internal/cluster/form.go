@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -45,7 +46,7 @@ func (n *Node) Form(ctx context.Context) (Record, error) {
 		if done, err := step(ctx); done || err != nil {
 			return *n.record.Load(), err
 		}
-		if !pause(ctx, retryPause) {
+		if !period.Sleep(ctx, retryPause) {
 			return Record{}, context.Cause(ctx)
 		}
 	}

@@ -87,7 +87,7 @@ func (n *Node) heard() []uint64 {
 
 // watch follows another node until ctx ends.
 func (n *Node) watch(ctx context.Context, id uint64) {
-	for again := true; again; again = pause(ctx, retryPause) {
+	for again := true; again; again = period.Sleep(ctx, retryPause) {
 		opening, cancel := context.WithTimeout(ctx, forgetTime) // a link that works again is to be noticed soon
 		c, err := n.Dial(opening, id, purposeWatch)
 		if cancel(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -68,7 +69,7 @@ func (n *Node) spread(ctx context.Context) {
 		}
 		if err != nil {
 			n.opts.Throttled.Warn("the shards are not spread over the nodes yet; it is tried again", "error", err)
-			pause(ctx, urgentSurvey)
+			period.Sleep(ctx, urgentSurvey)
 		}
 	}
 }

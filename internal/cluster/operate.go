@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -174,7 +175,7 @@ func (n *Node) prefer(ctx context.Context, r request) (string, error) {
 	if err := n.replaceLayout(ctx, l, next); err != nil {
 		return "", err
 	}
-	for again := true; again; again = pause(ctx, retryPause) {
+	for again := true; again; again = period.Sleep(ctx, retryPause) {
 		if id, _, _ := n.Leader(s.Name); id == n.voterAt(s.Preferred) {
 			return done, nil
 		}

@@ -30,7 +30,7 @@ func (c *countedConn) Read(b []byte) (int, error) {
 
 // sendPulses returns when ctx ends or the connection breaks. mayRest says that the sender expects no pulses on an idle stream.
 func sendPulses(ctx context.Context, c *countedConn, mayRest func() bool) {
-	for last := uint64(0); pause(ctx, period.Until(pulseTime)); {
+	for last := uint64(0); period.Sleep(ctx, period.Until(pulseTime)); {
 		steps := c.steps.Load()
 		idle := steps == last && steps%2 == 1 // a reader that waits for its shard is not idle
 		if last = steps; idle && mayRest() {

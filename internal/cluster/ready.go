@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -134,7 +135,7 @@ func (n *Node) inPlace() (replicas, leads bool) {
 
 // watchReadiness closes ready when the node does its part, unless ctx ends first.
 func (n *Node) watchReadiness(ctx context.Context) {
-	for since := time.Now(); pause(ctx, retryPause); {
+	for since := time.Now(); period.Sleep(ctx, retryPause); {
 		if replicas, leads := n.inPlace(); !replicas {
 			since = time.Now()
 		} else if leads || time.Since(since) > leadTime {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -50,7 +51,7 @@ func (r *Replica) Run(ctx context.Context) error {
 			return ErrMoved
 		}
 		if busy || !cutOff.IsZero() {
-			pause(ctx, retryPause)
+			period.Sleep(ctx, retryPause)
 		} else {
 			v.awaitNews(ctx)
 		}

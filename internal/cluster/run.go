@@ -7,6 +7,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // How often the other nodes are asked how they are: while this one lacks something, and else.
@@ -25,7 +27,7 @@ func (n *Node) Run(ctx context.Context) error {
 	watching.Go(func() { n.watchReadiness(ctx) })
 	watching.Go(func() { n.spread(ctx) })
 	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves
-	for surveyed := (time.Time{}); pause(ctx, urgentSurvey); {
+	for surveyed := (time.Time{}); period.Sleep(ctx, urgentSurvey); {
 		v := n.view.Load()
 		if n.Stranded() {
 			return ErrStranded

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -39,7 +40,7 @@ func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
 			return err
 		}
 		n.opts.Throttled.Warn("the shard is not copied yet; it is tried again", "shard", r.name, "error", err)
-		if !pause(ctx, wait) {
+		if !period.Sleep(ctx, wait) {
 			return context.Cause(ctx)
 		}
 	}

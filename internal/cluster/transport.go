@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/transport/eventloop"
 )
@@ -62,7 +63,7 @@ func (r *Replica) deliver(to uint64, purpose string, o *outbox) {
 		r.node.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)
 		for o.take() != nil {
 		}
-		pause(r.life, redialPause)
+		period.Sleep(r.life, redialPause)
 	}
 }
 

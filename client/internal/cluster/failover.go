@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
@@ -95,7 +96,7 @@ func (b *Broker) relocate(ctx context.Context, f *failover) {
 	case <-ctx.Done():
 		return
 	}
-	if !f.suspect.Load() || !pause(ctx, relocatePause-time.Since(f.asked)) {
+	if !f.suspect.Load() || !period.Sleep(ctx, relocatePause-time.Since(f.asked)) {
 		return
 	}
 	if addrs, _ := f.routes.registered(ctx); addrs[b.Name] != "" {
@@ -110,14 +111,5 @@ func (r *Routes) awaitsElection(topic string, since time.Time) bool {
 	r.mu.RLock()
 	known := r.by[topic] != nil
 	r.mu.RUnlock()
-	return !known && time.Since(since) < failoverTimeouts*r.links.o.Timeout && slices.ContainsFunc(r.All(), (*Broker).Replicated) && pause(r.links.ctx, relocatePause)
-}
-
-// pause waits, and tells whether ctx has lasted.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
+	return !known && time.Since(since) < failoverTimeouts*r.links.o.Timeout && slices.ContainsFunc(r.All(), (*Broker).Replicated) && period.Sleep(r.links.ctx, relocatePause)
 }

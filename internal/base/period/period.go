@@ -1,6 +1,9 @@
 package period
 
-import "time"
+import (
+	"context"
+	"time"
+)
 
 // Until is the time until the next multiple of a period: more than zero, and at most the period.
 func Until(period time.Duration) time.Duration {
@@ -9,6 +12,15 @@ func Until(period time.Duration) time.Duration {
 
 // After is [time.After] for the next multiple of a period.
 func After(period time.Duration) <-chan time.Time { return time.After(Until(period)) }
+
+// Sleep waits for d or until ctx ends, and reports whether ctx is still active.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
 
 // Align is a wait that is shorter than the period, and otherwise [Until].
 func Align(wait, period time.Duration) time.Duration {

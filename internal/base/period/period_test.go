@@ -1,6 +1,7 @@
 package period
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,5 +17,17 @@ func TestTimersOfAPeriodExpireTogether(t *testing.T) {
 		require.Equal(t, 700*time.Millisecond, Align(time.Second, time.Second))
 		require.Equal(t, 900*time.Millisecond, Align(900*time.Millisecond, time.Second))
 		require.Equal(t, <-After(time.Second), <-early)
+	})
+}
+
+func TestSleepEndsWithItsContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		require.True(t, Sleep(ctx, time.Second))
+		require.False(t, Sleep(ctx, time.Hour))
+		require.False(t, Sleep(ctx, 0))
+		require.Equal(t, 3*time.Second, time.Since(began))
 	})
 }

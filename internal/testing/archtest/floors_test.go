@@ -125,7 +125,7 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":       {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client":       {"message", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/admin": {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "client/internal/compress", "internal/filter", "internal/filter/sql"},
 }
 
