@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 )
 
@@ -19,14 +20,22 @@ func (n *Server) openHTTP() {
 		}
 	}
 	n.openAPI()
+	log := daemon.Throttle(n.log, refusedEvery)
+	n.metrics = exporter.New(exporter.Options{
+		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
+		Version: n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
+	})
 	n.http = httpserver.New(httpserver.Options{
-		Broker: n.broker, Brokers: n.eachBroker, Connections: n.connections, Version: n.opts.Version, Started: n.started,
-		Address: address, Config: httpConfig(n.opts.Settings), Log: daemon.Throttle(n.log, refusedEvery),
-		Ready: func() error { return n.host.Ready() }, Failures: n.failures, BrokerAt: n.borrowAt,
+		Broker: n.broker, Metrics: n.metrics, Version: n.opts.Version, Address: address, Config: httpConfig(n.opts.Settings), Log: log,
+		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
 		API: n.api.ServeHTTP, Nodes: n.api.ServeNode, Console: n.api.HasConsole(),
 	})
 }
 
 func httpConfig(s daemon.Settings) httpserver.Config {
-	return httpserver.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop, Profiling: s.Profiling}
+	return httpserver.Config{Profiling: s.Profiling}
+}
+
+func metricsConfig(s daemon.Settings) exporter.Config {
+	return exporter.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
 }

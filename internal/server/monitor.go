@@ -12,11 +12,13 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // monitor is how a node watches itself and, while it leads, its cluster.
 type monitor struct {
+	metrics *exporter.Exporter
 	samples sample.Feed
 	alarms  *alarm.Service
 	counts  chan chan<- map[string]*sample.Reading // requests for runCounts
@@ -73,7 +75,7 @@ func (n *Server) runMonitor(ctx context.Context) error {
 	g.Add("alarms", n.runAlarms)
 	if s := n.opts.Settings; s.OTLPEndpoint != "" {
 		g.Add("metrics", func(ctx context.Context) error {
-			return n.http.Push(ctx, s.OTLPEndpoint, n.ownAddress(), s.OTLPInterval)
+			return n.metrics.Push(ctx, s.OTLPEndpoint, n.ownAddress(), s.OTLPInterval)
 		})
 	}
 	return g.Run(ctx)

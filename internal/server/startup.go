@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -38,7 +39,8 @@ func (s *startup) acceptPeer(c net.Conn) {
 
 // serveStartup answers probes and other nodes until stop is called.
 func (n *Server) serveStartup() (stop func()) {
-	door := httpserver.NewStartup(httpserver.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
+	metrics := exporter.New(exporter.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
+	door := httpserver.NewStartup(httpserver.Options{Metrics: metrics, Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())
 	requests, closeDoor := context.WithCancel(context.Background())

@@ -7,7 +7,7 @@
 //
 //	/           what there is
 //	/api/, /console/  given to Options.API
-//	/metrics    Prometheus text or OpenMetrics
+//	/metrics    given to Options.Metrics
 //	/healthz    200 while the process lives and its shard has not failed, else 503 with the reason
 //	/readyz     200 while sends are accepted, else 503 with the reason
 //	/transactions  transactions that nobody has decided yet; group, after (a position) and limit choose
@@ -15,12 +15,7 @@
 //
 // Errors are JSON: {"error":"not-found","message":"…"}.
 //
-// Metrics are counted elsewhere, in plain atomics (package stats and its users). families.go and rocketmq.go have the table of them:
-// name, help, unit and how to read each; the collector reads all at once for a scrape, and docs/metrics.md is generated
-// from the same table.
+// Goroutines: those of http.Server, one a connection.
 //
-// Goroutines: those of http.Server, one a connection, and those that rank series and push metrics.
-//
-// Files: door.go (life), listener.go (connections from elsewhere), http2.go, routes.go, transactions.go and answer.go (what is served),
-// collector.go, families.go, rocketmq.go, ranking.go, push.go and reference.go (metrics).
+// Files: door.go (life), listener.go (connections from elsewhere), http2.go, routes.go, transactions.go and answer.go (what is served).
 package httpserver

@@ -3,17 +3,14 @@ package httpserver
 import (
 	"context"
 	"errors"
-	"iter"
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Limits of a connection. Whoever asks for metrics is near and asks for little; slower ones hold a connection for nothing.
@@ -32,20 +29,14 @@ var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down"
 // Options say what a door tells about.
 type Options struct {
 	Broker *broker.Broker
-	// Brokers yields those of all shards on this node, each open while it is yielded; by default only Broker.
-	Brokers iter.Seq[*broker.Broker]
-	// Connections counts the connections of all ports.
-	Connections func() remoting.Stats
+	// Metrics serves /metrics.
+	Metrics http.Handler
 	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
 	BrokerAt func(port int) (b *broker.Broker, release func())
 	// Ready says why the node's other shards are not ready; may be nil.
 	Ready func() error
-	// Failures says why replicas of the node's other shards are closed, by shard; may be nil.
-	Failures func() map[string]string
 	// Version is that of the program.
 	Version string
-	// Started is when the process began.
-	Started time.Time
 	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
 	Address string
 	// API serves /api/ and, if Console is set, /console/. Nodes serves the connections of ServeNode. Both may be nil.
@@ -57,8 +48,6 @@ type Options struct {
 
 // Config is what may change while a door serves.
 type Config struct {
-	MaxLags   int  // pairs of group and topic in /metrics
-	Top       int  // topics, groups or pairs with series of their own in the other metrics
 	Profiling bool // /debug/pprof is served
 }
 
@@ -69,20 +58,11 @@ type Door struct {
 	conf   atomic.Pointer[Config]
 	conns  *connListener
 	server *http.Server
-
-	collector *collector
 }
 
 // New makes a door. Connections are served once Run runs.
 func New(o Options) *Door {
-	if o.Brokers == nil {
-		o.Brokers = slices.Values([]*broker.Broker{o.Broker})
-	}
-	if o.Failures == nil {
-		o.Failures = func() map[string]string { return nil }
-	}
 	d := &Door{opts: o, log: o.Log, conns: newConnListener(o.Address)}
-	d.collector = &collector{door: d}
 	if d.log == nil {
 		d.log = slog.New(slog.DiscardHandler)
 	}

@@ -10,8 +10,6 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-
 	"github.com/metaqio/metaq/internal/broker"
 )
 
@@ -19,9 +17,6 @@ const (
 	profilePath = "/debug/pprof/"
 	consolePath = "/console/"
 )
-
-// scrapes is how many requests for metrics are served at a time; they share what is collected.
-const scrapes = 8
 
 // pages are what there is, as / names it.
 var pages = []struct{ Path, Help string }{
@@ -37,7 +32,7 @@ var pages = []struct{ Path, Help string }{
 func (d *Door) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", reading(d.index))
-	mux.Handle("/metrics", reading(zipQuickly(d.metrics()).ServeHTTP))
+	mux.Handle("/metrics", reading(d.opts.Metrics.ServeHTTP))
 	mux.Handle("/healthz", reading(d.health))
 	mux.Handle("/readyz", reading(d.ready))
 	mux.Handle(transactionsPath, reading(d.restricted(d.ofShard(d.transactions))))
@@ -86,10 +81,10 @@ func (d *Door) health(w http.ResponseWriter, _ *http.Request) {
 	writeState(w, d.opts.Broker.Shard().Failure())
 }
 
-func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.readiness()) }
+func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.Readiness()) }
 
-// readiness says why the server is not ready, or nil.
-func (d *Door) readiness() (err error) {
+// Readiness says why the server is not ready, or nil.
+func (d *Door) Readiness() (err error) {
 	if d.opts.Broker != nil {
 		err = d.opts.Broker.Ready()
 	}
@@ -133,20 +128,6 @@ func (d *Door) index(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		d.log.Debug("page not written", "error", err)
 	}
-}
-
-func (d *Door) metrics() http.Handler {
-	return promhttp.HandlerFor(d.collector, promhttp.HandlerOpts{
-		ErrorLog: metricsLog{d}, MaxRequestsInFlight: scrapes, CoalesceGather: true, EnableOpenMetrics: true, Timeout: answerTime / 2,
-	})
-}
-
-// metricsLog takes what goes wrong while metrics are served.
-type metricsLog struct{ door *Door }
-
-// Println implements promhttp.Logger.
-func (l metricsLog) Println(v ...any) {
-	l.door.log.Warn("metrics not served", "error", fmt.Sprint(v...))
 }
 
 // profiles serves profiles, which say what is in memory, to whoever could as well ask the process itself.

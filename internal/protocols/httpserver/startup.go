@@ -1,18 +1,11 @@
 package httpserver
 
-import (
-	"net/http"
-	"slices"
-
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/transport/remoting"
-)
+import "net/http"
 
 // NewStartup makes the door that answers probes while a server has no broker yet. Options.Ready says what it waits for.
 func NewStartup(o Options) *Door {
-	o.Brokers, o.Connections = slices.Values([]*broker.Broker(nil)), func() remoting.Stats { return remoting.Stats{} }
 	d, mux := New(o), http.NewServeMux()
-	mux.Handle("/metrics", reading(d.metrics().ServeHTTP))
+	mux.Handle("/metrics", reading(o.Metrics.ServeHTTP))
 	mux.Handle("/healthz", reading(func(w http.ResponseWriter, _ *http.Request) { writeState(w, nil) }))
 	mux.Handle("/readyz", reading(d.ready))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {

@@ -96,6 +96,7 @@ var floors = []room{
 	{path: "client/dedup/*", floor: 6},
 	{path: "internal/protocols/classic", floor: 6},
 	{path: "internal/protocols/httpserver", floor: 6},
+	{path: "internal/operations/exporter", floor: 6},
 	{path: "internal/grpcdoor", floor: 6},
 	{path: "internal/testing/conformance", floor: 6, onlyBy: "nobody"}, // tests only
 
@@ -147,10 +148,10 @@ var owners = []owner{
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},
 	{
-		module: "github.com/prometheus", by: []string{"internal/protocols/httpserver", "client/prom"},
-		why: "rooms count with atomics and export plain statistics; httpserver alone turns them into metrics, and client/prom those of clients",
+		module: "github.com/prometheus", by: []string{"internal/operations/exporter", "client/prom"},
+		why: "rooms count with atomics and export plain statistics; exporter alone turns them into metrics, and client/prom those of clients",
 	},
-	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/protocols/httpserver"}, why: "a client that wants no spans should not compile them"},
+	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/operations/exporter"}, why: "a client that wants no spans should not compile them"},
 	{module: "github.com/minio/minio-go/v7", by: []string{"client/bodies", "test/client/bodies"}, why: "who stores no bodies in S3 should not compile its client"},
 	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
 	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},

@@ -1,4 +1,4 @@
-package httpserver
+package exporter
 
 import (
 	"runtime"
@@ -414,16 +414,16 @@ func processFamilies() []family {
 		{
 			heading: aboutProcess, name: "metaq_build_info", kind: gauge, labels: []string{"version", "go_version"},
 			help: "Always 1; the labels say which program runs.",
-			each: func(s *scrape, emit func(float64, ...string)) { emit(1, s.door.opts.Version, runtime.Version()) },
+			each: func(s *scrape, emit func(float64, ...string)) { emit(1, s.opts.Version, runtime.Version()) },
 		},
 		{
 			heading: aboutProcess, name: "metaq_start_timestamp_seconds", kind: gauge, help: "Start time of the server.",
-			value: func(s *scrape) float64 { return seconds(s.door.opts.Started.UnixMilli()) },
+			value: func(s *scrape) float64 { return seconds(s.opts.Started.UnixMilli()) },
 		},
 		{
 			heading: aboutProcess, name: "metaq_ready", kind: gauge, help: "1 while /readyz answers 200, else 0.",
 			value: func(s *scrape) float64 {
-				if s.door.readiness() != nil {
+				if s.opts.Ready() != nil {
 					return 0
 				}
 				return 1
@@ -431,7 +431,7 @@ func processFamilies() []family {
 		},
 		{
 			heading: aboutProcess, name: "metaq_failed_replicas", kind: gauge, help: "Shards whose replica on this node cannot be opened or has failed.",
-			value: func(s *scrape) float64 { return float64(len(s.door.opts.Failures())) },
+			value: func(s *scrape) float64 { return float64(len(s.opts.Failures())) },
 		},
 	}
 }

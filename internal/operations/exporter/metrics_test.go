@@ -1,4 +1,4 @@
-package httpserver
+package exporter
 
 import (
 	"compress/gzip"
@@ -68,9 +68,9 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 		}
 		differ(t, b, "Split")
 	}
-	d := newDoor(brokers[0], Config{MaxLags: 1, Top: 1})
-	d.opts.Brokers = slices.Values(brokers)
-	text := ask(d, http.MethodGet, "/metrics").Body.String()
+	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
+	e.opts.Brokers = slices.Values(brokers)
+	text := ask(e).Body.String()
 	for _, f := range families {
 		require.Contains(t, text, "# HELP "+f.name+" ")
 		require.Contains(t, text, "# TYPE "+f.name+" "+f.kind.String())
@@ -95,16 +95,16 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	problems, err := promlint.New(strings.NewReader(text)).Lint()
 	require.NoError(t, err)
 	require.Empty(t, problems)
-	_, err = prometheus.Gatherers{d.collector}.Gather()
+	_, err = prometheus.Gatherers{e}.Gather()
 	require.NoError(t, err, "series are unique and well formed")
 }
 
 func TestMetricsAreCompressedOnce(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	d := newDoor(b, Config{})
+	e := newExporter(b, Config{})
 	for _, accepted := range []string{"gzip", "br, gzip", "gzip;q=1, identity;q=0"} {
-		w := ask(d, http.MethodGet, "/metrics", func(r *http.Request) { r.Header.Set("Accept-Encoding", accepted) })
+		w := ask(e, func(r *http.Request) { r.Header.Set("Accept-Encoding", accepted) })
 		require.Equal(t, "gzip", w.Header().Get("Content-Encoding"))
 		zip, err := gzip.NewReader(w.Body)
 		require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestPushOutlastsAFailure(t *testing.T) {
 	}))
 	defer collector.Close()
 	go func() {
-		ended <- newDoor(b, Config{Top: 1}).Push(ctx, collector.URL+"/v1/metrics", "here", time.Millisecond)
+		ended <- newExporter(b, Config{Top: 1}).Push(ctx, collector.URL+"/v1/metrics", "here", time.Millisecond)
 	}()
 	<-bodies
 	body := <-bodies
@@ -205,22 +205,22 @@ func BenchmarkMetrics(b *testing.B) {
 			consumeOne(b, br, fmt.Sprint("group-", i), fmt.Sprint("topic-", i), "JAVA")
 		}
 	}
-	d := newDoor(br, Config{MaxLags: 1000, Top: 50})
-	ask(d, http.MethodGet, "/metrics")
+	e := newExporter(br, Config{MaxLags: 1000, Top: 50})
+	ask(e)
 	b.Run("every-ten-seconds", func(b *testing.B) { // what the server does in the background
 		for b.Loop() {
 			br.Sampler.Count(b.Context())
-			d.PrepareMetrics()
+			e.Prepare()
 		}
 	})
 	for _, encoding := range []string{"identity", "gzip"} {
 		b.Run(encoding, func(b *testing.B) {
 			b.ReportAllocs()
 			br.Sampler.Count(b.Context())
-			d.PrepareMetrics()
+			e.Prepare()
 			size := 0
 			for b.Loop() {
-				size = ask(d, http.MethodGet, "/metrics", func(r *http.Request) { r.Header.Set("Accept-Encoding", encoding) }).Body.Len()
+				size = ask(e, func(r *http.Request) { r.Header.Set("Accept-Encoding", encoding) }).Body.Len()
 			}
 			b.ReportMetric(float64(size), "bytes")
 		})

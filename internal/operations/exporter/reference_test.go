@@ -1,4 +1,4 @@
-package httpserver
+package exporter
 
 import (
 	"flag"
@@ -39,23 +39,18 @@ func TestEachMetricIsDefinedOnceAndReadOneWay(t *testing.T) {
 	}
 }
 
-func TestManualNamesMetricsAndPaths(t *testing.T) {
+func TestManualNamesMetrics(t *testing.T) {
 	known := map[string]bool{}
 	for _, f := range families {
 		known[f.name], known[f.name+"_bucket"] = true, f.kind == histogram
 	}
 	metric := regexp.MustCompile(`\bmetaq_\w+`)
-	var spans []string
 	for _, page := range doctest.Pages(t) {
 		if page.Path == "docs/databases.md" { // its names are those of SQL tables
 			continue
 		}
-		spans = append(spans, page.Spans()...)
 		for _, name := range metric.FindAllString(page.Text, -1) {
 			require.True(t, known[name], "%s: %s is no metric", page.Path, name)
 		}
-	}
-	for _, p := range pages {
-		require.Contains(t, spans, p.Path, "list it in docs/running.md")
 	}
 }

@@ -1,11 +1,10 @@
-package httpserver
+package exporter
 
 import (
 	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,20 +20,9 @@ import (
 // readingTime is how long a scrape waits for a reading that is under way, before it takes the one before.
 const readingTime = 3 * time.Second
 
-// collector makes Prometheus metrics of what the rooms have counted. It builds the series itself: a registry would hash and sort each of
-// them, which takes several times as long.
-type collector struct {
-	door *Door
-
-	mu      sync.Mutex           // guards the following
-	process *prometheus.Registry // nil until the first scrape
-	scraped time.Time
-	busiest map[string]*busiest // of the shards that this node leads
-}
-
 // scrape is what was read for the metrics of the node, or of one of its shards.
 type scrape struct {
-	door  *Door
+	opts  *Options
 	conf  *Config
 	conns remoting.Stats
 
@@ -48,18 +36,18 @@ type scrape struct {
 }
 
 // Gather implements prometheus.Gatherer.
-func (c *collector) Gather() ([]*dto.MetricFamily, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.scraped = time.Now(); c.process == nil {
-		c.process = prometheus.NewRegistry()
-		c.process.MustRegister(
+func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.scraped = time.Now(); e.process == nil {
+		e.process = prometheus.NewRegistry()
+		e.process.MustRegister(
 			collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsGC, collectors.MetricsScheduler)),
 			collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		)
 	}
-	all, err := c.process.Gather()
-	for i, series := range c.collect() {
+	all, err := e.process.Gather()
+	for i, series := range e.collect() {
 		if f := &families[i]; len(series) > 0 {
 			all = append(all, &dto.MetricFamily{Name: &f.name, Help: &f.help, Type: f.kind.metricType(), Metric: series})
 		}
@@ -69,9 +57,9 @@ func (c *collector) Gather() ([]*dto.MetricFamily, error) {
 }
 
 // collect gives the series of each of the families.
-func (c *collector) collect() [][]*dto.Metric {
+func (e *Exporter) collect() [][]*dto.Metric {
 	series := make([][]*dto.Metric, len(families))
-	node := scrape{door: c.door, conf: c.door.conf.Load(), conns: c.door.opts.Connections()}
+	node := scrape{opts: &e.opts, conf: e.conf.Load(), conns: e.opts.Connections()}
 	for i := range families {
 		if !families[i].shard {
 			series[i] = families[i].appendSeries(nil, &node)
@@ -80,19 +68,19 @@ func (c *collector) collect() [][]*dto.Metric {
 	ctx, cancel := context.WithTimeout(context.Background(), readingTime)
 	defer cancel()
 	led := map[string]*busiest{}
-	for b := range c.door.opts.Brokers {
+	for b := range e.opts.Brokers {
 		s, name := node, b.Config().Name
 		s.broker, s.gauges, s.segments, s.busiest = b, b.Gauges(), b.Shard().Log().Segments(), &busiest{}
 		s.diskTotal, s.diskFree = b.Shard().DiskSize()
 		leads := b.Leader().Here
 		if leads {
-			s.busiest = cmp.Or(c.busiest[name], s.busiest)
+			s.busiest = cmp.Or(e.busiest[name], s.busiest)
 			led[name] = s.busiest
 			s.rank(b.Sampler.Recent(ctx))
 		}
 		s.appendShard(series, leads)
 	}
-	c.busiest = led
+	e.busiest = led
 	return series
 }
 
@@ -124,13 +112,13 @@ func (f *family) ranked() bool {
 	return len(f.labels) > 0 && slices.Contains([]string{"group", "consumer_group", "topic", "language"}, f.labels[0])
 }
 
-// PrepareMetrics ranks the newest readings ahead of the next scrape, if there have been scrapes lately.
-func (d *Door) PrepareMetrics() {
+// Prepare ranks the newest readings ahead of the next scrape, if there have been scrapes lately.
+func (e *Exporter) Prepare() {
 	const lately = 5 * time.Minute
-	d.collector.mu.Lock()
-	defer d.collector.mu.Unlock()
-	if time.Since(d.collector.scraped) < lately {
-		d.collector.collect()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if time.Since(e.scraped) < lately {
+		e.collect()
 	}
 }
 

@@ -1,8 +1,7 @@
-package httpserver
+package exporter
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -36,7 +35,7 @@ func TestC166EachGroupHasItsOwnNumbers(t *testing.T) {
 		_, err := b.Commit(t.Context(), tester, &pulling.CommitRequest{Group: []byte(group), Topic: []byte("T"), Offset: at})
 		require.NoError(t, err)
 	}
-	text := ask(newDoor(b, Config{MaxLags: 10}), http.MethodGet, "/metrics").Body.String()
+	text := ask(newExporter(b, Config{MaxLags: 10})).Body.String()
 	for group, lag := range left {
 		require.Contains(t, text, fmt.Sprintf("metaq_group_lag_messages{group=%q,shard=\"broker-a\",topic=\"T\"} %d\n", group, lag))
 	}
@@ -48,7 +47,7 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
 	ctx := t.Context()
-	d := newDoor(b, Config{MaxLags: 50})
+	e := newExporter(b, Config{MaxLags: 50})
 	for i := range 20 {
 		topic := fmt.Sprint("T", i)
 		require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 1, WriteQueues: 1, Perm: 6}))
@@ -59,7 +58,7 @@ func TestC167SeriesGoWithGroupsAndTopics(t *testing.T) {
 			require.NoError(t, err)
 		}
 	}
-	series := func() string { return ask(d, http.MethodGet, "/metrics").Body.String() }
+	series := func() string { return ask(e).Body.String() }
 	began := time.Now()
 	text := series()
 	require.Less(t, time.Since(began), 5*time.Second)
@@ -99,8 +98,8 @@ func TestC040MembersThatDifferAreInTheMetrics(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
 	last := differ(t, b, "G")
-	d := newDoor(b, Config{MaxLags: 10})
-	require.Contains(t, ask(d, http.MethodGet, "/metrics").Body.String(), `metaq_group_conflicts{group="G",kind="topics",shard="broker-a"} 1`)
+	e := newExporter(b, Config{MaxLags: 10})
+	require.Contains(t, ask(e).Body.String(), `metaq_group_conflicts{group="G",kind="topics",shard="broker-a"} 1`)
 	b.Disconnect(last)
-	require.NotContains(t, ask(d, http.MethodGet, "/metrics").Body.String(), "metaq_group_conflicts{")
+	require.NotContains(t, ask(e).Body.String(), "metaq_group_conflicts{")
 }

@@ -1,4 +1,4 @@
-package httpserver
+package exporter
 
 import (
 	"context"
@@ -14,14 +14,14 @@ import (
 
 // Push sends all metrics of the named node to an OTLP/HTTP endpoint after each interval, until ctx ends. They are cumulative, so the next
 // push makes up for one that fails.
-func (d *Door) Push(ctx context.Context, endpoint, node string, interval time.Duration) error {
+func (e *Exporter) Push(ctx context.Context, endpoint, node string, interval time.Duration) error {
 	exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint), otlpmetrichttp.WithRetry(otlpmetrichttp.RetryConfig{}))
 	if err != nil {
 		return fmt.Errorf("otlp-endpoint: %w", err)
 	}
-	producer := bridge.NewMetricProducer(bridge.WithGatherer(d.collector))
+	producer := bridge.NewMetricProducer(bridge.WithGatherer(e))
 	all := metricdata.ResourceMetrics{Resource: resource.NewSchemaless(append([]attribute.KeyValue{
-		attribute.String("service.name", "metaq"), attribute.String("service.version", d.opts.Version), attribute.String("service.instance.id", node),
+		attribute.String("service.name", "metaq"), attribute.String("service.version", e.opts.Version), attribute.String("service.instance.id", node),
 	}, resource.Environment().Attributes()...)...)}
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -35,7 +35,7 @@ func (d *Door) Push(ctx context.Context, endpoint, node string, interval time.Du
 			err = exporter.Export(ctx, &all)
 		}
 		if err != nil && ctx.Err() == nil {
-			d.log.Warn("metrics not pushed to otlp-endpoint", "error", err)
+			e.opts.Log.Warn("metrics not pushed to otlp-endpoint", "error", err)
 		}
 	}
 }
