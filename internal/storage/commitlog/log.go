@@ -34,7 +34,6 @@ type Log struct {
 	tail    atomic.Int64 // end of what is sealed
 	written atomic.Int64 // end of what pwrite has taken
 	synced  atomic.Int64 // end of what is on the disk
-	begun   atomic.Int64 // end of what WriteBack has begun to put there
 	failed  atomic.Pointer[FailedError]
 	closed  atomic.Bool
 

@@ -188,13 +188,6 @@ func readAsAsked(f vfs.File, only bool) {
 	}
 }
 
-// startWriteBack asks the kernel to begin writing a range to the disk.
-func startWriteBack(f vfs.File, off, n int64) {
-	if fd := f.Fd(); fd != vfs.InvalidFd {
-		_ = unix.SyncFileRange(int(fd), off, n, unix.SYNC_FILE_RANGE_WRITE) // advice: the sync that follows does the rest
-	}
-}
-
 // dataExtents says where a file may hold something other than zeros; all of it, where the file system cannot tell.
 func dataExtents(f vfs.File, size int64) (out []extent) {
 	all := []extent{{0, size}}

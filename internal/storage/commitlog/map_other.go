@@ -27,8 +27,6 @@ func evict(vfs.File, int64, int64) {}
 
 func readAsAsked(vfs.File, bool) {}
 
-func startWriteBack(vfs.File, int64, int64) {}
-
 func dataExtents(_ vfs.File, size int64) []extent { return []extent{{0, size}} }
 
 func diskBytes(vfs.FileInfo) int64 { return 0 }

@@ -10,13 +10,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Hot appends n bytes from a position on to dst if all of them are in the ring; it does not wait and, when dst has room, does not allocate. The
-// bytes may belong to frames that are sealed, and still to be written or committed: that is the caller's to know. The inside of a pad is undefined.
-// Any goroutine.
-func (l *Log) Hot(dst []byte, pos message.Position, n int) ([]byte, bool) {
-	return l.ring.copyOut(dst, pos, n)
-}
-
 // Read appends n bytes from a position on to dst, from the ring, a map of the page cache, or the disk, for which it waits. On an error dst is
 // returned as it was. Errors: [ErrDropped], [ErrBeyondTail], [ErrDamaged], [ErrClosed] or the disk's. Any goroutine.
 func (l *Log) Read(dst []byte, pos message.Position, n int) ([]byte, error) {

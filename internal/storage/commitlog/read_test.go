@@ -225,19 +225,6 @@ func TestALogIsOpenOnce(t *testing.T) {
 	require.ErrorContains(t, err, "another process")
 }
 
-func TestWriteBackIsHarmless(t *testing.T) {
-	o := small(vfs.Default, false)
-	o.Dir = t.TempDir()
-	l, _ := open(t, o)
-	for i := uint64(1); i < 60; i++ {
-		add(t, l, 1, i, 5000)
-		require.NoError(t, l.Write())
-		l.WriteBack()
-	}
-	require.NoError(t, l.Sync())
-	l.WriteBack()
-}
-
 func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 	for _, real := range []bool{false, true} {
 		o := Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 64 << 10, RingBytes: 64 << 10}

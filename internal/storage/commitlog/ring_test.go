@@ -214,3 +214,10 @@ func TestHotDoesNotAllocate(t *testing.T) {
 		}
 	}))
 }
+
+// Hot appends n bytes from a position on to dst if all of them are in the ring; it does not wait and, when dst has room, does not allocate. The
+// bytes may belong to frames that are sealed, and still to be written or committed: that is the caller's to know. The inside of a pad is undefined.
+// Any goroutine.
+func (l *Log) Hot(dst []byte, pos message.Position, n int) ([]byte, bool) {
+	return l.ring.copyOut(dst, pos, n)
+}

@@ -40,12 +40,6 @@ type ConsumerOffsets struct {
 	OffsetTable map[string]map[int32]int64 `json:"offsetTable"`
 }
 
-// DelayOffsets is the body of 45: offsets by delay level.
-type DelayOffsets struct {
-	DataVersion DataVersion     `json:"dataVersion"`
-	OffsetTable map[int32]int64 `json:"offsetTable"`
-}
-
 // CorrectionOffsets is the body of 308: offsets by queue.
 type CorrectionOffsets struct {
 	CorrectionOffsets map[int32]int64 `json:"correctionOffsets"`
@@ -70,12 +64,4 @@ type ConsumerRunningInfo struct {
 	StatusTable      Raw               `json:"statusTable"`
 	SubscriptionSet  Raw               `json:"subscriptionSet"`
 	UserConsumerInfo map[string]string `json:"userConsumerInfo,omitempty"`
-}
-
-// OffsetMovedEvent is the body of a message in OFFSET_MOVED_EVENT.
-type OffsetMovedEvent struct {
-	ConsumerGroup string       `json:"consumerGroup"`
-	MessageQueue  MessageQueue `json:"messageQueue"`
-	OffsetNew     int64        `json:"offsetNew"`
-	OffsetRequest int64        `json:"offsetRequest"`
 }

@@ -24,29 +24,6 @@ const (
 	ReqRemoveBroker                = 903 // to a container of brokers
 )
 
-// GetBrokerConfigResponse is the response header of GET_BROKER_CONFIG (26).
-type GetBrokerConfigResponse struct {
-	Version string // DataVersion as JSON
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *GetBrokerConfigResponse) Decode(e *Ext) error {
-	*h = GetBrokerConfigResponse{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "version":
-			h.Version = e.text(f)
-		}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *GetBrokerConfigResponse) Encode(e *Ext) {
-	e.Set("version", h.Version)
-}
-
 // ResumeCheckHalfMessageRequest is the request header of RESUME_CHECK_HALF_MESSAGE (323).
 type ResumeCheckHalfMessageRequest struct {
 	Topic string
@@ -110,33 +87,6 @@ func (h *CheckRocksdbCqWriteProgressRequest) Encode(e *Ext) {
 	}
 }
 
-// ExportRocksdbConfigRequest is the request header of EXPORT_ROCKSDB_CONFIG_TO_JSON (355).
-type ExportRocksdbConfigRequest struct {
-	ConfigType string // required; topics, subscriptionGroups, consumerOffsets, joined by ;
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *ExportRocksdbConfigRequest) Decode(e *Ext) error {
-	*h = ExportRocksdbConfigRequest{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "configType":
-			h.ConfigType = e.text(f)
-		}
-	}
-	switch {
-	case len(h.ConfigType) == 0:
-		return &FieldError{Field: "configType", Why: missing}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *ExportRocksdbConfigRequest) Encode(e *Ext) {
-	e.Set("configType", h.ConfigType)
-}
-
 // SetCommitlogReadModeRequest is the request header of SET_COMMITLOG_READ_MODE (2004).
 type SetCommitlogReadModeRequest struct {
 	ReadAheadMode string // 0 normal, 1 random
@@ -185,72 +135,4 @@ func (h *SwitchTimerEngineRequest) Encode(e *Ext) {
 	if len(h.ET) > 0 {
 		e.Set("E_T", h.ET)
 	}
-}
-
-// AddBrokerRequest is the request header of ADD_BROKER (902).
-type AddBrokerRequest struct {
-	ConfigPath string
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *AddBrokerRequest) Decode(e *Ext) error {
-	*h = AddBrokerRequest{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "configPath":
-			h.ConfigPath = e.text(f)
-		}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *AddBrokerRequest) Encode(e *Ext) {
-	if len(h.ConfigPath) > 0 {
-		e.Set("configPath", h.ConfigPath)
-	}
-}
-
-// RemoveBrokerRequest is the request header of REMOVE_BROKER (903).
-type RemoveBrokerRequest struct {
-	BrokerName        string // required
-	BrokerClusterName string // required
-	BrokerId          int64  // required
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *RemoveBrokerRequest) Decode(e *Ext) error {
-	*h = RemoveBrokerRequest{}
-	var seen uint32
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "brokerName":
-			h.BrokerName = e.text(f)
-		case "brokerClusterName":
-			h.BrokerClusterName = e.text(f)
-		case "brokerId":
-			if err := e.int64(f, "brokerId", &h.BrokerId); err != nil {
-				return err
-			}
-			seen |= 1 << 0
-		}
-	}
-	switch {
-	case len(h.BrokerName) == 0:
-		return &FieldError{Field: "brokerName", Why: missing}
-	case len(h.BrokerClusterName) == 0:
-		return &FieldError{Field: "brokerClusterName", Why: missing}
-	case seen&(1<<0) == 0:
-		return &FieldError{Field: "brokerId", Why: missing}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *RemoveBrokerRequest) Encode(e *Ext) {
-	e.Set("brokerName", h.BrokerName)
-	e.Set("brokerClusterName", h.BrokerClusterName)
-	e.SetInt("brokerId", h.BrokerId)
 }

@@ -127,8 +127,7 @@ func (h *PopMessageRequest) Encode(e *Ext) {
 	}
 }
 
-// PopMessageResponse is the response header of POP_MESSAGE (200050), PEEK_MESSAGE (200052) and
-// POP_LITE_MESSAGE (200070).
+// PopMessageResponse is the response header of POP_MESSAGE (200050) and PEEK_MESSAGE (200052).
 type PopMessageResponse struct {
 	PopTime         int64
 	InvisibleTime   int64
@@ -624,112 +623,6 @@ func (h *PollingInfoResponse) Encode(e *Ext) {
 	e.SetInt("pollingNum", int64(h.PollingNum))
 }
 
-// PopLiteMessageRequest is the request header of POP_LITE_MESSAGE (200070).
-type PopLiteMessageRequest struct {
-	ClientId      string // required
-	ConsumerGroup string // required
-	Topic         string // required
-	MaxMsgNum     int32
-	InvisibleTime int64
-	PollTime      int64
-	BornTime      int64
-	AttemptId     string
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *PopLiteMessageRequest) Decode(e *Ext) error {
-	*h = PopLiteMessageRequest{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "clientId":
-			h.ClientId = e.text(f)
-		case "consumerGroup":
-			h.ConsumerGroup = e.text(f)
-		case "topic":
-			h.Topic = e.text(f)
-		case "maxMsgNum":
-			if err := e.int32(f, "maxMsgNum", &h.MaxMsgNum); err != nil {
-				return err
-			}
-		case "invisibleTime":
-			if err := e.int64(f, "invisibleTime", &h.InvisibleTime); err != nil {
-				return err
-			}
-		case "pollTime":
-			if err := e.int64(f, "pollTime", &h.PollTime); err != nil {
-				return err
-			}
-		case "bornTime":
-			if err := e.int64(f, "bornTime", &h.BornTime); err != nil {
-				return err
-			}
-		case "attemptId":
-			h.AttemptId = e.text(f)
-		}
-	}
-	switch {
-	case len(h.ClientId) == 0:
-		return &FieldError{Field: "clientId", Why: missing}
-	case len(h.ConsumerGroup) == 0:
-		return &FieldError{Field: "consumerGroup", Why: missing}
-	case len(h.Topic) == 0:
-		return &FieldError{Field: "topic", Why: missing}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *PopLiteMessageRequest) Encode(e *Ext) {
-	e.Set("clientId", h.ClientId)
-	e.Set("consumerGroup", h.ConsumerGroup)
-	e.Set("topic", h.Topic)
-	e.SetInt("maxMsgNum", int64(h.MaxMsgNum))
-	e.SetInt("invisibleTime", h.InvisibleTime)
-	e.SetInt("pollTime", h.PollTime)
-	e.SetInt("bornTime", h.BornTime)
-	if len(h.AttemptId) > 0 {
-		e.Set("attemptId", h.AttemptId)
-	}
-}
-
-// NotifyUnsubscribeLiteRequest is the request header of NOTIFY_UNSUBSCRIBE_LITE (200073).
-type NotifyUnsubscribeLiteRequest struct {
-	LiteTopic     string
-	ConsumerGroup string
-	ClientId      string
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *NotifyUnsubscribeLiteRequest) Decode(e *Ext) error {
-	*h = NotifyUnsubscribeLiteRequest{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "liteTopic":
-			h.LiteTopic = e.text(f)
-		case "consumerGroup":
-			h.ConsumerGroup = e.text(f)
-		case "clientId":
-			h.ClientId = e.text(f)
-		}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *NotifyUnsubscribeLiteRequest) Encode(e *Ext) {
-	if len(h.LiteTopic) > 0 {
-		e.Set("liteTopic", h.LiteTopic)
-	}
-	if len(h.ConsumerGroup) > 0 {
-		e.Set("consumerGroup", h.ConsumerGroup)
-	}
-	if len(h.ClientId) > 0 {
-		e.Set("clientId", h.ClientId)
-	}
-}
-
 // GetParentTopicInfoRequest is the request header of GET_PARENT_TOPIC_INFO (200075).
 type GetParentTopicInfoRequest struct {
 	Topic string // required
@@ -788,53 +681,6 @@ func (h *GetLiteTopicInfoRequest) Decode(e *Ext) error {
 func (h *GetLiteTopicInfoRequest) Encode(e *Ext) {
 	e.Set("parentTopic", h.ParentTopic)
 	e.Set("liteTopic", h.LiteTopic)
-}
-
-// GetLiteClientInfoRequest is the request header of GET_LITE_CLIENT_INFO (200077).
-type GetLiteClientInfoRequest struct {
-	ParentTopic string // required
-	Group       string // required
-	ClientId    string // required
-	MaxCount    int32
-}
-
-// Decode reads h from e. The error is a [*FieldError].
-func (h *GetLiteClientInfoRequest) Decode(e *Ext) error {
-	*h = GetLiteClientInfoRequest{}
-	for i := range e.fields {
-		f := &e.fields[i]
-		switch string(f.Key) {
-		case "parentTopic":
-			h.ParentTopic = e.text(f)
-		case "group":
-			h.Group = e.text(f)
-		case "clientId":
-			h.ClientId = e.text(f)
-		case "maxCount":
-			if err := e.int32(f, "maxCount", &h.MaxCount); err != nil {
-				return err
-			}
-		}
-	}
-	switch {
-	case len(h.ParentTopic) == 0:
-		return &FieldError{Field: "parentTopic", Why: missing}
-	case len(h.Group) == 0:
-		return &FieldError{Field: "group", Why: missing}
-	case len(h.ClientId) == 0:
-		return &FieldError{Field: "clientId", Why: missing}
-	}
-	return nil
-}
-
-// Encode sets the fields of h in e.
-func (h *GetLiteClientInfoRequest) Encode(e *Ext) {
-	e.Set("parentTopic", h.ParentTopic)
-	e.Set("group", h.Group)
-	e.Set("clientId", h.ClientId)
-	if h.MaxCount != 0 {
-		e.SetInt("maxCount", int64(h.MaxCount))
-	}
 }
 
 // GetLiteGroupInfoRequest is the request header of GET_LITE_GROUP_INFO (200078).

@@ -24,7 +24,7 @@ const (
 	ReqInvokeBrokerToGetConsumerStatus = 223 // answered with GetConsumerStatusBody
 	ReqCloneGroupOffset                = 314
 	ReqGetAllConsumerOffset            = 43 // answered with ConsumerOffsets
-	ReqGetAllDelayOffset               = 45 // answered with DelayOffsets
+	ReqGetAllDelayOffset               = 45
 	ReqQueryBrokerOffset               = 13 // nobody serves it
 )
 

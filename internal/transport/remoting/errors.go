@@ -5,7 +5,7 @@ import "errors"
 // ErrClosed says that the session, client or server is closed. What a Client returns wraps the reason as well.
 var ErrClosed = errors.New("connection is closed")
 
-// Why a session ended (Session.CloseReason). A reason may wrap more detail.
+// Why a session ended. A reason may wrap more detail.
 var (
 	ErrPeerClosed  = errors.New("the peer closed the connection")
 	ErrBroken      = errors.New("the connection broke")

@@ -294,3 +294,6 @@ var testTLS = sync.OnceValue(func() tlsConfigs {
 		client: &tls.Config{RootCAs: roots, ServerName: "test"},
 	}
 })
+
+// CloseReason tells why the session ended, nil as long as it has not. Only for the worker.
+func (s *Session) CloseReason() error { return s.reason }

@@ -73,9 +73,6 @@ func (s *Session) Local() netip.AddrPort { return s.local }
 // Listener is the name that was given to Server.Listen.
 func (s *Session) Listener() string { return s.listener.name }
 
-// CloseReason tells why the session ended, nil as long as it has not. Only for the worker.
-func (s *Session) CloseReason() error { return s.reason }
-
 // HalfClosed says that the peer has closed its side of the connection: answers may reach it for a moment more, or it may
 // be gone. Nothing new should be begun for it. Only for the worker.
 func (s *Session) HalfClosed() bool { return s.eof || s.ended }
@@ -105,7 +102,7 @@ func (s *Session) Post(frame []byte) { s.core.box.put(mail{kind: mailAnswer, s: 
 // and f is not going to be called; else f is called once, even if the session is over by then. A panic in f closes s.
 func (s *Session) Run(f func()) bool { return s.core.box.put(mail{kind: mailRun, s: s, fn: f}, nil) }
 
-// Close ends the session, with the reason that CloseReason then gives. What is in Out is still sent, for MaxOutTime at
+// Close ends the session, and counts the reason. What is in Out is still sent, for MaxOutTime at
 // most; no further request is served.
 func (s *Session) Close(reason error) {
 	if reason == nil {

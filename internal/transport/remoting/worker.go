@@ -17,7 +17,7 @@ type Worker interface {
 	// same driver, after Touched.
 	Flush()
 	// Closed says that the session is over: no Serve for it follows. It is called once, for every session of which Serve
-	// has seen a request; s.CloseReason tells why. What it appends to s.Out is still sent if the connection allows.
+	// has seen a request. What it appends to s.Out is still sent if the connection allows.
 	Closed(s *Session)
 }
 

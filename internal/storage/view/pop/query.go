@@ -117,40 +117,6 @@ func (v *View) Ended(dst []Ended, limit int) []Ended {
 	return dst
 }
 
-// Outstanding is how many messages a group has of a queue, and how many of them wait to be returned.
-type Outstanding struct {
-	Topic     string
-	Queue     int32
-	Out, Back int
-}
-
-// OutOf appends what a group has popped, in no order.
-func (v *View) OutOf(dst []Outstanding, group string) []Outstanding {
-	for topic, t := range v.groups[group] {
-		for id, q := range t.queues {
-			if q.empty() {
-				continue
-			}
-			o := Outstanding{Topic: topic, Queue: id, Out: q.out}
-			if q.order != nil {
-				o.Out += bits.OnesCount64(q.order.left)
-			}
-			for _, l := range q.runs {
-				if l.ended {
-					o.Back += bits.OnesCount64(l.left)
-				}
-			}
-			for _, l := range q.singles {
-				if l.ended {
-					o.Back++
-				}
-			}
-			dst = append(dst, o)
-		}
-	}
-	return dst
-}
-
 // InOrder is what a group has got of a queue in order and has not acknowledged as a whole.
 type InOrder struct {
 	Base, Next message.QueueOffset
