@@ -7,6 +7,7 @@ const (
 	ReqDescribeSettings = 30001 // answered with a list of Setting
 	ReqDeleteOffsets    = 30002
 	ReqResendDeadLetter = 30003
+	ReqCallApi          = 30004 // body: an HTTP/1.1 request of the API; answered with its response
 )
 
 // DeleteOffsetsRequest is the request header of DELETE_OFFSETS (30002).

@@ -315,6 +315,8 @@ func ReqName(code int32) string {
 		return "DELETE_OFFSETS"
 	case ReqResendDeadLetter:
 		return "RESEND_DEAD_LETTER"
+	case ReqCallApi:
+		return "CALL_API"
 	case ReqPopMessage:
 		return "POP_MESSAGE"
 	case ReqAckMessage:
