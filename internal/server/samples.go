@@ -55,7 +55,7 @@ func (n *Server) runCounts(ctx context.Context) error {
 				counts[b.Config().Name] = b.Sampler.Count(ctx)
 			}
 			answer <- counts
-			n.metrics.Prepare()
+			n.http.PrepareMetrics()
 		}
 	}
 }

@@ -178,3 +178,10 @@ func callerOf(r *http.Request) *broker.Caller {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none where the listener is not TCP
 	return &broker.Caller{Identity: broker.Identity{Protocol: "http", Addr: from}}
 }
+
+// PrepareMetrics lets Options.Metrics prepare the next scrape.
+func (d *Door) PrepareMetrics() {
+	if m, ok := d.opts.Metrics.(interface{ Prepare() }); ok {
+		m.Prepare()
+	}
+}
