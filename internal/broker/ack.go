@@ -9,22 +9,25 @@ import (
 
 // Ack says that a group is done with messages that it has received, and answers when that is stored. A repeat succeeds; a receipt that is over,
 // forged or another group's is refused as BadReceipt.
-func (l *Loop) Ack(_ *Caller, r *popping.Receipt, to Reply) {
+func (l *Loop) Ack(c *Caller, r *popping.Receipt, to Reply) {
 	first := len(l.cur.receipts)
-	l.awaitAcks(to, first, l.ack(r))
+	l.awaitAcks(to, first, l.ack(c, r))
 }
 
 // AckAll is Ack for many receipts, with one answer: the first refusal, if there is any. The good ones count all the same.
-func (l *Loop) AckAll(_ *Caller, all iter.Seq[popping.Receipt], to Reply) {
+func (l *Loop) AckAll(c *Caller, all iter.Seq[popping.Receipt], to Reply) {
 	first := len(l.cur.receipts)
 	var problem error
 	for r := range all {
-		problem = cmp.Or(problem, l.ack(&r))
+		problem = cmp.Or(problem, l.ack(c, &r))
 	}
 	l.awaitAcks(to, first, problem)
 }
 
-func (l *Loop) ack(r *popping.Receipt) error {
+func (l *Loop) ack(c *Caller, r *popping.Receipt) error {
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		return err
+	}
 	a, put, err := l.pass.pop.Ack(r)
 	if put {
 		l.cur.receipts = append(l.cur.receipts, a)
@@ -33,7 +36,11 @@ func (l *Loop) ack(r *popping.Receipt) error {
 }
 
 // ChangeInvisible has a message that was received come again so many ms from now. The old receipt stays good beside the new one.
-func (l *Loop) ChangeInvisible(_ *Caller, r *popping.Receipt, ms int64, to Reply) {
+func (l *Loop) ChangeInvisible(c *Caller, r *popping.Receipt, ms int64, to Reply) {
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	first := len(l.cur.receipts)
 	a, err := l.pass.pop.Hide(r, ms)
 	if err == nil {

@@ -115,10 +115,7 @@ func (b *Broker) Heartbeat(ctx context.Context, c *Caller, h *clients.Heartbeat)
 
 // Unregister is [Loop.Unregister].
 func (b *Broker) Unregister(ctx context.Context, c *Caller, clientID, producer, consumer string) error {
-	_, err := b.call(ctx, func(l *Loop, to Reply) {
-		l.Unregister(c, clientID, producer, consumer, to.Conn)
-		b.finish(to, nil)
-	})
+	_, err := b.call(ctx, func(l *Loop, to Reply) { b.finish(to, l.Unregister(c, clientID, producer, consumer, to.Conn)) })
 	return err
 }
 
@@ -133,6 +130,22 @@ func (b *Broker) Lock(ctx context.Context, c *Caller, group, clientID string, qu
 		return nil, err
 	}
 	return held, nil
+}
+
+// Unlock is [Loop.Unlock].
+func (b *Broker) Unlock(ctx context.Context, c *Caller, group, clientID string, queues []clients.QueueID) error {
+	_, err := b.call(ctx, func(l *Loop, to Reply) { b.finish(to, l.Unlock(c, group, clientID, queues)) })
+	return err
+}
+
+// Partners is [Loop.Partners].
+func (b *Broker) Partners(ctx context.Context, c *Caller, group string) (ids []string, err error) {
+	_, err = b.call(ctx, func(l *Loop, to Reply) {
+		var refused error
+		ids, refused = l.Partners(c, group)
+		b.finish(to, refused)
+	})
+	return ids, err
 }
 
 // Recall is [Loop.Recall]. It returns the message's unique key.

@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -11,6 +12,9 @@ import (
 // Heartbeat says who a caller is and what it subscribes, at once. The rest makes its groups and their retry topics. h is kept.
 func (l *Loop) Heartbeat(c *Caller, h *clients.Heartbeat, conn Conn) Rest {
 	b := l.b
+	if err := l.Admit(c, admission.Connect, admission.Client.Named(h.ClientID)); err != nil {
+		return func(context.Context) error { return err }
+	}
 	if h.ClientID == "" || c.Peer == nil {
 		return func(context.Context) error {
 			return refusal.New(refusal.InvalidParameter, "a heartbeat needs a client id, and a connection over which the broker can speak first")
@@ -44,7 +48,10 @@ func mayNotBe(err error) bool {
 }
 
 // Unregister takes a client out of a group of producers and one of consumers ("": none), and gives its queue locks back, also over a new connection.
-func (l *Loop) Unregister(c *Caller, clientID, producer, consumer string, conn Conn) {
+func (l *Loop) Unregister(c *Caller, clientID, producer, consumer string, conn Conn) error {
+	if err := l.Admit(c, admission.Connect, admission.Client.Named(clientID)); err != nil {
+		return err
+	}
 	if producer != "" {
 		c.Left()
 	}
@@ -58,10 +65,14 @@ func (l *Loop) Unregister(c *Caller, clientID, producer, consumer string, conn C
 		}
 	})
 	l.after = append(l.after, func() { l.b.Clients.Unregister(client, clientID, producer, consumer) })
+	return nil
 }
 
 // Lock locks queues of a group for a client, or renews its locks, and returns those that it holds. The rest stores those that have changed hands.
-func (l *Loop) Lock(_ *Caller, group, clientID string, queues []clients.QueueID) ([]clients.QueueID, Rest) {
+func (l *Loop) Lock(c *Caller, group, clientID string, queues []clients.QueueID) ([]clients.QueueID, Rest) {
+	if err := l.Admit(c, admission.Consume, admission.Group.Named(group)); err != nil {
+		return nil, func(context.Context) error { return err }
+	}
 	held, stored := l.b.Clients.Locks.LockQueues(l.pass.tx, group, clientID, queues)
 	if stored {
 		return held, nil
@@ -69,19 +80,29 @@ func (l *Loop) Lock(_ *Caller, group, clientID string, queues []clients.QueueID)
 	return held, l.b.Clients.Locks.StoreOwners
 }
 
-// Unlock gives back locks that a client holds. It never blocks, and may be called in a pass.
-func (b *Broker) Unlock(_ *Caller, group, clientID string, queues []clients.QueueID) {
-	b.Clients.Locks.UnlockQueues(group, clientID, queues)
+// Unlock gives back locks that a client holds.
+func (l *Loop) Unlock(c *Caller, group, clientID string, queues []clients.QueueID) error {
+	if err := l.Admit(c, admission.Consume, admission.Group.Named(group)); err != nil {
+		return err
+	}
+	l.b.Clients.Locks.UnlockQueues(group, clientID, queues)
+	return nil
 }
 
-// Partners lists the client ids of those with whom a caller divides the queues of a group. It never blocks, and may be called in a pass.
-func (b *Broker) Partners(c *Caller, group string) []string {
-	return b.Clients.Partners(group, b.Clients.Asker(group, nil, c))
+// Partners lists the client ids of those with whom a caller divides the queues of a group.
+func (l *Loop) Partners(c *Caller, group string) ([]string, error) {
+	if err := l.Admit(c, admission.Consume, admission.Group.Named(group)); err != nil {
+		return nil, err
+	}
+	return l.b.Clients.Partners(group, l.b.Clients.Asker(group, nil, c)), nil
 }
 
-// Assign is [popping.Service.Assign].
-func (b *Broker) Assign(_ *Caller, r *popping.AssignRequest) (queues []popping.QueueOf, pops, known bool) {
-	return b.popping.Assign(r)
+// Assign is [popping.Service.Assign]. It must not be called in a pass.
+func (b *Broker) Assign(c *Caller, r *popping.AssignRequest) (queues []popping.QueueOf, pops, known bool, err error) {
+	if err = b.Admit(c, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: []byte(r.Topic)}); err == nil {
+		queues, pops, known = b.popping.Assign(r)
+	}
+	return queues, pops, known, err
 }
 
 // Disconnect says that a caller's connection has ended: it is in no group any more. Its queue locks stay until their leases are over.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/message"
@@ -12,6 +13,10 @@ import (
 
 // Commit stores how far a group has consumed a queue, as far as the caller may say so: see [pulling.Pass.Commit].
 func (l *Loop) Commit(c *Caller, r *pulling.CommitRequest, to Reply) {
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	r.Client, r.From = c.Client(), c.Addr
 	switch outcome, err := l.pass.pull.Commit(r); {
 	case errors.Is(err, store.ErrCold):
@@ -47,6 +52,10 @@ type OffsetRequest struct {
 
 // Offset tells how far a group has consumed a queue. The reason NoOffset leaves it to the client where it begins.
 func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	at, err := l.pass.pull.Offset(r.Group, r.Topic, r.QueueID, r.FromYoung, l.b.Clients.Asker(string(r.Group), r.Topic, c))
 	if !errors.Is(err, store.ErrCold) {
 		l.b.answerOffset(c, r.Topic, r.QueueID, to, at, err)
@@ -62,6 +71,10 @@ func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
 
 // Bound tells the smallest offset of a queue, or (end) the one that its next message gets; 0 for an unknown queue.
 func (l *Loop) Bound(c *Caller, topic []byte, queue int32, end bool, to Reply) {
+	if err := l.Admit(c, admission.Lookup, admission.Resource{Kind: admission.Topic, Name: topic}); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	var at message.QueueOffset
 	if q := l.pass.tx.Find(topic).Queue(queue); q != nil && end {
 		at = q.End()

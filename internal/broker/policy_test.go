@@ -5,15 +5,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/store"
 )
 
 // controlledSend gives a send by a producer group in a controlled environment, which has approved shop and till.
 func controlledSend(tb testing.TB) func(producer []byte) error {
-	b, permits := benchBroker(tb), records.Table[bool](store.ProducerPermits)
+	b, permits := benchBroker(tb), records.Table[bool](admission.ProducerPermits)
 	require.NoError(tb, b.Records.Write(tb.Context(), permits.Put("shop", true), permits.Put("till", true),
-		records.Table[store.Policy](store.Policies).Put("environment", store.Policy{Controlled: true})))
+		records.Table[admission.Policy](admission.Policies).Put("environment", admission.Policy{Controlled: true})))
 	p, batch, r := b.testPass(), passBatch(), benchSend()
 	p.Begin(batch)
 	tb.Cleanup(func() { p.End() })

@@ -15,6 +15,10 @@ var errTooManyPulls = refusal.New(refusal.Busy, "[OVERLOAD]system busy: too many
 // Pull reads a queue from an offset on. If there is nothing, it waits as long as the request allows. The group is made first if it may be.
 func (l *Loop) Pull(c *Caller, r *pulling.Request, to Reply) {
 	l.b.Stats.Pulls.Add(1)
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	l.pull(c, r, to)
 }
 

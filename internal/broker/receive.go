@@ -14,6 +14,10 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	if to.OneWay { // nobody would get them
 		return
 	}
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	if r.Only == popping.Take {
 		l.b.Stats.Pops.Add(1)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/replies"
 	"github.com/metaqio/metaq/internal/broker/retries"
@@ -18,6 +19,10 @@ import (
 
 // Send stores a message, or several, and answers when they are safe. The topic is made first if it is missing and may be made.
 func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
+	if err := l.admitSend(c, r.Topic, len(r.Body)); err != nil {
+		l.b.answerSend(to, nil, err)
+		return
+	}
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
 	if l.pass.send.Full(r) { // a batch has a largest size
 		l.end()
@@ -69,6 +74,10 @@ func (b *Broker) answerSend(to Reply, sent *sending.Sent, err error) {
 
 // SendReply gives a reply to the client that has asked for it: see [replies.Service.Reply].
 func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
+	if err := l.admitSend(c, r.Topic, len(r.Body)); err != nil {
+		l.b.answerSend(to, nil, err)
+		return
+	}
 	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
 	own.BornHost, own.StoreHost = c.Addr, c.Host
 	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.DefaultTopic) + len(r.Producer)
@@ -84,6 +93,15 @@ func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
 
 // End commits a transaction or rolls it back, and answers when that is stored. The first decision counts; a repeat of it succeeds.
 func (l *Loop) End(c *Caller, r *transactions.EndRequest, to Reply) {
+	l.endTransaction(c, admission.Send, r, to)
+}
+
+// endTransaction is End for a producer (admission.Send) or an operator (admission.Intervene).
+func (l *Loop) endTransaction(c *Caller, action admission.Action, r *transactions.EndRequest, to Reply) {
+	if err := l.Admit(c, action, admission.Producer.Named(r.Group)); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	if r.Answer {
 		c.Answered()
 	}
@@ -97,8 +115,8 @@ func (l *Loop) End(c *Caller, r *transactions.EndRequest, to Reply) {
 		return
 	}
 	r.Actor = c.Actor()
-	if (r.Answer || c.Role != "") && l.byHand(c) {
-		l.endByHand(c, *r, to)
+	if action == admission.Intervene || r.Answer && l.isAdminTool(c) {
+		l.endAudited(c, *r, to)
 		return
 	}
 	f := l.cur
@@ -118,9 +136,18 @@ func (l *Loop) End(c *Caller, r *transactions.EndRequest, to Reply) {
 
 // Recall ends the wait of a timed message, so that nobody gets it. The reason IllegalOperation says that it is too late, or that the handle is wrong.
 func (l *Loop) Recall(c *Caller, r timers.RecallRequest, to Reply) {
-	byHand := l.byHand(c)
+	l.recall(c, admission.Send, r, to)
+}
+
+// recall is Recall for a producer (admission.Send) or an operator (admission.Intervene).
+func (l *Loop) recall(c *Caller, action admission.Action, r timers.RecallRequest, to Reply) {
+	if err := l.Admit(c, action, admission.Topic.Named(r.Topic)); err != nil {
+		l.b.finish(to, err)
+		return
+	}
+	audited := action == admission.Intervene || l.isAdminTool(c)
 	l.Go(to, func(ctx context.Context, to Reply) error {
-		unique, err := l.b.recall(ctx, c, &r, byHand)
+		unique, err := l.b.recallTimer(ctx, c, &r, audited)
 		if err == nil && !to.OneWay {
 			to.Conn.Recalled(to, unique)
 		}
@@ -130,6 +157,10 @@ func (l *Loop) Recall(c *Caller, r timers.RecallRequest, to Reply) {
 
 // SendBack has a group get a message again later, or puts it among its dead letters when it has been tried often enough.
 func (l *Loop) SendBack(c *Caller, r retries.Request, to Reply) {
+	if err := l.Admit(c, admission.Consume, admission.Group.Named(r.Group)); err != nil {
+		l.b.finish(to, err)
+		return
+	}
 	r.Client, r.From = c.Client(), c.Addr.String()
 	l.complete(to, func(ctx context.Context) error { return l.b.retries.SendBack(ctx, &r) })
 }

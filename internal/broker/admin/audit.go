@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -60,10 +61,7 @@ func popModeState(m *entry.PopMode) any {
 	return map[string]any{"topic": m.Topic, "pop": m.Pop, "share": m.Share}
 }
 
-// admitted applies the environment's check of a new name, unless the server itself asks.
-func (a *Admin) admitted(admit func(name string) error, name string) error {
-	if !a.caller.Addr.IsValid() {
-		return nil
-	}
-	return admit(name)
+// admitNew asks whether the caller may add a name to the catalog.
+func (a *Admin) admitNew(kind admission.Kind, name string) error {
+	return a.f.Store.Admit(&a.caller.Identity, admission.Define, kind.Named(name), 0)
 }

@@ -3,13 +3,14 @@ package admin
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
 // EnsureTopic makes a topic as the caller's first send would, for one who has to know its queues before that.
 func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, error) {
-	err := a.f.Store.AdmitNewTopic(name)
+	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name), 0)
 	if err == nil {
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
 	}

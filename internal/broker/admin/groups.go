@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -59,7 +60,7 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 	defer done()
 	old, ok := a.f.Store.Group(g.Name)
 	if !ok {
-		if err := cmp.Or(a.admitted(a.f.Store.AdmitNewGroup, g.Name), a.f.Registry.CheckGroups(g.Name, 0)); err != nil {
+		if err := cmp.Or(a.admitNew(admission.Group, g.Name), a.f.Registry.CheckGroups(g.Name, 0)); err != nil {
 			return err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -93,7 +94,7 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 	}
 	if exists {
 		t.Attributes = a.stillToDo(before, t.Attributes)
-	} else if err := cmp.Or(a.admitted(a.f.Store.AdmitNewTopic, name), a.f.Registry.CheckTopics(name, 0)); err != nil {
+	} else if err := cmp.Or(a.admitNew(admission.Topic, name), a.f.Registry.CheckTopics(name, 0)); err != nil {
 		return nil, err
 	}
 	if t.Attributes, err = changeAttributes(before, t.Attributes, old == nil); err != nil {

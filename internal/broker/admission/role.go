@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -25,6 +26,48 @@ var Roles = []Role{Viewer, Developer, Operator, Administrator}
 // Includes says whether r may do all that another role may.
 func (r Role) Includes(other Role) bool {
 	return slices.Index(Roles, r) >= slices.Index(Roles, other)
+}
+
+// Limit returns the lower of two roles.
+func (r Role) Limit(scope Role) Role {
+	if r.Includes(scope) {
+		return scope
+	}
+	return r
+}
+
+// RoleWithoutUsers is the role of a caller while the server has no users.
+func RoleWithoutUsers(from netip.AddrPort) Role {
+	if from.Addr().IsLoopback() {
+		return Administrator
+	}
+	return Viewer
+}
+
+// checkRole applies the role table. Identities without a role pass where their protocol has none: to the actions of clients, and to checkAddress.
+func checkRole(id *Identity, action Action, on *Resource) error {
+	need := &requirements[action]
+	if need.open || need.client && id.Role == "" && id.Protocol != HTTP {
+		return nil
+	}
+	role := need.role
+	switch {
+	case role == "":
+		return refusal.New(refusal.Internal, "action %d is not in the role table", action)
+	case id.hasNoLogin():
+		return nil
+	case action == CreateToken:
+		if i := slices.Index(Roles, Role(on.Name)); i >= 0 {
+			role = Roles[i]
+		}
+	case id.User == "":
+		role = cmp.Or(need.anonymous, role)
+	case id.User == on.Owner && id.Token != "":
+		role = cmp.Or(need.ownerToken, need.owner, role)
+	case id.User == on.Owner:
+		role = cmp.Or(need.owner, role)
+	}
+	return id.Require(role)
 }
 
 // Require refuses a caller without a role: Unauthenticated if it is anonymous, else NoPermission.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/testing/storetest"
 )
 
@@ -37,7 +37,7 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 	require.Equal(t, "a", names(trail))
 	require.Zero(t, events.Len(trail.records))
 
-	secure := records.Table[store.Policy](store.Policies).Put("access", store.Policy{Secured: true}).If(0)
+	secure := records.Table[admission.Policy](admission.Policies).Put("access", admission.Policy{Secured: true}).If(0)
 	require.NoError(t, trail.Record(ctx, ada, Change{Name: "b"}, secure))
 	require.ErrorIs(t, trail.Record(ctx, ada, Change{Name: "did not happen"}, secure), records.ErrConflict)
 	hungUp, cancel := context.WithCancel(ctx)

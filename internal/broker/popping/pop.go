@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/match"
@@ -92,7 +93,7 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if r.QueueID >= q.dest.Config.ReadQueues {
 		return q, refusal.New(refusal.InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.Config.ReadQueues)
 	}
-	if err := p.tx.AdmitConsumer(r.Group, r.Topic); err != nil {
+	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}, 0); err != nil {
 		return q, err
 	}
 	if q.group = p.store.Groups.Get(r.Group); q.group == nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/match"
@@ -66,7 +67,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 	if p.tx.Config.Permission&config.PermRead == 0 {
 		return refusal.New(refusal.NoPermission, "the broker[%s] pulling message is forbidden", p.tx.Config.Name)
 	}
-	if err := p.tx.AdmitConsumer(r.Group, r.Topic); err != nil {
+	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}, 0); err != nil {
 		return err
 	}
 	if q.group = p.store.GroupOf(r.Group); q.group == nil {

@@ -3,11 +3,11 @@ package records
 import (
 	"encoding/json"
 
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
 // Shared are the tables that every shard needs a copy of, in the order in which they are to be copied.
-var Shared = []string{store.TopicPermits, store.GroupPermits, store.ProducerPermits, store.Policies}
+var Shared = []string{admission.TopicPermits, admission.GroupPermits, admission.ProducerPermits, admission.Policies}
 
 // Export is a table's values by key, as they were at one moment.
 func (s *Store) Export(table string) map[string]json.RawMessage {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math/rand/v2"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -64,7 +65,7 @@ func (p *Pass) learn(name []byte) *destination {
 // destination finds the topic that a message is for, after what has to be checked first.
 func (p *Pass) destination(r *Request) (*destination, error) {
 	d := p.find(r.Topic)
-	if p.tx.Policy.Controlled && !r.internal {
+	if p.tx.Admission.Policy.Controlled && !r.internal {
 		if err := p.admit(r, d); err != nil {
 			return nil, err
 		}
@@ -86,7 +87,7 @@ func (p *Pass) admit(r *Request, d *destination) error {
 	if d != nil && d.admitted && bytes.Equal(d.producer, r.Producer) {
 		return nil
 	}
-	err := p.tx.AdmitSend(r.Topic, r.Producer)
+	err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Producer, Name: r.Producer, Topic: r.Topic}, 0)
 	if err == nil && d != nil {
 		d.admitted, d.producer = true, append(d.producer[:0], r.Producer...)
 	}

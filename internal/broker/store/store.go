@@ -60,7 +60,7 @@ type Store struct {
 	opts       Options
 	conf       atomic.Pointer[config.Config]
 	raised     raised
-	lastPolicy atomic.Pointer[Policy]
+	lastPolicy atomic.Pointer[cachedPolicy]
 	unheard    atomic.Bool   // commits that were announced may have failed
 	serving    atomic.Uint64 // see Serve
 }

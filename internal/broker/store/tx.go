@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -18,12 +19,13 @@ import (
 type Tx struct {
 	Batch   *shard.Batch
 	Config  *config.Config
-	Policy  *Policy
 	Term    uint64 // see shard.Batch.Term; 0: this node does not lead
 	Durable bool   // somebody is told that the commands are stored, so they are synced
 	Prompt  bool   // the commits may not wait for a later batch
 	// Version changes with the configuration and the tables of topics, groups and records: what was looked up in another one is void.
 	Version int64
+	// Admission is what Admit reads.
+	Admission admission.State
 
 	store   *Store
 	changes [4]int64 // of the tables, in this Version
@@ -70,7 +72,7 @@ func (tx *Tx) Begin(batch *shard.Batch) {
 	tx.Batch, tx.lastTable = batch, nil
 	if conf, changes := s.Config(), [...]int64{s.Topics.Changes(), s.Queues.LightsGone(), s.Groups.Changes(), s.Records.Changes()}; conf != tx.Config || changes != tx.changes {
 		clear(tx.known)
-		tx.Config, tx.Policy, tx.changes, tx.last = conf, s.policy(), changes, nil
+		tx.Config, tx.Admission, tx.changes, tx.last = conf, s.admissionState(conf), changes, nil
 		tx.Version++
 	}
 }

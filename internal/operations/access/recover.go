@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -29,7 +30,7 @@ func Prove(folder string) (proof string, withdraw func(), err error) {
 
 // Recover makes a user an administrator with a new password, which it returns, and without sessions or tokens. A missing user is made.
 func (s *Service) Recover(ctx context.Context, c *broker.Caller, name, proof string) (password string, err error) {
-	u := User{Name: canonical(name), Role: broker.Administrator, Created: s.records.Now()}
+	u := User{Name: canonical(name), Role: admission.Administrator, Created: s.records.Now()}
 	if err := u.check(); err != nil {
 		return "", err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -37,9 +38,7 @@ var errWrongSecret = &refusal.Error{
 func (s *Service) Authenticate(c *broker.Caller, secret string) error {
 	c.User, c.Role, c.Token = "", "", ""
 	if !s.Enabled() {
-		if c.Role = broker.Viewer; c.Addr.Addr().IsLoopback() {
-			c.Role = broker.Administrator
-		}
+		c.Role = admission.RoleWithoutUsers(c.Addr)
 		return nil
 	}
 	if secret == "" {
@@ -58,9 +57,7 @@ func (s *Service) Authenticate(c *broker.Caller, secret string) error {
 	}
 	for _, t := range a.Tokens {
 		if t.Digest == sum && now.Before(t.Expires) {
-			if c.User, c.Role, c.Token = a.Name, a.Role, t.ID; a.Role.Includes(t.Scope) {
-				c.Role = t.Scope
-			}
+			c.User, c.Role, c.Token = a.Name, a.Role.Limit(t.Scope), t.ID
 			return nil
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/store"
 )
 
 const (
 	accounts  = records.Table[account]("users")
-	policies  = records.Table[store.Policy](store.Policies)
+	policies  = records.Table[admission.Policy](admission.Policies)
 	policyKey = "access"
 )
 
@@ -29,7 +29,7 @@ type account struct {
 	Tokens   []storedToken `json:"tokens,omitempty"`
 }
 
-func (a *account) administers() bool { return a.Role == broker.Administrator && !a.Disabled }
+func (a *account) administers() bool { return a.Role == admission.Administrator && !a.Disabled }
 
 // Options are all optional.
 type Options struct {
@@ -41,6 +41,7 @@ type Options struct {
 // Service has the use cases. They check the caller's role, and change something only at the leader.
 type Service struct {
 	opts    Options
+	broker  *broker.Broker
 	records *records.Store
 	audit   *audit.Trail
 	hasher  hasher
@@ -52,7 +53,7 @@ type Service struct {
 // New makes the service of the control shard's broker.
 func New(b *broker.Broker, o Options) *Service {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
-	return &Service{opts: o, records: b.Records, audit: b.Audit, hasher: hasher{slots: make(chan struct{}, parallelHashes)}}
+	return &Service{opts: o, broker: b, records: b.Records, audit: b.Audit, hasher: hasher{slots: make(chan struct{}, parallelHashes)}}
 }
 
 // Enabled says whether there are users, so that people have to sign in.
@@ -93,7 +94,7 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 			return refusal.New(refusal.Conflict, "%s is the last administrator: give that role to another user first", old.Key)
 		}
 		// The policy's version guards the set of administrators against a write that is still under way.
-		writes = append(writes, policies.Put(policyKey, store.Policy{Secured: true}).If(policy.Version))
+		writes = append(writes, policies.Put(policyKey, admission.Policy{Secured: true}).If(policy.Version))
 	}
 	if change == nil {
 		return s.records.Write(ctx, writes...)
@@ -114,15 +115,14 @@ func (s *Service) hasOtherAdministrator(than string) bool {
 	return false
 }
 
-// requireSelf lets users act on their own account, and administrators on any. A token that only looks changes nothing.
-func requireSelf(c *broker.Caller, name string) error {
-	switch {
-	case c.User == "" || c.User != canonical(name):
-		return c.Require(broker.Administrator)
-	case c.Token != "":
-		return c.Require(broker.Developer)
-	}
-	return nil
+// admitAccount asks whether a caller may change a user's account.
+func (s *Service) admitAccount(c *broker.Caller, name string) error {
+	return s.broker.Admit(c, admission.ChangeAccount, admission.User.Named(name).OwnedBy(canonical(name)))
+}
+
+// managesUsers reports whether a caller may see the private data of all users.
+func (s *Service) managesUsers(c *broker.Caller) bool {
+	return s.broker.Admit(c, admission.ManageUsers, admission.User.Any()) == nil
 }
 
 var errNoUsers = refusal.New(refusal.Conflict, "this server has no users yet: make the first one with `metaq access init`")

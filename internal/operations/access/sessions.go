@@ -87,7 +87,7 @@ func (s *Service) SignOut(ctx context.Context, secret string) error {
 
 // SignOutEverywhere ends all sessions of a user. Tokens stay.
 func (s *Service) SignOutEverywhere(ctx context.Context, c *broker.Caller, user string) error {
-	if err := requireSelf(c, user); err != nil {
+	if err := s.admitAccount(c, user); err != nil {
 		return err
 	}
 	return s.update(ctx, c, user, func(a *account) (*audit.Change, error) {

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -44,13 +45,13 @@ type storedToken struct {
 
 // Tokens lists the caller's valid tokens by ID; for an administrator, everybody's.
 func (s *Service) Tokens(c *broker.Caller) (list []Token, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.broker.Admit(c, admission.View, admission.Token.Any()); err != nil {
 		return nil, err
 	}
-	now := s.records.Now()
+	now, all := s.records.Now(), s.managesUsers(c)
 	for r := range accounts.Ascend(s.records, "") {
 		for _, t := range r.Value.Tokens {
-			if (r.Key == c.User || c.Role == broker.Administrator) && now.Before(t.Expires) {
+			if (r.Key == c.User || all) && now.Before(t.Expires) {
 				list = append(list, t.Token)
 			}
 		}
@@ -62,11 +63,11 @@ func (s *Service) Tokens(c *broker.Caller) (list []Token, err error) {
 // CreateToken makes a token of the caller, and returns its secret, which cannot be shown again.
 func (s *Service) CreateToken(ctx context.Context, c *broker.Caller, n NewToken) (t Token, secret string, err error) {
 	now := s.records.Now()
-	t = Token{strings.ToLower(rand.Text()[:12]), strings.TrimSpace(n.Name), c.User, cmp.Or(n.Scope, broker.Viewer), now, n.Expires.UTC()}
+	t = Token{strings.ToLower(rand.Text()[:12]), strings.TrimSpace(n.Name), c.User, cmp.Or(n.Scope, admission.Viewer), now, n.Expires.UTC()}
 	if t.Expires.IsZero() {
 		t.Expires = now.AddDate(0, 0, tokenDays)
 	}
-	switch err = cmp.Or(checkRole(t.Scope), c.Require(t.Scope)); {
+	switch err = cmp.Or(checkRole(t.Scope), s.broker.Admit(c, admission.CreateToken, admission.Token.Named(string(t.Scope)))); {
 	case err != nil:
 	case c.User == "":
 		err = errNoUsers
@@ -100,7 +101,7 @@ func (s *Service) RevokeToken(ctx context.Context, c *broker.Caller, id string) 
 	if i < 0 {
 		return refusal.New(refusal.NotFound, "there is no token with the ID %.12q: see `metaq access token list`", id)
 	}
-	if err := requireSelf(c, list[i].User); err != nil && c.Token != id {
+	if err := s.admitAccount(c, list[i].User); err != nil && c.Token != id {
 		return err
 	}
 	return s.update(ctx, c, list[i].User, func(a *account) (*audit.Change, error) {

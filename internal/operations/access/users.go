@@ -70,11 +70,12 @@ func (s *Service) Lookup(name string) (User, bool) {
 
 // Users lists all by name. Only administrators see the e-mail addresses of others.
 func (s *Service) Users(c *broker.Caller) (list []User, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.broker.Admit(c, admission.View, admission.User.Any()); err != nil {
 		return nil, err
 	}
+	all := s.managesUsers(c)
 	for r := range accounts.Ascend(s.records, "") {
-		if r.Key != c.User && c.Role != broker.Administrator {
+		if r.Key != c.User && !all {
 			r.Value.Email = ""
 		}
 		list = append(list, r.Value.User)
@@ -89,7 +90,7 @@ func (s *Service) Init(ctx context.Context, c *broker.Caller, name string) (pass
 	if s.Enabled() {
 		return "", errHasUsers
 	}
-	return s.add(ctx, c, NewUser{Name: name, Role: broker.Administrator}, true)
+	return s.add(ctx, c, NewUser{Name: name, Role: admission.Administrator}, true)
 }
 
 // AddUser adds a user, and returns the password if it was generated.
@@ -98,7 +99,7 @@ func (s *Service) AddUser(ctx context.Context, c *broker.Caller, n NewUser) (pas
 }
 
 func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bool) (string, error) {
-	if err := c.Require(broker.Administrator); err != nil {
+	if err := s.broker.Admit(c, admission.ManageUsers, admission.User.Named(n.Name)); err != nil {
 		return "", err
 	}
 	u := User{Name: canonical(n.Name), Role: n.Role, Email: strings.TrimSpace(n.Email), Created: s.records.Now()}
@@ -135,8 +136,8 @@ func (u User) audited() User {
 
 // UpdateUser changes a user, with effect on the next request. Users may change their own e-mail address.
 func (s *Service) UpdateUser(ctx context.Context, c *broker.Caller, name string, change UserChange) (u User, err error) {
-	if err = requireSelf(c, name); change.Role != nil || change.Disabled != nil {
-		err = c.Require(broker.Administrator)
+	if err = s.admitAccount(c, name); change.Role != nil || change.Disabled != nil {
+		err = s.broker.Admit(c, admission.ManageUsers, admission.User.Named(name))
 	}
 	if err != nil {
 		return u, err
@@ -165,7 +166,7 @@ func (s *Service) UpdateUser(ctx context.Context, c *broker.Caller, name string,
 
 // SetPassword sets a password, or generates and returns one, and ends the user's sessions. For one's own it needs the old one.
 func (s *Service) SetPassword(ctx context.Context, c *broker.Caller, name, old, password string) (generated string, err error) {
-	if err := requireSelf(c, name); err != nil {
+	if err := s.admitAccount(c, name); err != nil {
 		return "", err
 	}
 	var verified string
@@ -192,7 +193,7 @@ func (s *Service) SetPassword(ctx context.Context, c *broker.Caller, name, old, 
 
 // RemoveUser removes a user with all sessions and tokens. The last administrator stays.
 func (s *Service) RemoveUser(ctx context.Context, c *broker.Caller, name string) error {
-	if err := c.Require(broker.Administrator); err != nil {
+	if err := s.broker.Admit(c, admission.ManageUsers, admission.User.Named(name)); err != nil {
 		return err
 	}
 	return s.update(ctx, c, name, func(a *account) (*audit.Change, error) {

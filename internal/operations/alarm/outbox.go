@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 )
 
@@ -193,7 +194,7 @@ type Backlog struct {
 
 // Outbox lists the receivers for which notifications wait, by name.
 func (s *Service) Outbox(c *broker.Caller) ([]Backlog, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
 	}
 	return s.current().backlogs(), nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -72,7 +73,7 @@ func (s *Service) router() func(owner string) []Receiver {
 
 // Receivers lists them by name, without their secrets.
 func (s *Service) Receivers(c *broker.Caller) (list []Receiver, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
 	}
 	for row := range receivers.Ascend(s.records, "") {
@@ -83,7 +84,7 @@ func (s *Service) Receivers(c *broker.Caller) (list []Receiver, err error) {
 
 // SetReceiver adds a receiver or replaces it. A new one is told of the alarms that fire already.
 func (s *Service) SetReceiver(ctx context.Context, c *broker.Caller, r Receiver) error {
-	if err := cmp.Or(c.Require(broker.Operator), checkText("owner", r.Owner)); err != nil {
+	if err := cmp.Or(s.admit(c, admission.ChangeReceivers, admission.Alarm.Named(r.Name)), checkText("owner", r.Owner)); err != nil {
 		return err
 	}
 	if r.Name == "" || len(r.Name) > maxName || strings.Trim(r.Name, "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
@@ -111,7 +112,7 @@ func noReceiver(name string) error {
 
 // DeleteReceiver removes a receiver, and what waits for it in the outbox.
 func (s *Service) DeleteReceiver(ctx context.Context, c *broker.Caller, name string) error {
-	if err := c.Require(broker.Operator); err != nil {
+	if err := s.admit(c, admission.ChangeReceivers, admission.Alarm.Named(name)); err != nil {
 		return err
 	}
 	row, ok := receivers.Get(s.records, name)
@@ -125,7 +126,7 @@ func (s *Service) DeleteReceiver(ctx context.Context, c *broker.Caller, name str
 // Test sends a notification to a receiver at once, and says why it was not accepted.
 func (s *Service) Test(ctx context.Context, c *broker.Caller, name string) error {
 	r, ok := s.receiver(name)
-	if err := requireOwner(c, r.Owner); err != nil {
+	if err := s.admit(c, admission.HandleAlarm, admission.Alarm.Named(name).OwnedBy(r.Owner)); err != nil {
 		return err
 	}
 	if !ok {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -82,7 +83,7 @@ func (set ruleSet) of(kind Kind, subject string) Rule {
 
 // Rules lists all rules by kind and subject, the defaults too.
 func (s *Service) Rules(c *broker.Caller) (list []Rule, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
 	}
 	for _, r := range s.ruleSet().exact {
@@ -94,7 +95,7 @@ func (s *Service) Rules(c *broker.Caller) (list []Rule, err error) {
 
 // SetRule adds a rule, or replaces the one with its kind and subject. It counts from the next sample.
 func (s *Service) SetRule(ctx context.Context, c *broker.Caller, r Rule) error {
-	if err := cmp.Or(s.requireScope(c, r.Kind, r.Subject), r.Kind.check(), checkPattern(r.Subject)); err != nil {
+	if err := cmp.Or(s.admitScope(c, r.Kind, r.Subject), r.Kind.check(), checkPattern(r.Subject)); err != nil {
 		return err
 	}
 	r.Severity, r.Default = cmp.Or(r.Severity, r.Kind.info().severity), false
@@ -117,7 +118,7 @@ func (s *Service) SetRule(ctx context.Context, c *broker.Caller, r Rule) error {
 
 // ResetRule removes what SetRule has set.
 func (s *Service) ResetRule(ctx context.Context, c *broker.Caller, kind Kind, subject string) error {
-	if err := cmp.Or(s.requireScope(c, kind, subject), kind.check()); err != nil {
+	if err := cmp.Or(s.admitScope(c, kind, subject), kind.check()); err != nil {
 		return err
 	}
 	row, ok := rules.Get(s.records, (&Rule{Kind: kind, Subject: subject}).key())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -83,7 +84,7 @@ var states = []State{Firing, Pending, Resolved}
 
 // List gives a page of alarms, firing and critical ones first; the cursor of the next page, if any; and how many match in all.
 func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, total int, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, "", 0, err
 	}
 	if f.State != "" && !slices.Contains(states, State(f.State)) {
@@ -130,7 +131,7 @@ func (s *Service) describer() func(Alarm) Alarm {
 
 // Get finds an alarm.
 func (s *Service) Get(c *broker.Caller, id string) (Alarm, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Named(id)); err != nil {
 		return Alarm{}, err
 	}
 	describe, w := s.describer(), s.current()
@@ -161,7 +162,7 @@ func (s *Service) assign(ctx context.Context, c *broker.Caller, id, action, to s
 	if err != nil {
 		return err
 	}
-	if err := requireOwner(c, a.Owner); err != nil {
+	if err := s.admit(c, admission.HandleAlarm, admission.Alarm.Named(id).OwnedBy(a.Owner)); err != nil {
 		return err
 	}
 	if a.State == Resolved {
@@ -186,20 +187,16 @@ func (s *Service) assign(ctx context.Context, c *broker.Caller, id, action, to s
 // who names a caller, also on a server without users.
 func who(c *broker.Caller) string { return cmp.Or(c.User, c.Addr.Addr().String()) }
 
-// requireOwner admits operators, and a developer who is the owner.
-func requireOwner(c *broker.Caller, owner string) error {
-	if owner != "" && owner == c.User {
-		return c.Require(broker.Developer)
-	}
-	return c.Require(broker.Operator)
+func (s *Service) admit(c *broker.Caller, action admission.Action, on admission.Resource) error {
+	return s.opts.Broker.Admit(c, action, on)
 }
 
-// requireScope admits who may make a rule or silence: developers only for one kind of alarm of a group that they own.
-func (s *Service) requireScope(c *broker.Caller, kind Kind, subject string) error {
+// admitScope asks whether a caller may set a rule or silence. Only those for one kind of alarm of a group have an owner.
+func (s *Service) admitScope(c *broker.Caller, kind Kind, subject string) error {
 	if kind.info().SubjectKind != ofGroup {
-		return c.Require(broker.Operator)
+		return s.admit(c, admission.HandleAlarm, admission.Alarm.Any())
 	}
-	return requireOwner(c, s.opts.Owner("group", subject))
+	return s.admit(c, admission.HandleAlarm, admission.Group.Named(subject).OwnedBy(s.opts.Owner("group", subject)))
 }
 
 // maxText bounds subjects, owners and reasons, in bytes.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -51,7 +52,7 @@ func silencedUntil(list []Silence, a *Alarm) (until time.Time) {
 
 // Silences lists those that have not ended, by ID.
 func (s *Service) Silences(c *broker.Caller) ([]Silence, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
 	}
 	return s.activeSilences(), nil
@@ -59,7 +60,7 @@ func (s *Service) Silences(c *broker.Caller) ([]Silence, error) {
 
 // Silence adds a silence, and returns it with ID and By.
 func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Silence, error) {
-	if err := cmp.Or(s.requireScope(c, q.Kind, q.Subject), checkPattern(q.Subject), checkText("reason", q.Reason)); err != nil {
+	if err := cmp.Or(s.admitScope(c, q.Kind, q.Subject), checkPattern(q.Subject), checkText("reason", q.Reason)); err != nil {
 		return q, err
 	}
 	if err := q.Kind.check(); q.Kind != "" && err != nil {
@@ -85,7 +86,7 @@ func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Sil
 // Unsilence ends a silence early.
 func (s *Service) Unsilence(ctx context.Context, c *broker.Caller, id string) error {
 	row, ok := silences.Get(s.records, id)
-	if err := s.requireScope(c, row.Value.Kind, row.Value.Subject); err != nil {
+	if err := s.admitScope(c, row.Value.Kind, row.Value.Subject); err != nil {
 		return err
 	}
 	if !ok {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -70,9 +71,14 @@ func (a *Application) belongsTo(c *broker.Caller) bool {
 	return c.User != "" && (c.User == cmp.Or(a.Previous, &a.Request).Owner || c.User == a.Applicant)
 }
 
-// requireOwner lets those act who own the application or have made it, and operators.
-func (a *Application) requireOwner(c *broker.Caller) error {
-	if a.belongsTo(c) || c.Role.Includes(broker.Operator) {
+// mayReview reports whether a caller may decide on an application.
+func (s *Service) mayReview(c *broker.Caller, a *Application) bool {
+	return s.b.Admit(c, admission.Review, admission.Application.Named(a.Kind.key(a.Name))) == nil
+}
+
+// requireOwner lets those act who own the application or have made it, and reviewers.
+func (s *Service) requireOwner(c *broker.Caller, a *Application) error {
+	if a.belongsTo(c) || s.mayReview(c, a) {
 		return nil
 	}
 	return refusal.New(refusal.NoPermission, "%s %s belongs to %s: ask the owner or an operator", a.Kind, a.Name, a.Owner)
@@ -95,7 +101,7 @@ func notFound(kind Kind, name string) error {
 
 // Get finds an application.
 func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.b.Admit(c, admission.View, admission.Application.Named(kind.key(name))); err != nil {
 		return Application{}, err
 	}
 	r, ok := applications.Get(s.records, kind.key(name))
@@ -107,7 +113,7 @@ func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, er
 
 // List gives a page of applications by kind and name, and the cursor of the next one if there is more.
 func (s *Service) List(c *broker.Caller, q Query) (list []Application, next string, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.b.Admit(c, admission.View, admission.Application.Any()); err != nil {
 		return nil, "", err
 	}
 	var last string

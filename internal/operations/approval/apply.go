@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
@@ -33,15 +34,15 @@ func (s *Service) Adopt(ctx context.Context, c *broker.Caller, r Request) (Appli
 
 func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action string) (Application, error) {
 	r.Owner = cmp.Or(r.Owner, s.Owner(r.Kind, r.Name), c.User)
-	if err := cmp.Or(c.Require(broker.Developer), s.check(&r)); err != nil {
+	if err := cmp.Or(s.b.Admit(c, admission.Apply, admission.Application.Named(r.Kind.key(r.Name))), s.check(&r)); err != nil {
 		return Application{}, err
 	}
 	adopt := action == "adopt"
 	return s.change(ctx, c, action, r.Kind, r.Name, func(a *Application) error {
 		exists := s.exists(r.Kind, r.Name)
 		switch {
-		case a.live() && a.requireOwner(c) != nil:
-			return a.requireOwner(c)
+		case a.live() && s.requireOwner(c, a) != nil:
+			return s.requireOwner(c, a)
 		case r.Kind == Producer: // it has no configuration that could be overwritten
 		case adopt && !exists:
 			return refusal.New(refusal.NotFound, "there is no %s %s to adopt: apply for a new one", r.Kind, r.Name)
@@ -73,7 +74,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, a *Application) 
 	if a.Revoked {
 		a.Findings = append(a.Findings, Finding{"revoked", "an operator has ended the last application", "only a person's decision"})
 	}
-	if a.Inherited && !a.Adopted && !c.Role.Includes(broker.Operator) && s.reconfigures(&a.Request) {
+	if a.Inherited && !a.Adopted && !s.mayReview(c, a) && s.reconfigures(&a.Request) {
 		a.Findings = append(a.Findings, Finding{"adopted", "it changes the configuration of what was adopted, and others may depend on it", "its present queues, retention and broadcast"})
 	}
 	if a.State, a.Reviewer, a.Comment = Pending, "", ""; len(a.Findings) > 0 {
@@ -172,7 +173,7 @@ func (s *Service) factsOf(c *broker.Caller, r Request) *facts {
 	u, known := s.opts.Access.Lookup(r.Owner)
 	f := &facts{Request: r, ownerExists: known && !u.Disabled || !s.opts.Access.Enabled()}
 	old, _ := applications.Get(s.records, r.Kind.key(r.Name))
-	resumes := old.Value.Lapsed && old.Value.State == Ended && old.Value.Owner == r.Owner && old.Value.requireOwner(c) == nil
+	resumes := old.Value.Lapsed && old.Value.State == Ended && old.Value.Owner == r.Owner && s.requireOwner(c, &old.Value) == nil
 	f.adopts = !resumes && s.Environment().Mode == Controlled && s.exists(r.Kind, r.Name) && s.Owner(r.Kind, r.Name) == ""
 	f.owned = 1 + s.count(func(a Application) bool {
 		return a.live() && a.Kind == r.Kind && a.Owner == r.Owner && a.Name != r.Name

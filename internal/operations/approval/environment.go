@@ -8,15 +8,15 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/message"
 )
 
 const (
 	environments   = records.Table[Environment]("environment")
-	policies       = records.Table[store.Policy](store.Policies)
+	policies       = records.Table[admission.Policy](admission.Policies)
 	environmentKey = "environment" // in both
 
 	maxDays = 3660
@@ -86,7 +86,7 @@ func (s *Service) Environment() Environment {
 // SetEnvironment replaces the environment. What is in use goes on working: when it becomes controlled, so do the producer groups that are connected.
 func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Environment) (Environment, error) {
 	e, err := e.Checked()
-	if err := cmp.Or(c.Require(broker.Administrator), err); err != nil {
+	if err := cmp.Or(s.b.Admit(c, admission.Configure, admission.Cluster.Any()), err); err != nil {
 		return e, err
 	}
 	err = s.exclusively(func() error {
@@ -95,7 +95,7 @@ func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Enviro
 			return err
 		}
 		return s.b.Audit.Record(ctx, c, audit.Change{Action: "update", Kind: "environment", Name: e.Name, Before: old, After: e}, environments.Put(environmentKey, e),
-			policies.Put(environmentKey, store.Policy{Environment: e.Name, Controlled: e.Mode == Controlled, URL: cmp.Or(e.URL, s.opts.URL())}))
+			policies.Put(environmentKey, admission.Policy{Environment: e.Name, Controlled: e.Mode == Controlled, URL: cmp.Or(e.URL, s.opts.URL())}))
 	})
 	if err != nil {
 		return e, err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -44,14 +45,14 @@ func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old
 
 // step is change for the owner, or an operator, of an application that is in one of some states.
 func (s *Service) step(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, from []State, f func(*Application) error) (Application, error) {
-	if err := c.Require(broker.Developer); err != nil {
+	if err := s.b.Admit(c, admission.Apply, admission.Application.Named(kind.key(name))); err != nil {
 		return Application{}, err
 	}
 	return s.change(ctx, c, action, kind, name, func(a *Application) error {
 		if a.State == "" {
 			return notFound(kind, name)
 		}
-		if err := a.requireOwner(c); err != nil {
+		if err := s.requireOwner(c, a); err != nil {
 			return err
 		}
 		if !slices.Contains(from, a.State) {
@@ -96,7 +97,7 @@ func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name,
 }
 
 func (s *Service) review(ctx context.Context, c *broker.Caller, action string, kind Kind, name, comment string, f func(*Application) error) (Application, error) {
-	if err := cmp.Or(c.Require(broker.Operator), checkText("comment", &comment, 0, maxText)); err != nil {
+	if err := cmp.Or(s.b.Admit(c, admission.Review, admission.Application.Named(kind.key(name))), checkText("comment", &comment, 0, maxText)); err != nil {
 		return Application{}, err
 	}
 	return s.step(ctx, c, action, kind, name, []State{Pending}, func(a *Application) error {
@@ -141,7 +142,7 @@ func (s *Service) Transfer(ctx context.Context, c *broker.Caller, kind Kind, nam
 		a.Owner, a.Applicant = owner, ""
 		rules := slices.DeleteFunc(slices.Clone(s.Environment().Rules), func(r Rule) bool { return r.Check != checkOwner && r.Check != "quota" })
 		findings, err := judge(rules, s.factsOf(c, a.Request))
-		if len(findings) > 0 && !c.Role.Includes(broker.Operator) {
+		if len(findings) > 0 && !s.mayReview(c, a) {
 			return refusal.New(refusal.NoPermission, "only an operator can hand this over, because of %v", findings[0])
 		}
 		return err

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,7 +28,7 @@ const (
 
 const retentionAttribute = "retention.time"
 
-var permitTables = map[Kind]records.Table[bool]{Topic: store.TopicPermits, Group: store.GroupPermits, Producer: store.ProducerPermits}
+var permitTables = map[Kind]records.Table[bool]{Topic: admission.TopicPermits, Group: admission.GroupPermits, Producer: admission.ProducerPermits}
 
 func (k Kind) permits() records.Table[bool] { return permitTables[k] }
 
@@ -53,7 +53,7 @@ type Resource struct {
 func (s *Service) reserved(kind Kind, name string) bool {
 	switch kind {
 	case Producer:
-		return store.IsToolProducer([]byte(name))
+		return admission.IsToolProducer([]byte(name))
 	case Group:
 		return message.IsLight(name) || message.IsSystemGroup(name) || message.IsPredefinedGroup(name) && s.exists(Group, name)
 	}
@@ -109,7 +109,7 @@ func (s *Service) unowned(kind Kind, after string) []string {
 
 // Unowned gives a page of what can be adopted, by kind and name. The query's state and owner do not count.
 func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next string, err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := s.b.Admit(c, admission.View, admission.Application.Any()); err != nil {
 		return nil, "", err
 	}
 	var last string
@@ -130,7 +130,7 @@ func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next stri
 
 // onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
 func onBehalfOf(user string) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, "(server)"), Role: broker.Operator}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, "(server)"), Role: admission.Operator}}
 }
 
 // provide makes a topic or a consumer group as it was applied for, or changes it.

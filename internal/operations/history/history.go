@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
@@ -110,7 +111,7 @@ func (h *History) mergeClosest() {
 
 // Series returns a metric of a subject to a viewer. That of an unknown subject is zero throughout.
 func (h *History) Series(c *broker.Caller, m Metric, subject string) (Series, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := admission.Check(new(admission.State), &c.Identity, admission.View, admission.Cluster.Any(), 0); err != nil {
 		return Series{}, err
 	}
 	if !slices.Contains(metrics, m) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
@@ -82,7 +83,7 @@ type Step struct {
 
 // Of tells a viewer the journey of a message. It reads the disk, within the budget of searches.
 func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Journey, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return Journey{}, err
 	}
 	q.Limit = min(cmp.Or(max(q.Limit, 0), maxGroups), maxGroups)

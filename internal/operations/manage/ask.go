@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -99,7 +100,7 @@ var runningOp = Define("running", func(ctx context.Context, s Shard, q question)
 // Running asks a member of a group what it is doing, through the first shard that it is connected to.
 func (m *Service) Running(ctx context.Context, c *broker.Caller, group, client string, threads bool) (r Running, err error) {
 	for _, name := range m.led() {
-		if r, err = runningOp.as(ctx, m, c, broker.Developer, name, question{Group: group, Client: client, Threads: threads}); !is(err, refusal.NotOnline) {
+		if r, err = runningOp.admitted(ctx, m, c, admission.InspectClient, admission.Group.Named(group), name, question{Group: group, Client: client, Threads: threads}); !is(err, refusal.NotOnline) {
 			break
 		}
 	}
@@ -127,5 +128,5 @@ var consumeOp = Define("consume-now", func(ctx context.Context, s Shard, q quest
 
 // ConsumeNow has a member of a group ("": any) consume a message, outside of its queue.
 func (m *Service) ConsumeNow(ctx context.Context, c *broker.Caller, group, client string, at Ref) (Consumed, error) {
-	return consumeOp.as(ctx, m, c, broker.Operator, at.Shard, question{Group: group, Client: client, Position: at.Position})
+	return consumeOp.admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, question{Group: group, Client: client, Position: at.Position})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 )
 
@@ -14,7 +15,7 @@ var changesOp = Define("changes", func(_ context.Context, s Shard, q audit.Query
 
 // Changes lists the audit trails of all shards as one, newest first.
 func (m *Service) Changes(ctx context.Context, c *broker.Caller, q audit.Query) (Page[audit.Event], error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return Page[audit.Event]{}, err
 	}
 	parts, missing, err := changesOp.All(ctx, m, c, q)

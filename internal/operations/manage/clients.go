@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 )
 
@@ -86,7 +87,7 @@ var clientsOp = Define("clients", func(_ context.Context, s Shard, q ClientQuery
 
 // Clients lists connected clients by kind, group and id.
 func (m *Service) Clients(ctx context.Context, c *broker.Caller, q ClientQuery) (Page[Client], error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Client.Any()); err != nil {
 		return Page[Client]{}, err
 	}
 	parts, missing, err := clientsOp.All(ctx, m, c, q)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -52,7 +53,7 @@ var deadCountsOp = Define("dead-letter-counts", func(_ context.Context, s Shard,
 
 // DeadLetterGroups lists the groups that have dead letters, by name.
 func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q NameQuery) (page Page[DeadLetterCount], _ error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Any()); err != nil {
 		return page, err
 	}
 	groups, _, err := deadGroupsOp.All(ctx, m, c, struct{}{})
@@ -108,7 +109,7 @@ var reasonsOp = Define("dead-letter-reasons", func(ctx context.Context, s Shard,
 
 // DeadLetterReasons counts a group's dead letters by reason and topic.
 func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group string) (Reasons, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return Reasons{}, err
 	}
 	parts, missing, err := reasonsOp.All(ctx, m, c, message.DLQTopic(group))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -83,7 +84,7 @@ var createGroupOp = defineChange("create-group", func(ctx context.Context, s Sha
 
 // CreateGroup creates a consumer group. The reason Conflict says that it exists.
 func (m *Service) CreateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
-	return createGroupOp.as(ctx, m, c, broker.Developer, m.Control(), named[GroupChange]{name, ch})
+	return createGroupOp.admitted(ctx, m, c, admission.Create, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
 }
 
 var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Shard, in named[GroupChange]) (GroupConfig, error) {
@@ -96,7 +97,7 @@ var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Sha
 
 // UpdateGroup changes a consumer group.
 func (m *Service) UpdateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
-	return updateGroupOp.as(ctx, m, c, broker.Operator, m.Control(), named[GroupChange]{name, ch})
+	return updateGroupOp.admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
 }
 
 // GroupDeletion says what goes with a group.
@@ -122,6 +123,6 @@ var deleteGroupOp = defineChange("delete-group", func(ctx context.Context, s Sha
 
 // DeleteGroup deletes a consumer group.
 func (m *Service) DeleteGroup(ctx context.Context, c *broker.Caller, name string, d GroupDeletion) error {
-	_, err := deleteGroupOp.as(ctx, m, c, broker.Operator, m.Control(), named[GroupDeletion]{name, d})
+	_, err := deleteGroupOp.admitted(ctx, m, c, admission.Delete, admission.Group.Named(name), m.Control(), named[GroupDeletion]{name, d})
 	return err
 }

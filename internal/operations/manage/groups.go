@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -111,7 +112,7 @@ var lagsOp = Define("lags", func(ctx context.Context, s Shard, groups []consumer
 
 // Groups lists consumer groups by name.
 func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (page Page[GroupSummary], err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Any()); err != nil {
 		return page, err
 	}
 	names := q.page(m.opts.Broker.Admin(c).GroupNames(), systemGroup)
@@ -167,7 +168,7 @@ var groupOp = Define("group", func(_ context.Context, s Shard, in consumer) (Gro
 
 // Group shows a consumer group.
 func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Group, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Named(name)); err != nil {
 		return Group{}, err
 	}
 	found, ok := m.opts.Broker.Group(name)

@@ -16,6 +16,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/message"
@@ -153,14 +154,14 @@ var messageOp = Define("message", func(_ context.Context, s Shard, position int6
 
 // Message reads a message.
 func (m *Service) Message(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
-	return messageOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+	return messageOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 // FindMessage finds the newest message with an id in a topic. Without a topic, it has to be an offset id.
 func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic string) (Message, error) {
 	var page Page[Message]
 	_, position, notOffsetID := message.ParseOffsetID(id)
-	err := c.Require(broker.Viewer)
+	err := m.Admit(c, admission.View, admission.Topic.Named(topic))
 	switch {
 	case err != nil || id == "":
 	case topic != "":

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/message"
 )
@@ -51,7 +52,7 @@ func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan
 	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == atTime) {
 		s.Begin.Kind = earliest
 	}
-	return s, cmp.Or(c.Require(broker.Viewer), cmp.Or(errs[:]...))
+	return s, cmp.Or(m.Admit(c, admission.View, admission.Topic.Named(topic)), cmp.Or(errs[:]...))
 }
 
 // expression is a filter as the broker wants it.

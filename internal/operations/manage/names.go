@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -50,7 +51,7 @@ var producersOp = Define("producer-groups", func(_ context.Context, s Shard, _ s
 
 // Names lists topics, consumer groups, and the groups of the producers that are connected to a shard that answers.
 func (m *Service) Names(ctx context.Context, c *broker.Caller) (Names, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return Names{}, err
 	}
 	producers, _, err := producersOp.All(ctx, m, c, struct{}{})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
@@ -40,7 +41,7 @@ var shardOp = Define("shard", func(_ context.Context, s Shard, _ struct{}) (Shar
 
 // Shards lists them all, the control shard first.
 func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[ShardInfo], err error) {
-	if err = c.Require(broker.Viewer); err == nil {
+	if err = m.Admit(c, admission.View, admission.Shard.Any()); err == nil {
 		page.Items, page.Missing, err = shardOp.All(ctx, m, c, struct{}{})
 	}
 	return page, err
@@ -48,7 +49,7 @@ func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[Shard
 
 // Cluster is the cluster as this node sees it. A single server has no nodes.
 func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return cluster.Status{}, err
 	}
 	if m.opts.Cluster == nil {
@@ -63,7 +64,7 @@ func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status
 
 // operate changes the cluster, and says what was done or, in a dry run, would be.
 func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node string, dryRun bool, do func(cluster.Operator) (string, error)) (string, error) {
-	if err := c.Require(broker.Operator); err != nil {
+	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
 		return "", err
 	}
 	if m.opts.Cluster == nil {
@@ -116,7 +117,7 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, d
 
 // RecoverShard returns when a shard whose majority is gone has a leader again, with the log of the node at an address ("": the most complete one).
 func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
-	if err := c.Require(broker.Administrator); err != nil { // it may give up acknowledged messages
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
 		return "", err
 	}
 	return m.operate(ctx, c, "recover shard", node, dryRun, func(o cluster.Operator) (string, error) {

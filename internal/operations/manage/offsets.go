@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -39,7 +40,7 @@ var offsetsOp = Define("offsets", func(_ context.Context, s Shard, o offsetsOf) 
 
 // Offsets lists how far a group is in the queues of a topic; with a member, how far that one is.
 func (m *Service) Offsets(ctx context.Context, c *broker.Caller, group, topic, member string, p Paging) (Page[Progress], error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return Page[Progress]{}, err
 	}
 	parts, missing, err := offsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
@@ -56,7 +57,7 @@ var deleteOffsetsOp = Define("delete-offsets", func(ctx context.Context, s Shard
 
 // DeleteOffsets forgets how far a group, or a member, has consumed a topic. That is refused while members subscribe it.
 func (m *Service) DeleteOffsets(ctx context.Context, c *broker.Caller, group, topic, member string) error {
-	if err := c.Require(broker.Operator); err != nil {
+	if err := m.Admit(c, admission.ChangeOffsets, admission.Group.Named(group)); err != nil {
 		return err
 	}
 	_, missing, err := deleteOffsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
@@ -168,12 +169,12 @@ var resetOp = Define("reset-offsets", func(ctx context.Context, s Shard, r reset
 
 // ResetOffsets moves the offsets of a group; connected members follow. Nothing changes unless all shards agree to a dry run.
 func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group string, r Reset) (Moves, error) {
-	role, runs := broker.Operator, []bool{true, false}
+	action, runs := admission.ChangeOffsets, []bool{true, false}
 	if r.DryRun {
-		role, runs = broker.Viewer, runs[:1]
+		action, runs = admission.View, runs[:1]
 	}
 	to, err := m.parsePlace("to", r.To)
-	switch err = cmp.Or(c.Require(role), err); {
+	switch err = cmp.Or(m.Admit(c, action, admission.Group.Named(group)), err); {
 	case err != nil:
 		return Moves{}, err
 	case (r.To == "") == (r.LikeGroup == ""):

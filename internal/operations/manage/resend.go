@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
@@ -115,13 +116,13 @@ var resendOp = Define("resend", func(ctx context.Context, s Shard, in named[int6
 
 // ResendDeadLetter gives a group one of its dead letters again. The dead letter stays.
 func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at Ref) error {
-	_, err := resendOp.as(ctx, m, c, broker.Operator, at.Shard, named[int64]{group, at.Position})
+	_, err := resendOp.admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, named[int64]{group, at.Position})
 	return err
 }
 
 // StartResend begins to give a group its dead letters again. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
-	if err := c.Require(broker.Operator); err != nil && !r.DryRun {
+	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
 		return Resend{}, err
 	}
 	if r.Rate = cmp.Or(r.Rate, defaultResendRate); r.Rate < 1 || r.Rate > maxResendRate {
@@ -196,7 +197,7 @@ func (r *resends) end(job *resending, err error) {
 
 // Resends lists those of a group ("": of all), the newest first.
 func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]Resend, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return nil, err
 	}
 	list := []Resend{}
@@ -222,7 +223,7 @@ func (m *Service) Resend(ctx context.Context, c *broker.Caller, id string) (Rese
 // CancelResend stops one, unless it has ended.
 func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string) error {
 	r, err := m.Resend(ctx, c, id)
-	if err := cmp.Or(c.Require(broker.Operator), err); err != nil || r.State != ResendRunning {
+	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(r.Group)), err); err != nil || r.State != ResendRunning {
 		return err
 	}
 	m.resends.locked(func() {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -16,7 +17,7 @@ type Setting struct {
 
 // Settings lists those of this node, by name.
 func (m *Service) Settings(_ context.Context, c *broker.Caller) (list []Setting, _ error) {
-	if err := c.Require(broker.Viewer); err != nil || m.opts.Settings == nil {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil || m.opts.Settings == nil {
 		return nil, err
 	}
 	for _, s := range m.opts.Settings() {
@@ -34,6 +35,6 @@ var settingsOp = defineChange("change-settings", func(ctx context.Context, s Sha
 
 // ChangeSettings changes settings on all nodes: all of them, or none.
 func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values map[string]string) error {
-	_, err := settingsOp.as(ctx, m, c, broker.Administrator, m.Control(), values)
+	_, err := settingsOp.admitted(ctx, m, c, admission.Configure, admission.Cluster.Any(), m.Control(), values)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/storage/view/timer"
@@ -47,9 +48,9 @@ type listing struct {
 }
 
 // list makes such a page.
-func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listing, part[T]], p Paging, of string, place func(*T) (time.Time, mark)) (Page[T], error) {
+func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listing, part[T]], p Paging, kind admission.Kind, of string, place func(*T) (time.Time, mark)) (Page[T], error) {
 	at, err := parseCursor(p.Cursor)
-	if err := cmp.Or(c.Require(broker.Viewer), err); err != nil {
+	if err := cmp.Or(m.Admit(c, admission.View, kind.Named(of)), err); err != nil {
 		return Page[T]{}, err
 	}
 	parts, missing, err := op.All(ctx, m, c, listing{at, p.limit(), of})
@@ -68,7 +69,7 @@ var timersOp = Define("timers", func(_ context.Context, s Shard, in listing) (pa
 
 // Timers lists delayed messages, the next one first.
 func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (Page[Timer], error) {
-	return list(ctx, m, c, timersOp, q.Paging, q.Topic, func(t *Timer) (time.Time, mark) { return t.Due, mark{t.Due.UnixMilli(), t.Position} })
+	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic, func(t *Timer) (time.Time, mark) { return t.Due, mark{t.Due.UnixMilli(), t.Position} })
 }
 
 var timerOp = Define("timer", func(_ context.Context, s Shard, position int64) (Timer, error) {
@@ -81,16 +82,21 @@ var timerOp = Define("timer", func(_ context.Context, s Shard, position int64) (
 
 // Timer shows a delayed message, while it waits.
 func (m *Service) Timer(ctx context.Context, c *broker.Caller, at Ref) (Timer, error) {
-	return timerOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+	return timerOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.RecallRequest) (id string, _ error) {
-	return s.Recall(ctx, s.Caller, &r)
+	if s.Caller.Protocol == admission.HTTP && s.Caller.Role == "" { // a producer's recall, which the entry node has admitted and sent without the role
+		producer := &broker.Caller{Identity: s.Caller.Identity}
+		producer.Role = admission.Developer
+		return s.Recall(ctx, producer, &r)
+	}
+	return s.RecallAsOperator(ctx, s.Caller, &r)
 })
 
 // RecallTimer cancels a delayed message.
 func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) error {
-	t, err := timerOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	t, err := timerOp.admitted(ctx, m, c, admission.Intervene, admission.Topic.Any(), at.Shard, at.Position)
 	if err == nil {
 		_, err = recallOp.On(ctx, m, c, t.Shard, timers.RecallRequest{Topic: t.Topic, Handle: t.Handle})
 	}
@@ -99,7 +105,7 @@ func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) err
 
 // Recall cancels a delayed message by the handle that its sender got, and gives its id.
 func (m *Service) Recall(ctx context.Context, c *broker.Caller, topic, handle string) (string, error) {
-	if err := c.Require(clientRole(c)); err != nil {
+	if err := m.Admit(c, admission.Send, admission.Topic.Named(topic)); err != nil {
 		return "", err
 	}
 	h, err := message.ParseRecallHandle(handle)

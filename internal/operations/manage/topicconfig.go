@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -106,7 +107,7 @@ var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Sha
 
 // CreateTopic creates a topic in all shards, or in the one that is named. The reason Conflict says that it exists.
 func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
-	return createTopicOp.as(ctx, m, c, broker.Developer, m.Control(), named[TopicChange]{name, ch})
+	return createTopicOp.admitted(ctx, m, c, admission.Create, admission.Topic.Named(name), m.Control(), named[TopicChange]{name, ch})
 }
 
 var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
@@ -123,7 +124,7 @@ var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Sha
 
 // UpdateTopic changes a topic.
 func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
-	return updateTopicOp.as(ctx, m, c, broker.Operator, m.Control(), named[TopicChange]{name, ch})
+	return updateTopicOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), named[TopicChange]{name, ch})
 }
 
 var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Shard, name string) (done struct{}, _ error) {
@@ -147,7 +148,7 @@ func (m *Service) DeleteTopic(ctx context.Context, c *broker.Caller, name string
 
 // DeleteTopicOn is DeleteTopic for one shard, or for all if only is empty.
 func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, only string) error {
-	if err := c.Require(broker.Operator); err != nil {
+	if err := m.Admit(c, admission.Delete, admission.Topic.Named(name)); err != nil {
 		return err
 	}
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -51,7 +52,7 @@ var topicSizesOp = Define("topic-sizes", func(_ context.Context, s Shard, names 
 
 // Topics lists topics by name.
 func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (page Page[TopicSummary], err error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return page, err
 	}
 	system := m.systemTopics()
@@ -130,7 +131,7 @@ func cut[T any](list []T, omitted *int) []T {
 
 // Topic shows a topic.
 func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Topic, error) {
-	if err := c.Require(broker.Viewer); err != nil {
+	if err := m.Admit(c, admission.View, admission.Topic.Named(name)); err != nil {
 		return Topic{}, err
 	}
 	parts, missing, err := topicOp.All(ctx, m, c, name)

@@ -8,6 +8,7 @@ import (
 	clientadmin "github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/message"
 )
@@ -56,7 +57,7 @@ func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
 
 // Track tells whether each group of its topic has got past a message.
 func (m *Service) Track(ctx context.Context, c *broker.Caller, at Ref) ([]Consumption, error) {
-	return trackOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+	return trackOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 // TraceEvent is something that a client has recorded about a message.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -51,7 +52,7 @@ var transactionsOp = Define("transactions", func(_ context.Context, s Shard, in 
 
 // Transactions lists open transactions, the oldest first.
 func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q TransactionQuery) (Page[Transaction], error) {
-	return list(ctx, m, c, transactionsOp, q.Paging, q.Group, func(t *Transaction) (time.Time, mark) { return t.Stored, mark{t.Position} })
+	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group, func(t *Transaction) (time.Time, mark) { return t.Stored, mark{t.Position} })
 }
 
 var transactionOp = Define("transaction", func(_ context.Context, s Shard, position int64) (Transaction, error) {
@@ -63,16 +64,16 @@ var transactionOp = Define("transaction", func(_ context.Context, s Shard, posit
 
 // Transaction shows one, while it is open.
 func (m *Service) Transaction(ctx context.Context, c *broker.Caller, at Ref) (Transaction, error) {
-	return transactionOp.as(ctx, m, c, broker.Viewer, at.Shard, at.Position)
+	return transactionOp.admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, at.Position)
 }
 
 var endOp = Define("end-transaction", func(ctx context.Context, s Shard, r transactions.EndRequest) (done struct{}, _ error) {
-	return done, s.End(ctx, s.Caller, &r)
+	return done, s.EndAsOperator(ctx, s.Caller, &r)
 })
 
 // EndTransaction commits an open transaction, or rolls it back, in place of its producer.
 func (m *Service) EndTransaction(ctx context.Context, c *broker.Caller, at Ref, commit bool) error {
-	t, err := transactionOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	t, err := transactionOp.admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
 	if err != nil {
 		return err
 	}
@@ -90,6 +91,6 @@ var resumeOp = Define("resume-transaction", func(ctx context.Context, s Shard, p
 
 // ResumeTransaction has producers asked again about a message in [message.TopicTransactionStale].
 func (m *Service) ResumeTransaction(ctx context.Context, c *broker.Caller, at Ref) error {
-	_, err := resumeOp.as(ctx, m, c, broker.Operator, at.Shard, at.Position)
+	_, err := resumeOp.admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
 	return err
 }

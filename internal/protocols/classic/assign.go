@@ -17,10 +17,13 @@ func queryAssignment(_ context.Context, r *request) *protocol.Command {
 	if err := protocol.ParseJSON(r.Body, &body); err != nil {
 		return r.fail(err)
 	}
-	queues, pops, known := r.d.b.Assign(r.caller, &popping.AssignRequest{
+	queues, pops, known, err := r.d.b.Assign(r.caller, &popping.AssignRequest{
 		Group: body.ConsumerGroup, Topic: body.Topic, Client: body.ClientId, Strategy: body.StrategyName,
 		Broadcast: body.MessageModel == protocol.Broadcasting, Queues: r.queuesOf(body.Topic),
 	})
+	if err != nil {
+		return r.fail(err)
+	}
 	var a protocol.QueryAssignmentResponse
 	if known {
 		a.MessageQueueAssignments = make([]protocol.MessageQueueAssignment, 0, len(queues))

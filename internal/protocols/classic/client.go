@@ -96,7 +96,9 @@ func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	w.loop.Unregister(&conn.caller, h.ClientID, h.ProducerGroup, h.ConsumerGroup, conn)
+	if err := w.loop.Unregister(&conn.caller, h.ClientID, h.ProducerGroup, h.ConsumerGroup, conn); err != nil {
+		return err
+	}
 	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
 	return nil
 }
@@ -107,7 +109,10 @@ func getConsumerList(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	ids := w.d.b.Partners(&conn.caller, h.ConsumerGroup)
+	ids, err := w.loop.Partners(&conn.caller, h.ConsumerGroup)
+	if err != nil {
+		return err
+	}
 	if len(ids) == 0 {
 		conn.answer(c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
 		return nil

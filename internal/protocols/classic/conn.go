@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -31,7 +32,7 @@ func (w *worker) conn(s *remoting.Session) *conn {
 }
 
 func (w *worker) newConn(s *remoting.Session) *conn {
-	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: broker.Identity{Protocol: "remoting", Addr: s.Remote()}, Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
+	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: s.Remote()}, Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
 	c.hostHex = appendHostHex(nil, c.caller.Host)
 	return c
 }

@@ -37,7 +37,9 @@ func unlockQueues(w *worker, conn *conn, c *protocol.Command) error {
 	if err != nil {
 		return err
 	}
-	w.d.b.Unlock(&conn.caller, body.ConsumerGroup, body.ClientId, queues)
+	if err := w.loop.Unlock(&conn.caller, body.ConsumerGroup, body.ClientId, queues); err != nil {
+		return err
+	}
 	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
 	return nil
 }

@@ -2,6 +2,7 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -63,8 +64,8 @@ func (w *worker) dispatch(conn *conn, c *protocol.Command) {
 	switch h, ok := w.d.table[c.Code]; {
 	case !ok:
 		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})
-	case !h.open && w.loop.AdmitAdministrator(&conn.caller) != nil:
-		conn.refuse(c, w.loop.AdmitAdministrator(&conn.caller))
+	case !h.open && w.loop.Admit(&conn.caller, admission.Operate, admission.Cluster.Any()) != nil:
+		conn.refuse(c, w.loop.Admit(&conn.caller, admission.Operate, admission.Cluster.Any()))
 	case h.hot != nil:
 		if err := h.hot(w, conn, c); err != nil {
 			conn.refuse(c, err)

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 )
@@ -18,7 +18,7 @@ func (v *view) signIn() (*ui.Page, error) {
 			return v.redirect(v.next())
 		}
 		p.Add(v.fail(err))
-	} else if v.may(broker.Viewer) {
+	} else if v.may(admission.View) {
 		return v.redirect(v.next())
 	}
 	name := v.field("User", "name", "").Needed()

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -122,16 +122,16 @@ func (v *view) alarm() (*ui.Page, error) {
 	}
 	scoped := func(address string) string { return with(address, "kind", string(a.Kind), "subject", a.Subject) }
 	p := &ui.Page{Title: v.alarmTitle(&a), Parent: v.link("Alarms", at("alarms")), Refresh: refresh, Actions: []ui.Link{
-		v.button(broker.Developer, "", "Change rule", scoped(at("alarms", "rules", "edit"))), v.button(broker.Developer, "", "Silence", scoped(at("alarms", "silences", "new"))),
+		v.button(admission.HandleAlarm, "", "Change rule", scoped(at("alarms", "rules", "edit"))), v.button(admission.HandleAlarm, "", "Silence", scoped(at("alarms", "silences", "new"))),
 	}}
 	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.fact("Next step", prose(v.remedy(&a)))}, Actions: []ui.Link{v.evidence(&a)}}
 	switch {
 	case a.State == alarm.Resolved:
 		notice.Title, notice.Facts = v.T("Resolved %s.", v.relative(a.ResolvedAt)), nil
 	case a.TakenBy == "":
-		p.Actions = append(p.Actions, v.button(broker.Developer, "", "Take alarm", at("alarms", a.ID, "take")))
+		p.Actions = append(p.Actions, v.button(admission.HandleAlarm, "", "Take alarm", at("alarms", a.ID, "take")))
 	default:
-		p.Actions = append(p.Actions, v.button(broker.Developer, "", "Release alarm", at("alarms", a.ID, "release")))
+		p.Actions = append(p.Actions, v.button(admission.HandleAlarm, "", "Release alarm", at("alarms", a.ID, "release")))
 	}
 	if p.Add(notice); a.SubjectKind == "group" {
 		if g, err := v.Manage.Group(v.ctx, v.caller, a.Subject); err != nil {

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -22,7 +22,7 @@ func applicationAt(kind approval.Kind, name string) string {
 }
 
 func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
-	if !v.may(broker.Developer) {
+	if !v.may(admission.Apply) {
 		return text("")
 	}
 	return buttons(v.link("Adopt", with(at("applications", "adopt"), "kind", string(kind), "name", name)))
@@ -48,7 +48,7 @@ func (v *view) applicationsPage() *ui.Page {
 	return &ui.Page{
 		Title: v.T("Applications"), Lead: v.named(environments, string(v.Approval.Environment().Mode)),
 		Tabs:    []ui.Link{v.tab("Applications", at("applications")), v.tab("Without an owner", at("applications", "unowned"))},
-		Actions: []ui.Link{v.button(broker.Developer, ui.Accent, "Apply", at("applications", "new"))},
+		Actions: []ui.Link{v.button(admission.Apply, ui.Accent, "Apply", at("applications", "new"))},
 	}
 }
 
@@ -100,18 +100,18 @@ func (v *view) application() (*ui.Page, error) {
 	}
 	address := applicationAt(a.Kind, a.Name)
 	p := &ui.Page{Title: a.Name, Lead: v.named(resourceKinds, string(a.Kind)), Parent: v.link("Applications", at("applications"))}
-	p.Actions = []ui.Link{v.button(broker.Developer, "", "Apply again", with(at("applications", "new"), "kind", string(a.Kind), "name", a.Name))}
+	p.Actions = []ui.Link{v.button(admission.Apply, "", "Apply again", with(at("applications", "new"), "kind", string(a.Kind), "name", a.Name))}
 	switch a.State {
 	case approval.Pending:
-		p.Actions = append(p.Actions, v.button(broker.Operator, ui.Bad, "Reject", address+"/reject"), v.button(broker.Operator, ui.Accent, "Approve", address+"/approve"))
+		p.Actions = append(p.Actions, v.button(admission.Review, ui.Bad, "Reject", address+"/reject"), v.button(admission.Review, ui.Accent, "Approve", address+"/approve"))
 		for _, f := range a.Findings {
 			p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("Rule %s asks for a review", f.Rule), Text: f.Problem, Facts: ui.Facts{v.fact("Would pass", text(f.Passes))}})
 		}
 	case approval.Ended:
-		p.Actions = append(p.Actions, v.button(broker.Developer, ui.Accent, "Renew", address+"/renew"))
+		p.Actions = append(p.Actions, v.button(admission.Apply, ui.Accent, "Renew", address+"/renew"))
 	case approval.Approved:
-		p.Actions = append(p.Actions, v.button(broker.Developer, "", "Renew", address+"/renew"), v.button(broker.Developer, "", "Transfer", address+"/transfer"),
-			v.button(broker.Developer, ui.Bad, "End application", address+"/end"))
+		p.Actions = append(p.Actions, v.button(admission.Apply, "", "Renew", address+"/renew"), v.button(admission.Apply, "", "Transfer", address+"/transfer"),
+			v.button(admission.Apply, ui.Bad, "End application", address+"/end"))
 	}
 	return p.Add(ui.Columns{
 		v.card("Request", ui.Facts{

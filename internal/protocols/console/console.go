@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
@@ -103,17 +104,17 @@ type view struct {
 // page makes a page, or returns nil if it has answered the request itself.
 type page func(*view) (*ui.Page, error)
 
-// serve makes a handler of a page that needs a role; "" lets in those who have not signed in.
-func (o *Options) serve(role broker.Role, build page) http.HandlerFunc {
+// serve makes a handler of a page for callers that may perform an action.
+func (o *Options) serve(needs admission.Action, build page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), pageTime)
 		defer cancel()
 		v := &view{Options: o, language: languageOf(r), w: w, r: r, ctx: ctx, caller: &broker.Caller{}, sample: o.Samples.Latest(), status: http.StatusOK}
 		var p *ui.Page
-		err := v.admit(role)
+		err := v.admit(needs)
 		if err == nil {
 			p, err = build(v)
-		} else if unauthenticated(err) && role != "" {
+		} else if unauthenticated(err) && needs != admission.Public {
 			p, err = v.redirect(with(at("sign-in"), "next", r.URL.RequestURI()))
 		}
 		if err != nil {
@@ -131,7 +132,7 @@ func unauthenticated(err error) bool {
 }
 
 // admit identifies the caller, and then reads the form.
-func (v *view) admit(role broker.Role) error {
+func (v *view) admit(needs admission.Action) error {
 	caller, err := v.Identify(v.r)
 	if unauthenticated(err) { // a session that has ended must not keep anybody from signing in
 		stranger := v.r.Clone(v.ctx)
@@ -142,10 +143,8 @@ func (v *view) admit(role broker.Role) error {
 		return err
 	}
 	v.caller = caller
-	if role != "" {
-		if err := caller.Require(role); err != nil {
-			return err
-		}
+	if err := v.Manage.Admit(caller, needs, admission.Cluster.Any()); err != nil {
+		return err
 	}
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, maxForm)
 	err = v.r.ParseForm()

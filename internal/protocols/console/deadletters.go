@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net/http"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/journey"
@@ -61,7 +61,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 		return p.Add(panel(t)), nil
 	}
 	p.Actions = append(p.Actions, v.link("Export CSV", filtered("export", "csv")),
-		v.link("Export JSON", filtered("export", "jsonl")), v.button(broker.Operator, ui.Accent, "Send again", filtered("resend", "")))
+		v.link("Export JSON", filtered("export", "jsonl")), v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
 	for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
 		t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), topicLink(r.Topic), number(r.Count))
 	}
@@ -99,7 +99,7 @@ func (v *view) resends(p *ui.Page, group string) ui.Block {
 		share, state, stop := min(float64(j.Examined)/float64(max(j.Total, 1)), 1), v.badge(ui.Bad, "Failed"), ui.Link{}
 		switch j.State {
 		case manage.ResendRunning:
-			state, stop = v.badge(ui.Accent, "Running"), v.button(broker.Operator, "", "Stop sending", with(at("dead-letters", group, "stop"), "id", j.ID))
+			state, stop = v.badge(ui.Accent, "Running"), v.button(admission.Redeliver, "", "Stop sending", with(at("dead-letters", group, "stop"), "id", j.ID))
 			p.Refresh = tailRefresh
 		case manage.ResendDone:
 			share, state = 1, v.badge(ui.Good, "Done")

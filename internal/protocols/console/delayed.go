@@ -3,7 +3,7 @@ package console
 import (
 	"cmp"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -18,7 +18,7 @@ func (v *view) delayed() (*ui.Page, error) {
 	t.Empty = v.empty("No message waits for its time.", sendCommand("reminders")+" --property TIMER_DELAY_SEC=600", "topic")
 	for _, m := range list.Items {
 		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.when(m.Due), v.when(m.Stored),
-			buttons(v.button(broker.Operator, ui.Bad, "Recall", at("delayed", m.Shard, digits(m.Position), "recall"))))
+			buttons(v.button(admission.Intervene, ui.Bad, "Recall", at("delayed", m.Shard, digits(m.Position), "recall"))))
 	}
 	return v.livePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing, t),
 		ui.Tiles{v.tile("Delayed messages", history.Timers, "", float64(v.sample.Totals.Timers), amount)},

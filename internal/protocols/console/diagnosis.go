@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -23,7 +23,7 @@ func (v *view) obstacle(g *manage.Group) ui.Block {
 	case !g.Config.Consume:
 		return ui.Notice{
 			Tone: ui.Warn, Title: v.T("Consuming is switched off for this group."),
-			Actions: []ui.Link{v.button(broker.Operator, "", "Change group", at("groups", g.Name, "edit"))},
+			Actions: []ui.Link{v.button(admission.Change, "", "Change group", at("groups", g.Name, "edit"))},
 		}
 	case g.Members == 0 && g.Lag > 0 && s.OutRate == 0:
 		return ui.Notice{Tone: ui.Warn, Title: v.T("No consumer of this group is connected."), Text: v.T("Start one. It goes on where the group has stopped.")}
@@ -49,10 +49,10 @@ func (v *view) hanging(g *manage.Group, client string) ui.Block {
 	for _, q := range paged(v, t, "hanging", fewRows, queues) {
 		var threads, skip ui.Link
 		if q.Client != "" && client == "" {
-			threads = v.button(broker.Developer, ui.Accent, "Show threads", with(clientAt(g.Name, q.Client), "threads", "true"))
+			threads = v.button(admission.InspectClient, ui.Accent, "Show threads", with(clientAt(g.Name, q.Client), "threads", "true"))
 		}
 		if q.Oldest >= q.Offset { // a popped message lies before the offset, and comes back by itself
-			skip = v.button(broker.Operator, ui.Bad, "Skip message",
+			skip = v.button(admission.ChangeOffsets, ui.Bad, "Skip message",
 				with(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", digits(q.Queue), "offset", digits(q.Oldest)))
 		}
 		what := text(v.T("%s, offset %s", q.Topic, count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, digits(q.Oldest)))

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -39,7 +39,7 @@ func (v *view) frame() *ui.Frame {
 	if f.Done, _ = url.QueryUnescape(cookie(v.r, doneCookie)); f.Done != "" {
 		v.setCookie(doneCookie, "", -time.Second)
 	}
-	if v.may(broker.Viewer) {
+	if v.may(admission.View) {
 		f.Cluster, f.Menu = v.Cluster, v.menu()
 		f.Footer = v.T("MetaQ %s · Times are in UTC%s", v.Version, v.Now().Local().Format("-07:00"))
 	}

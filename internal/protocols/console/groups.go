@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -43,7 +43,7 @@ func (v *view) groups() (*ui.Page, error) {
 			v.trend(history.GroupOut, g.Name, g.OutRate, rate), members, dead, owner)
 	}
 	p := v.livePage("Groups", "Who consumes, and how far behind they are.")
-	p.Actions = []ui.Link{v.button(broker.Developer, ui.Accent, "Create group", at("groups-new"))}
+	p.Actions = []ui.Link{v.button(admission.Create, ui.Accent, "Create group", at("groups-new"))}
 	show := v.choice("Show", "show", "", v.option("All", ""), v.option("Behind", "behind"), v.option("Without members", "offline"), v.option("Mine", "mine"))
 	return p.Add(v.missing(v.sample.Missing), panel(v.filters(v.field("Name", "q", ""), show, v.hidden("sort")), t)), nil
 }
@@ -80,7 +80,7 @@ func (v *view) group() (*ui.Page, error) {
 		return nil, err
 	}
 	p := &ui.Page{Title: g.Name, Parent: v.link("Groups", at("groups")), Refresh: refresh, Actions: []ui.Link{
-		v.button(broker.Operator, "", "Reset offsets", at("groups", g.Name, "reset")),
+		v.button(admission.ChangeOffsets, "", "Reset offsets", at("groups", g.Name, "reset")),
 	}}
 	config := append(ui.Facts{
 		v.fact("Owner", v.owner(approval.Group, g.Name)), v.fact("May consume", v.yesNo(g.Config.Consume)),

@@ -1,10 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"net/url"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -70,11 +72,16 @@ func (v *view) variant(title phrase, name, value string) ui.Link {
 	return ui.Link{Text: v.T(title), URL: v.here(name, value, "cursor", ""), Current: v.param(name) == value}
 }
 
-func (v *view) may(role broker.Role) bool { return v.caller.Role.Includes(role) }
+// may reports whether the console offers an action to the caller: whether a user with the caller's role may perform it, at least on resources of their own.
+func (v *view) may(action admission.Action) bool {
+	user := &broker.Caller{Identity: v.caller.Identity}
+	user.Protocol, user.User = admission.HTTP, cmp.Or(user.User, "anonymous")
+	return v.Manage.Admit(user, action, admission.Cluster.Any().OwnedBy(user.User)) == nil
+}
 
-// button is a link that only those with a role see.
-func (v *view) button(role broker.Role, tone ui.Tone, title phrase, address string) ui.Link {
-	if !v.may(role) {
+// button is a link that is shown only if the console offers its action.
+func (v *view) button(action admission.Action, tone ui.Tone, title phrase, address string) ui.Link {
+	if !v.may(action) {
 		return ui.Link{}
 	}
 	return ui.Link{Text: v.T(title), URL: address, Tone: tone}

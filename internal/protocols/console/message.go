@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
@@ -35,11 +35,11 @@ func (v *view) message() (*ui.Page, error) {
 	address := messageAt(m.Ref)
 	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: with(at("messages"), "topic", m.Topic)}}
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
-		sender := broker.Developer
+		sender := admission.Send
 		if message.IsDLQTopic(m.Topic) {
-			sender = broker.Operator
+			sender = admission.Redeliver
 		}
-		p.Actions = []ui.Link{v.button(broker.Operator, "", "Consume directly", address+"/consume"), v.button(sender, "", "Send again", address+"/resend")}
+		p.Actions = []ui.Link{v.button(admission.Redeliver, "", "Consume directly", address+"/consume"), v.button(sender, "", "Send again", address+"/resend")}
 	}
 	details := ui.Facts{
 		v.fact("Topic", topicLink(m.Topic)), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),

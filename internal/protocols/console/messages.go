@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -21,7 +21,7 @@ func (v *view) messagesPage() *ui.Page {
 	p := &ui.Page{
 		Title: v.T("Messages"), Lead: v.T("Looking at messages moves no group's offset."),
 		Tabs:    []ui.Link{v.tab("Find", at("messages")), v.tab("Live tail", at("messages", "tail"))},
-		Actions: []ui.Link{v.button(broker.Developer, ui.Accent, "Send a message", with(at("messages", "send"), "topic", topic))},
+		Actions: []ui.Link{v.button(admission.Send, ui.Accent, "Send a message", with(at("messages", "send"), "topic", topic))},
 	}
 	for i := range p.Tabs {
 		p.Tabs[i].URL = with(p.Tabs[i].URL, "topic", topic)

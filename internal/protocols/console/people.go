@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -17,8 +18,8 @@ func (v *view) people() (*ui.Page, error) {
 		return p.Add(panel(v.empty("There are no users: whoever is on this machine may do everything. This command creates the first administrator and turns sign-in on.",
 			"metaq access init"))), nil
 	}
-	if v.may(broker.Administrator) {
-		p.Add(v.card("People", v.users()).With(v.button(broker.Administrator, ui.Accent, "Add user", at("people", "new"))))
+	if v.may(admission.ManageUsers) {
+		p.Add(v.card("People", v.users()).With(v.button(admission.ManageUsers, ui.Accent, "Add user", at("people", "new"))))
 	}
 	return p.Add(v.card("API tokens", v.tokens()).With(v.link("Create token", at("people", "tokens", "new")))), nil
 }
@@ -35,7 +36,7 @@ func (v *view) users() ui.Block {
 			role = v.badge(ui.Neutral, "Disabled")
 		}
 		t.Add(text(u.Name).Noting(u.Email), role, v.when(u.Created), buttons(v.link("Edit", address+"/edit"), v.link("New password", address+"/password"),
-			v.link("Sign out everywhere", address+"/sign-out"), v.button(broker.Administrator, ui.Bad, "Remove", address+"/remove")))
+			v.link("Sign out everywhere", address+"/sign-out"), v.button(admission.ManageUsers, ui.Bad, "Remove", address+"/remove")))
 	}
 	return t
 }
@@ -49,7 +50,7 @@ func (v *view) tokens() ui.Block {
 	t.Empty = v.empty("There are no tokens. With one, a program or the command line acts in your name.", "metaq access token create deploy --scope developer --days 30")
 	for _, k := range paged(v, t, "tokens", pageRows, list) {
 		t.Add(text(k.Name).Noting(k.ID), text(k.User), text(v.named(roles, string(k.Scope))), v.when(k.Expires),
-			buttons(v.button(broker.Viewer, ui.Bad, "Revoke token", with(at("people", "tokens", "revoke"), "id", k.ID))))
+			buttons(v.button(admission.View, ui.Bad, "Revoke token", with(at("people", "tokens", "revoke"), "id", k.ID))))
 	}
 	return t
 }
@@ -65,7 +66,7 @@ func (v *view) secret(title phrase, secret string) ui.Block {
 func (v *view) addUser() (*action, error) {
 	a := &action{
 		title: v.T("Add user"), back: at("people"), effect: v.T("Creates a user with a random password, which is shown once."), undo: v.T("Remove the user."),
-		fields: []ui.Field{v.field("Name", "name", "").Needed(), v.roleField(broker.Developer), v.field("E-mail", "email", "").As("email")},
+		fields: []ui.Field{v.field("Name", "name", "").Needed(), v.roleField("developer"), v.field("E-mail", "email", "").As("email")},
 	}
 	a.do = func() error {
 		password, err := v.Access.AddUser(v.ctx, v.caller, access.NewUser{Name: v.param("name"), Role: broker.Role(v.param("role")), Email: v.param("email")})
@@ -102,7 +103,7 @@ func (v *view) createToken() (*action, error) {
 	token := access.NewToken{Name: v.param("name"), Scope: broker.Role(v.param("role")), Expires: v.Now().AddDate(0, 0, int(v.whole("days")))}
 	a := &action{
 		title: v.T("Create token"), back: at("people"), effect: v.T("Whoever has the token acts in your name, with at most this role."), undo: v.T("Revoke the token."),
-		fields: []ui.Field{v.field("Name", "name", "").Needed(), v.roleField(broker.Viewer), v.numberField("Days", "days", 90)},
+		fields: []ui.Field{v.field("Name", "name", "").Needed(), v.roleField("viewer"), v.numberField("Days", "days", 90)},
 	}
 	a.do = func() error {
 		_, secret, err := v.Access.CreateToken(v.ctx, v.caller, token)

@@ -3,7 +3,7 @@ package console
 import (
 	"net/http"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -86,20 +86,20 @@ var actions = map[string]func(*view) (*action, error){
 }
 
 func (o *Options) routes() *http.ServeMux {
-	const get, post, anybody = "GET " + root, "POST " + root, ""
+	const get, post = "GET " + root, "POST " + root
 	mux := http.NewServeMux()
 	for path, p := range pages {
-		mux.Handle(get+path, o.serve(broker.Viewer, p))
+		mux.Handle(get+path, o.serve(admission.View, p))
 	}
-	for path, a := range actions { // their use cases ask for higher roles
-		mux.Handle(get+path, o.serve(broker.Viewer, acting(a)))
-		mux.Handle(post+path, o.serve(broker.Viewer, acting(a)))
+	for path, a := range actions { // their use cases ask admission for the change itself
+		mux.Handle(get+path, o.serve(admission.View, acting(a)))
+		mux.Handle(post+path, o.serve(admission.View, acting(a)))
 	}
 	mux.HandleFunc(get+"assets/{name}", ui.ServeAsset)
-	mux.Handle(get+"preferences", o.serve(anybody, (*view).preferences))
-	mux.Handle(get+"sign-in", o.serve(anybody, (*view).signIn))
-	mux.Handle(post+"sign-in", o.serve(anybody, (*view).signIn))
-	mux.Handle(post+"sign-out", o.serve(anybody, (*view).signOut))
-	mux.Handle(get, o.serve(broker.Viewer, (*view).notFound))
+	mux.Handle(get+"preferences", o.serve(admission.Public, (*view).preferences))
+	mux.Handle(get+"sign-in", o.serve(admission.Public, (*view).signIn))
+	mux.Handle(post+"sign-in", o.serve(admission.Public, (*view).signIn))
+	mux.Handle(post+"sign-out", o.serve(admission.Public, (*view).signOut))
+	mux.Handle(get, o.serve(admission.View, (*view).notFound))
 	return mux
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -35,10 +35,10 @@ func (v *view) rules() (*ui.Page, error) {
 			severity = v.badge(ui.Neutral, "Disabled")
 		}
 		if !r.Default {
-			reset = v.button(broker.Developer, "", "Reset rule", address("reset"))
+			reset = v.button(admission.HandleAlarm, "", "Reset rule", address("reset"))
 		}
 		t.Add(text(v.named(alarmKinds, string(r.Kind))), text(cmp.Or(r.Subject, v.T("All"))), severity, figure(v.quantity(r.Threshold, unitOf(r.Kind))),
-			figure(v.duration(float64(r.ForSeconds))), buttons(reset, v.button(broker.Developer, "", "Edit", address("edit"))))
+			figure(v.duration(float64(r.ForSeconds))), buttons(reset, v.button(admission.HandleAlarm, "", "Edit", address("edit"))))
 	}
 	return v.alarmsPage().Add(panel(t)), nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -18,10 +18,10 @@ func (v *view) silences() (*ui.Page, error) {
 	t.Empty = v.empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "metaq alarm silence create --kind node-down --for 2h")
 	for _, s := range paged(v, t, "page", pageRows, list) {
 		t.Add(text(cmp.Or(v.named(alarmKinds, string(s.Kind)), v.T("All"))), text(cmp.Or(s.Subject, v.T("All"))), v.when(s.Until), text(s.Reason).Noting(s.By),
-			buttons(v.button(broker.Developer, "", "End silence", with(at("alarms", "silences", "end"), "id", s.ID))))
+			buttons(v.button(admission.HandleAlarm, "", "End silence", with(at("alarms", "silences", "end"), "id", s.ID))))
 	}
 	p := v.alarmsPage()
-	p.Actions = []ui.Link{v.button(broker.Developer, ui.Accent, "Silence", at("alarms", "silences", "new"))}
+	p.Actions = []ui.Link{v.button(admission.HandleAlarm, ui.Accent, "Silence", at("alarms", "silences", "new"))}
 	return p.Add(panel(t)), nil
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -55,7 +55,7 @@ func (v *view) topics() (*ui.Page, error) {
 			v.trend(history.TopicStored, s.Name, float64(s.Stored), amount), number(s.Queues), owner)
 	}
 	p := v.livePage("Topics", "What is sent where, and how fast.")
-	p.Actions = []ui.Link{v.button(broker.Developer, ui.Accent, "Create topic", at("topics-new"))}
+	p.Actions = []ui.Link{v.button(admission.Create, ui.Accent, "Create topic", at("topics-new"))}
 	show := v.choice("Show", "show", "", v.option("All", ""), v.option("Active", "active"), v.option("Idle", "idle"), v.option("Mine", "mine"),
 		v.option("System topics", "system"))
 	return p.Add(v.missing(v.sample.Missing), panel(v.filters(v.field("Name", "q", ""), show, v.hidden("sort")), t)), nil
@@ -96,7 +96,7 @@ func (v *view) topic() (*ui.Page, error) {
 	p := &ui.Page{Title: t.Name, Parent: v.link("Topics", at("topics")), Refresh: refresh, Actions: []ui.Link{
 		v.link("Browse messages", with(at("messages"), "topic", t.Name)),
 		v.link("Live tail", with(at("messages", "tail"), "topic", t.Name)),
-		v.button(broker.Developer, ui.Accent, "Send a message", with(at("messages", "send"), "topic", t.Name)),
+		v.button(admission.Send, ui.Accent, "Send a message", with(at("messages", "send"), "topic", t.Name)),
 	}}
 	config := append(ui.Facts{
 		v.fact("Owner", v.owner(approval.Topic, t.Name)),
@@ -132,7 +132,7 @@ func (v *view) topicShards(topic *manage.Topic) *ui.Table {
 	t := v.table("Shard", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
 	for _, shard := range topic.Shards {
 		c, name := topic.ConfigOn(shard), text(shard)
-		if v.may(broker.Operator) {
+		if v.may(admission.Change) {
 			name = name.To(with(at("topics", topic.Name, "edit"), "shard", shard))
 		}
 		var attributes []string
@@ -153,7 +153,7 @@ func (v *view) shardField() ui.Field {
 func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
 	address := subjectAt(kind, name)
 	return ui.Columns{
-		v.card("Configuration", facts).With(v.button(broker.Operator, "", "Edit", address+"/edit"), v.button(broker.Operator, ui.Bad, "Delete", address+"/delete")),
+		v.card("Configuration", facts).With(v.button(admission.Change, "", "Edit", address+"/edit"), v.button(admission.Delete, ui.Bad, "Delete", address+"/delete")),
 		v.recentChanges("History", kind, name),
 	}
 }

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -17,7 +17,7 @@ func (v *view) transactions() (*ui.Page, error) {
 	for _, m := range list.Items {
 		address := at("transactions", m.Shard, digits(m.Position))
 		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), text(m.Group).Noting(v.T("%s connected", count(m.Online))), v.when(m.Stored), number(m.Checks),
-			buttons(v.button(broker.Operator, "", "Commit", address+"/commit"), v.button(broker.Operator, ui.Bad, "Roll back", address+"/rollback")))
+			buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
 	return v.livePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),
 		ui.Tiles{v.tile("Open transactions", history.Transactions, "", float64(v.sample.Totals.Transactions), amount)},

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
@@ -61,7 +62,7 @@ func (a *API) alarmRoutes(r routes) {
 		return none{}, s.Release(ctx, c, in.ID)
 	})
 	route(r, "GET /alarm-kinds", "list-alarm-kinds", "List the kinds of alarms", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[alarm.KindInfo], error) {
-		return manage.Page[alarm.KindInfo]{Items: alarm.Kinds()}, c.Require(broker.Viewer)
+		return manage.Page[alarm.KindInfo]{Items: alarm.Kinds()}, a.opts.Manage.Admit(c, admission.View, admission.Alarm.Any())
 	})
 	route(r, "GET /alarm-outbox", "list-alarm-outbox", "List the receivers for which notifications wait", inPages(s.Outbox, func(b alarm.Backlog) string { return b.Receiver }))
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
@@ -45,7 +46,7 @@ func (a *API) approvalRoutes(r routes) {
 		return
 	}
 	route(r, "GET /environment", "get-environment", "Show the environment and its rules", func(_ context.Context, c *broker.Caller, _ *none) (approval.Environment, error) {
-		return s.Environment(), c.Require(broker.Viewer)
+		return s.Environment(), a.opts.Manage.Admit(c, admission.View, admission.Cluster.Any())
 	})
 	route(r, "PUT /environment", "set-environment", "Replace the environment and its rules",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body approval.Environment }) (approval.Environment, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
@@ -28,7 +29,7 @@ const messageRoom = "messageRoom"
 func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (body []byte, held int64, err error) {
 	limit, setting := int64(maxBody), ""
 	if times, ok := op.Metadata[messageRoom].(int); ok {
-		if err := c.Require(broker.Viewer); err != nil {
+		if err := a.opts.Manage.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 			return nil, 0, err
 		}
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"

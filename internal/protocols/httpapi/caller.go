@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
 
@@ -64,16 +65,11 @@ func (a *API) knows(hostPort string) bool {
 
 // Caller finds out who makes a request that has come through the API. One who has to sign in and has not has no role.
 func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
-	c := &broker.Caller{Identity: broker.Identity{Protocol: "http", Addr: remoteAddr(r)}}
-	switch {
-	case a.opts.Authenticate != nil:
-		if err := a.opts.Authenticate(c, secretOf(r)); err != nil {
-			return c, err
-		}
-	case c.Addr.Addr().IsLoopback():
-		c.Role = broker.Administrator
-	default:
-		c.Role = broker.Viewer
+	c := &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: remoteAddr(r)}}
+	if a.opts.Authenticate == nil {
+		c.Role = admission.RoleWithoutUsers(c.Addr)
+	} else if err := a.opts.Authenticate(c, secretOf(r)); err != nil {
+		return c, err
 	}
 	if c.User == "" && c.Role != "" && r.Header[strangeHostHeader] != nil { // a page under another name has nobody's secret
 		c.Role = ""

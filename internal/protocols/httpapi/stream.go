@@ -13,7 +13,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
@@ -42,7 +42,7 @@ func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 // check fails when the caller's token or session has ended meanwhile.
 func (s *stream) check() error {
 	c, err := s.a.Caller(s.r)
-	return cmp.Or(err, c.Require(broker.Viewer))
+	return cmp.Or(err, s.a.opts.Manage.Admit(c, admission.View, admission.Cluster.Any()))
 }
 
 const eventsType = "text/event-stream"

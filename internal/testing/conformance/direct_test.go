@@ -54,13 +54,12 @@ type caller struct {
 func (c caller) Addr() netip.AddrPort { return c.who.Addr }
 func (c caller) Disconnect()          { c.b.Disconnect(c.who) }
 
-func (c caller) Partners(_ context.Context, group string) ([]string, error) {
-	return c.b.Partners(c.who, group), nil
+func (c caller) Partners(ctx context.Context, group string) ([]string, error) {
+	return c.b.Partners(ctx, c.who, group)
 }
 
-func (c caller) Unlock(_ context.Context, group, id string, queues []clients.QueueID) error {
-	c.b.Unlock(c.who, group, id, queues)
-	return nil
+func (c caller) Unlock(ctx context.Context, group, id string, queues []clients.QueueID) error {
+	return c.b.Unlock(ctx, c.who, group, id, queues)
 }
 
 func (c caller) Send(ctx context.Context, r *sending.Request) (sending.Sent, error) {

@@ -167,9 +167,9 @@ func handle(ctx context.Context, b *broker.Broker, c *broker.Caller, r *request)
 	case "Lock":
 		a.Held, err = b.Lock(ctx, c, r.Group, r.Client, r.Queues)
 	case "Partners":
-		a.Partners = b.Partners(c, r.Group)
+		a.Partners, err = b.Partners(ctx, c, r.Group)
 	case "Unlock":
-		b.Unlock(c, r.Group, r.Client, r.Queues)
+		err = b.Unlock(ctx, c, r.Group, r.Client, r.Queues)
 	}
 	if err != nil {
 		a.Refused = refusal.Of(err)

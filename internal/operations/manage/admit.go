@@ -1,0 +1,21 @@
+package manage
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+)
+
+// Admit asks admission at this node's replica of the control shard.
+func (m *Service) Admit(c *broker.Caller, action admission.Action, on admission.Resource) error {
+	return m.opts.Broker.Admit(c, action, on)
+}
+
+// admitted runs an operation at a shard if the caller may perform the action.
+func (op Op[In, Out]) admitted(ctx context.Context, m *Service, c *broker.Caller, action admission.Action, on admission.Resource, shard string, in In) (out Out, err error) {
+	if err := m.Admit(c, action, on); err != nil {
+		return out, err
+	}
+	return op.On(ctx, m, c, shard, in)
+}
