@@ -82,10 +82,10 @@ type codeError struct {
 func (e codeError) Error() string                   { return e.remark }
 func (e codeError) StandsFor(r refusal.Reason) bool { return e.code == codeOf[r] }
 
-// classic is a conformance.Client. It also checks what all answers of a kind have on the wire.
-type classic struct{ *client }
+// classicClient is a conformance.Client. It also checks what all answers of a kind have on the wire.
+type classicClient struct{ *client }
 
-func dialClassic(t *testing.T, addr string, encoding protocol.Encoding, p conformance.Peer) classic {
+func dialClassic(t *testing.T, addr string, encoding protocol.Encoding, p conformance.Peer) classicClient {
 	rc, err := remoting.Dial(t.Context(), addr, remoting.ClientOptions{
 		Timeout: 10 * patience,
 		OnRequest: func(_ *remoting.Client, cmd *protocol.Command) *protocol.Command {
@@ -102,14 +102,14 @@ func dialClassic(t *testing.T, addr string, encoding protocol.Encoding, p confor
 		},
 	})
 	require.NoError(t, err)
-	return classic{&client{Client: rc, t: t, encoding: encoding, version: 513}}
+	return classicClient{&client{Client: rc, t: t, encoding: encoding, version: 513}}
 }
 
-func (c classic) Addr() netip.AddrPort { return c.Local() }
-func (c classic) Disconnect()          { c.close() }
+func (c classicClient) Addr() netip.AddrPort { return c.Local() }
+func (c classicClient) Disconnect()          { c.close() }
 
 // ask gives the answer, if one comes, and an error unless its code is 0.
-func (c classic) ask(ctx context.Context, code int32, fields ext, body []byte) (*protocol.Command, error) {
+func (c classicClient) ask(ctx context.Context, code int32, fields ext, body []byte) (*protocol.Command, error) {
 	a, err := c.Call(ctx, c.command(code, fields, body))
 	if err != nil {
 		return nil, err
@@ -122,12 +122,12 @@ func (c classic) ask(ctx context.Context, code int32, fields ext, body []byte) (
 	return a, nil
 }
 
-func (c classic) tell(ctx context.Context, code int32, fields ext, body []byte) error {
+func (c classicClient) tell(ctx context.Context, code int32, fields ext, body []byte) error {
 	_, err := c.ask(ctx, code, fields, body)
 	return err
 }
 
-func (c classic) offset(a *protocol.Command, key string) message.QueueOffset {
+func (c classicClient) offset(a *protocol.Command, key string) message.QueueOffset {
 	return message.QueueOffset(number(c.t, a, key))
 }
 
@@ -139,7 +139,7 @@ func ownLimit(limit int32) ext {
 	return ext{"maxReconsumeTimes": limit}
 }
 
-func (c classic) Send(ctx context.Context, r *sending.Request) (s sending.Sent, _ error) {
+func (c classicClient) Send(ctx context.Context, r *sending.Request) (s sending.Sent, _ error) {
 	code := int32(protocol.ReqSendMessage)
 	if r.Batch {
 		code = protocol.ReqSendBatchMessage
@@ -166,7 +166,7 @@ func (c classic) Send(ctx context.Context, r *sending.Request) (s sending.Sent, 
 	return s, nil
 }
 
-func (c classic) Recall(ctx context.Context, r *timers.RecallRequest) (string, error) {
+func (c classicClient) Recall(ctx context.Context, r *timers.RecallRequest) (string, error) {
 	a, err := c.ask(ctx, protocol.ReqRecallMessage, ext{"producerGroup": "P", "topic": r.Topic, "recallHandle": r.Handle}, nil)
 	if err != nil {
 		return "", err
@@ -174,13 +174,13 @@ func (c classic) Recall(ctx context.Context, r *timers.RecallRequest) (string, e
 	return value(a, "msgId"), nil
 }
 
-func (c classic) End(ctx context.Context, r *transactions.EndRequest) error {
+func (c classicClient) End(ctx context.Context, r *transactions.EndRequest) error {
 	h := halfMessage{position: int64(r.Half), offset: int64(r.Offset), key: "K"}
 	decision := map[entry.Decision]int{entry.Commit: commitIt, entry.Rollback: rollItBack}[r.Decision]
 	return c.tell(ctx, protocol.ReqEndTransaction, endFields(h, decision, ext{"producerGroup": r.Group, "fromTransactionCheck": r.Answer}), nil)
 }
 
-func (c classic) Pull(ctx context.Context, r *pulling.Request) (res pulling.Result, _ []message.Record, _ error) {
+func (c classicClient) Pull(ctx context.Context, r *pulling.Request) (res pulling.Result, _ []message.Record, _ error) {
 	code, flags := int32(protocol.ReqPullMessage), 0
 	if c.encoding == protocol.Binary { // so that each scenario runs with both codes
 		code, flags = protocol.ReqLitePullMessage, flagLite
@@ -215,7 +215,7 @@ func (c classic) Pull(ctx context.Context, r *pulling.Request) (res pulling.Resu
 	}, found, nil
 }
 
-func (c classic) Commit(ctx context.Context, r *pulling.CommitRequest) (pulling.Committed, error) {
+func (c classicClient) Commit(ctx context.Context, r *pulling.CommitRequest) (pulling.Committed, error) {
 	a, err := c.ask(ctx, protocol.ReqUpdateConsumerOffset, ext{
 		"consumerGroup": string(r.Group), "topic": string(r.Topic), "queueId": r.QueueID, "commitOffset": int64(r.Offset),
 	}, nil)
@@ -230,7 +230,7 @@ func (c classic) Commit(ctx context.Context, r *pulling.CommitRequest) (pulling.
 	return pulling.CommitKnown, nil
 }
 
-func (c classic) Offset(ctx context.Context, r *broker.OffsetRequest) (message.QueueOffset, error) {
+func (c classicClient) Offset(ctx context.Context, r *broker.OffsetRequest) (message.QueueOffset, error) {
 	a, err := c.ask(ctx, protocol.ReqQueryConsumerOffset, ext{
 		"consumerGroup": string(r.Group), "topic": string(r.Topic), "queueId": r.QueueID, "setZeroIfNotFound": r.FromYoung,
 	}, nil)
@@ -240,7 +240,7 @@ func (c classic) Offset(ctx context.Context, r *broker.OffsetRequest) (message.Q
 	return c.offset(a, "offset"), nil
 }
 
-func (c classic) SendBack(ctx context.Context, r *retries.Request) error {
+func (c classicClient) SendBack(ctx context.Context, r *retries.Request) error {
 	f := backFields(r.Group, r.Position, int(r.DelayLevel), ownLimit(r.MaxReconsume))
 	if r.MessageID != "" {
 		f["originMsgId"] = r.MessageID
@@ -248,7 +248,7 @@ func (c classic) SendBack(ctx context.Context, r *retries.Request) error {
 	return c.tell(ctx, protocol.ReqConsumerSendMsgBack, f, nil)
 }
 
-func (c classic) Receive(ctx context.Context, r *popping.Request) (got broker.Received, _ error) {
+func (c classicClient) Receive(ctx context.Context, r *popping.Request) (got broker.Received, _ error) {
 	group, topic := string(r.Group), string(r.Topic)
 	f := popFields(group, topic, ext{
 		"queueId": r.QueueID, "maxMsgNums": r.Max, "invisibleTime": r.Invisible, "pollTime": r.Wait.Milliseconds(),
@@ -309,7 +309,7 @@ func receiptFields(r popping.Receipt) ext {
 	return ext{"consumerGroup": a.ConsumerGroup, "topic": a.Topic, "queueId": r.Queue, "offset": a.StartOffset, "extraInfo": text}
 }
 
-func (c classic) Ack(ctx context.Context, receipts ...popping.Receipt) error {
+func (c classicClient) Ack(ctx context.Context, receipts ...popping.Receipt) error {
 	if len(receipts) == 1 && receipts[0].Bits == 1 {
 		return c.tell(ctx, protocol.ReqAckMessage, receiptFields(receipts[0]), nil)
 	}
@@ -320,7 +320,7 @@ func (c classic) Ack(ctx context.Context, receipts ...popping.Receipt) error {
 	return c.tell(ctx, protocol.ReqBatchAckMessage, nil, protocol.AppendJSON(nil, &body))
 }
 
-func (c classic) ChangeInvisible(ctx context.Context, r popping.Receipt, d time.Duration) (popping.Receipt, error) {
+func (c classicClient) ChangeInvisible(ctx context.Context, r popping.Receipt, d time.Duration) (popping.Receipt, error) {
 	a, err := c.ask(ctx, protocol.ReqChangeMessageInvisibletime, with(receiptFields(r), ext{"invisibleTime": d.Milliseconds()}), nil)
 	if err == nil {
 		r.Time, r.Invisible, r.Order = number(c.t, a, "popTime"), number(c.t, a, "invisibleTime"), number(c.t, a, "reviveQid") == 999
@@ -328,7 +328,7 @@ func (c classic) ChangeInvisible(ctx context.Context, r popping.Receipt, d time.
 	return r, err
 }
 
-func (c classic) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
+func (c classicClient) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 	data := protocol.HeartbeatData{ClientID: h.ClientID}
 	for _, group := range h.Producers {
 		data.ProducerDataSet = append(data.ProducerDataSet, protocol.ProducerData{GroupName: group})
@@ -347,14 +347,14 @@ func (c classic) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 	}
 	versioned := *c.client
 	versioned.version = h.Version
-	return classic{&versioned}.tell(ctx, protocol.ReqHeartBeat, nil, protocol.AppendJSON(nil, &data))
+	return classicClient{&versioned}.tell(ctx, protocol.ReqHeartBeat, nil, protocol.AppendJSON(nil, &data))
 }
 
-func (c classic) Unregister(ctx context.Context, id, producerGroup, consumerGroup string) error {
+func (c classicClient) Unregister(ctx context.Context, id, producerGroup, consumerGroup string) error {
 	return c.tell(ctx, protocol.ReqUnregisterClient, ext{"clientID": id, "producerGroup": producerGroup, "consumerGroup": consumerGroup}, nil)
 }
 
-func (c classic) Partners(ctx context.Context, group string) ([]string, error) {
+func (c classicClient) Partners(ctx context.Context, group string) ([]string, error) {
 	a, err := c.ask(ctx, protocol.ReqGetConsumerListByGroup, ext{"consumerGroup": group}, nil)
 	if err != nil {
 		return nil, err
@@ -370,7 +370,7 @@ func lockRequest(group, id string, queues []clients.QueueID) []byte {
 	return protocol.AppendJSON(nil, &body)
 }
 
-func (c classic) Lock(ctx context.Context, group, id string, queues []clients.QueueID) (held []clients.QueueID, _ error) {
+func (c classicClient) Lock(ctx context.Context, group, id string, queues []clients.QueueID) (held []clients.QueueID, _ error) {
 	a, err := c.ask(ctx, protocol.ReqLockBatchMq, nil, lockRequest(group, id, queues))
 	if err != nil {
 		return nil, err
@@ -382,6 +382,6 @@ func (c classic) Lock(ctx context.Context, group, id string, queues []clients.Qu
 	return held, nil
 }
 
-func (c classic) Unlock(ctx context.Context, group, id string, queues []clients.QueueID) error {
+func (c classicClient) Unlock(ctx context.Context, group, id string, queues []clients.QueueID) error {
 	return c.tell(ctx, protocol.ReqUnlockBatchMq, nil, lockRequest(group, id, queues))
 }
