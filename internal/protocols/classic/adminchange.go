@@ -69,11 +69,7 @@ var pointless = map[int32]string{
 	protocol.ReqRemoveBroker:                "this is no container of brokers: stop the server",
 }
 
-// addPointless adds the refusals of pointless.
-func addPointless(t map[int32]handler) {
-	for code, why := range pointless {
-		t[code] = handler{cold: func(_ context.Context, r *request) *protocol.Command {
-			return r.fail(&refusal.Error{Reason: refusal.Unsupported, Text: r.Name() + " is not supported: " + why})
-		}}
-	}
+// refusePointless answers the requests in pointless.
+func refusePointless(_ context.Context, r *request) *protocol.Command {
+	return r.fail(&refusal.Error{Reason: refusal.Unsupported, Text: r.Name() + " is not supported: " + pointless[r.Code]})
 }

@@ -31,8 +31,13 @@ func (w *worker) conn(s *remoting.Session) *conn {
 	return c
 }
 
+// identityOf is the identity of a client that is connected to this node.
+func identityOf(s *remoting.Session) broker.Identity {
+	return broker.Identity{Protocol: admission.Classic, Addr: s.Remote()}
+}
+
 func (w *worker) newConn(s *remoting.Session) *conn {
-	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: s.Remote()}, Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
+	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: identityOf(s), Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
 	c.hostHex = appendHostHex(nil, c.caller.Host)
 	return c
 }

@@ -62,7 +62,7 @@ type Options struct {
 type Door struct {
 	opts   Options
 	b      *broker.Broker
-	table  map[int32]handler
+	table  map[int32]*codeRule
 	ctx    context.Context // ends with the door
 	cancel context.CancelFunc
 
@@ -106,7 +106,6 @@ type handler struct {
 	cold func(ctx context.Context, r *request) *protocol.Command
 	// reads says that cold may wait for the budget of reads.
 	reads bool
-	open  bool // clients need it: see clientCodes
 }
 
 // request is a cold request: a copy of what came, and whom to answer.

@@ -27,13 +27,8 @@ type doubts struct {
 	earlier *sending.Earlier // what it has found; nil before
 }
 
-// sends says whether requests of a code are sends, of one message or a batch.
-func sends(code int32) bool {
-	return code == protocol.ReqSendMessageV2 || code == protocol.ReqSendMessage || code == protocol.ReqSendBatchMessage
-}
-
 // isSend says whether it is a send whose client waits for the outcome.
-func (r *pending) isSend() bool { return sends(r.code) && !r.oneWay }
+func (r *pending) isSend() bool { return hasFlag(r.code, plainSend) && !r.oneWay }
 
 // bound is that of a request that is passed on now.
 func (p *proxy) bound() bound {

@@ -3,36 +3,31 @@ package classic
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// clientCodes are the requests that producers and consumers make. All others are administration, which is restricted once there are users.
-var clientCodes = []int32{
-	protocol.ReqSendMessage, protocol.ReqSendMessageV2, protocol.ReqSendBatchMessage, protocol.ReqSendReplyMessage, protocol.ReqSendReplyMessageV2,
-	protocol.ReqEndTransaction, protocol.ReqRecallMessage,
-
-	protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqConsumerSendMsgBack, protocol.ReqViewMessageById, protocol.ReqQueryMessage,
-	protocol.ReqPopMessage, protocol.ReqAckMessage, protocol.ReqBatchAckMessage, protocol.ReqChangeMessageInvisibletime, protocol.ReqNotification,
-	protocol.ReqPeekMessage, protocol.ReqPollingInfo, protocol.ReqQueryAssignment,
-
-	protocol.ReqQueryConsumerOffset, protocol.ReqUpdateConsumerOffset, protocol.ReqGetMaxOffset, protocol.ReqGetMinOffset,
-	protocol.ReqSearchOffsetByTimestamp, protocol.ReqGetEarliestMsgStoretime, protocol.ReqGetTopicStatsInfo,
-
-	protocol.ReqHeartBeat, protocol.ReqUnregisterClient, protocol.ReqGetConsumerListByGroup, protocol.ReqCheckClientConfig,
-	protocol.ReqLockBatchMq, protocol.ReqUnlockBatchMq, protocol.ReqGetTopicConfig, protocol.ReqGetSubscriptiongroupConfig, protocol.ReqGetBrokerConfig,
-
-	protocol.ReqGetRouteinfoByTopic, protocol.ReqGetBrokerClusterInfo, protocol.ReqGetKvConfig,
-}
-
-// openToClients marks their handlers.
-func openToClients(t map[int32]handler) {
-	for _, code := range clientCodes {
-		if h, ok := t[code]; ok {
-			h.open = true
-			t[code] = h
+// admit asks admission for a request. The operations of producers and consumers ask for themselves, once the request is decoded.
+func (w *worker) admit(conn *conn, c *protocol.Command, rule *codeRule) error {
+	if a := rule.action; a == admission.Send || a == admission.Consume || a == admission.Connect {
+		return nil
+	}
+	on := rule.resource.Any()
+	for _, field := range nameFields[on.Kind] {
+		if name, ok := c.Ext.Get(field); ok {
+			on.Name = name
+			break
 		}
 	}
+	return w.loop.Admit(&conn.caller, rule.action, on)
+}
+
+// nameFields are the header fields that can name a resource. Lists of resources are in the body, and are admitted by their kind.
+var nameFields = map[admission.Kind][]string{
+	admission.Topic:    {"topic"},
+	admission.Group:    {"consumerGroup", "groupName", "group"},
+	admission.Producer: {"producerGroup"},
 }
 
 // changeNames has the name server make a change, and audits it. Settings are audited where they are put into force.

@@ -47,6 +47,9 @@ type greeting struct {
 	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
 	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
 	Revokes bool `json:"revokes,omitempty"` // the follower takes unregistrations: see hop.revoke
+
+	// Identity is the client's. Older releases neither send nor read it; the leader then knows the client by Remote alone.
+	Identity *broker.Identity `json:"identity,omitempty"`
 }
 
 // The leader's answers.
@@ -86,7 +89,7 @@ func (d *Door) Accept(conn net.Conn, srv *remoting.Server) {
 	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
 		return
 	}
-	client := &guest{term: g.Term, entry: g.Local, revokes: g.Revokes, inDoubt: g.InDoubt, earlier: earlier}
+	client := &guest{term: g.Term, identity: g.Identity, entry: g.Local, revokes: g.Revokes, inDoubt: g.InDoubt, earlier: earlier}
 	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
@@ -184,7 +187,7 @@ func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry) error {
 	d, s := h.p.w.d, h.p.s
 	slow := time.AfterFunc(d.replica.hold, h.cancel)
 	defer slow.Stop()
-	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true}
+	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true, Identity: new(identityOf(s))}
 	if in != nil {
 		g.InDoubt = in.sends
 	}

@@ -90,13 +90,13 @@ func (p *proxy) serve(c *protocol.Command) {
 		p.held = true
 		p.s.Hold()
 		return
-	case registers(c.Code):
+	case hasFlag(c.Code, registers):
 		w.dispatch(w.newConn(p.s), c)
 		return
 	case abandoned(p.s, c.Code, c.IsOneway()):
 		w.newConn(p.s).refuse(c, refusal.ErrAbandoned)
 		return
-	case editsRoutes(c.Code) && w.loop.Term() == 0:
+	case hasFlag(c.Code, editsRoutes) && w.loop.Term() == 0:
 		silent := *c
 		silent.Flag |= protocol.FlagOneway
 		w.dispatch(w.newConn(p.s), &silent)
@@ -122,7 +122,7 @@ func (p *proxy) full() bool {
 
 // keep copies the request that is being served.
 func (p *proxy) keep(c *protocol.Command, direct bool) *pending {
-	r := p.copies.make(p.s.Frame(), direct && p.bytes >= pipelineBytes && sends(c.Code))
+	r := p.copies.make(p.s.Frame(), direct && p.bytes >= pipelineBytes && hasFlag(c.Code, plainSend))
 	p.count++
 	r.code, r.opaque, r.oneWay, r.number, r.direct = c.Code, c.Opaque, c.IsOneway(), p.count, direct
 	p.account(r.size())
@@ -348,7 +348,7 @@ func (p *proxy) risks() (unsafe, sending bool) {
 	for r := range p.sent.all {
 		if r.isSend() {
 			sending = true
-		} else if !repeatable(r.code) {
+		} else if !hasFlag(r.code, repeatable) {
 			return true, sending
 		}
 	}
@@ -403,7 +403,7 @@ func (p *proxy) giveUp(why error) {
 func (p *proxy) close() {
 	if h := p.hop; h != nil && p.leaving.IsZero() {
 		for _, r := range p.queue {
-			if r.oneWay || !needsClient(r.code) {
+			if r.oneWay || !hasFlag(r.code, needsClient) {
 				h.send(r.frame, 0)
 			}
 		}

@@ -2,11 +2,11 @@ package classic
 
 import (
 	"net/netip"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -55,8 +55,9 @@ type replicaWorker struct {
 
 // guest is a client whose requests another node passes on. They are served in one term only: none is stored behind one that was refused.
 type guest struct {
-	term uint64
-	conn *conn
+	term     uint64
+	conn     *conn
+	identity *broker.Identity // see greeting
 
 	entry   netip.AddrPort // by which the client has reached the other node
 	revokes bool           // see greeting
@@ -85,13 +86,16 @@ func (w *replicaWorker) serve(s *remoting.Session, c *protocol.Command) {
 		if a.conn == nil {
 			a.conn = w.newConn(s)
 			a.conn.caller.Relay = a.relay(s)
+			if a.identity != nil {
+				a.conn.caller.Identity = *a.identity
+			}
 		}
 		switch {
 		case a.term != w.loop.Term():
 			a.conn.Refused(a.conn.reply(c, 0), refusal.ErrFollower)
 		case abandoned(s, c.Code, c.IsOneway()):
 			a.conn.refuse(c, refusal.ErrAbandoned)
-		case a.inDoubt > 0 && sends(c.Code) && !c.IsOneway():
+		case a.inDoubt > 0 && hasFlag(c.Code, plainSend) && !c.IsOneway():
 			w.sendAgain(a.conn, c, a.earlier)
 			if a.inDoubt--; a.inDoubt == 0 {
 				a.earlier = nil
@@ -137,30 +141,4 @@ func (w *replicaWorker) Closed(s *remoting.Session) {
 	}
 	w.disconnect()
 	w.countKept()
-}
-
-// registers says whether requests of a code are those that other brokers send to each name server. They are not passed on.
-func registers(code int32) bool {
-	switch code {
-	case protocol.ReqRegisterBroker, protocol.ReqUnregisterBroker, protocol.ReqQueryDataVersion, protocol.ReqBrokerHeartbeat, protocol.ReqRegisterTopicInNamesrv:
-		return true
-	}
-	return false
-}
-
-// editsRoutes says whether requests of a code are those that tools send to each name server. A follower serves them too, for the day that it leads.
-func editsRoutes(code int32) bool {
-	return code == protocol.ReqDeleteTopicInNamesrv || code == protocol.ReqWipeWritePermOfBroker || code == protocol.ReqAddWritePermOfBroker
-}
-
-// repeatable says whether a request may go to a new leader although the old one may have served it.
-func repeatable(code int32) bool {
-	switch code {
-	case protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage, protocol.ReqPeekMessage, protocol.ReqNotification,
-		protocol.ReqHeartBeat, protocol.ReqUnregisterClient, protocol.ReqLockBatchMq, protocol.ReqUnlockBatchMq, protocol.ReqUpdateConsumerOffset,
-		protocol.ReqEndTransaction, protocol.ReqCheckClientConfig, protocol.ReqAckMessage, protocol.ReqBatchAckMessage:
-		return true
-	}
-	verb, _, _ := strings.Cut(protocol.ReqName(code), "_")
-	return verb == "GET" || verb == "QUERY" || verb == "SEARCH" || verb == "VIEW"
 }

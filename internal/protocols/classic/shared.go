@@ -2,44 +2,34 @@ package classic
 
 import (
 	"context"
-	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// groupCodes are the requests that change a group's configuration, which is the same on all shards.
-var groupCodes = []int32{
-	protocol.ReqUpdateAndCreateSubscriptiongroup, protocol.ReqUpdateAndCreateSubscriptiongroupList, protocol.ReqDeleteSubscriptiongroup,
-	protocol.ReqUpdateAndGetGroupForbidden, protocol.ReqSetMessageRequestMode,
-}
-
-// sharedCodes are the requests that change what the control shard keeps for all shards.
-var sharedCodes = append([]int32{
-	protocol.ReqUpdateAndCreateTopic, protocol.ReqUpdateAndCreateTopicList, protocol.ReqDeleteTopicInBroker, protocol.ReqUpdateBrokerConfig,
-}, groupCodes...)
-
-// share has the control shard serve them, whichever shard is asked.
-func (d *Door) share(t map[int32]handler) {
-	for _, code := range sharedCodes {
-		switch serve := t[code].cold; {
+// share has the control shard serve the shared requests, whichever shard is asked.
+func (d *Door) share(t map[int32]*codeRule) {
+	for _, rule := range t {
+		switch serve := rule.cold; {
+		case rule.flags&shared == 0:
 		case d.opts.Control != nil:
-			t[code] = handler{cold: askControl}
+			rule.cold = askControl
 		case d.opts.Settle != nil:
-			t[code] = handler{cold: func(ctx context.Context, r *request) *protocol.Command {
+			rule.cold = func(ctx context.Context, r *request) *protocol.Command {
 				defer d.opts.Settle(ctx)
 				a := serve(ctx, r)
-				if a.Code == protocol.RespSuccess && slices.Contains(groupCodes, code) && r.namedShard() != "" {
+				if a.Code == protocol.RespSuccess && rule.resource == admission.Group && r.namedShard() != "" {
 					addNote(a, "the configuration of a group applies to all shards; its offsets belong to each shard")
 				}
 				return a
-			}}
+			}
 		}
 	}
 }
 
-// namedShard is the shard that one of the sharedCodes is for. It is empty for all shards, and if there is only one.
+// namedShard is the shard that a shared request is for. It is empty for all shards, and if there is only one.
 func (r *request) namedShard() string {
 	switch name, ok := r.Ext.Get(protocol.FieldShard); {
 	case len(r.d.b.Registry.Shards()) < 2 || string(name) == protocol.AllShards:
@@ -81,7 +71,7 @@ func askControl(ctx context.Context, r *request) *protocol.Command {
 // ServeShared answers the frame that Options.Control of another shard's door was given. After [refusal.ErrFollower] the next leader may be asked.
 func (d *Door) ServeShared(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	c := decoded(frame)
-	if !slices.Contains(sharedCodes, c.Code) {
+	if !hasFlag(c.Code, shared) {
 		return nil, refusal.New(refusal.Unsupported, "request type %d is not for the control shard: run the same release of metaq everywhere", c.Code)
 	}
 	if _, ok := c.Ext.Get(protocol.FieldShard); !ok { // an older release does not say which shard was asked

@@ -2,7 +2,6 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -52,7 +51,7 @@ func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
 
 // pauses has a session wait for the disk, which is behind, if its request would add to that.
 func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
-	waits := brings(c.Code) || w.loop.Crowded(false) && changes(c.Code)
+	waits := hasFlag(c.Code, storesMessages) || w.loop.Crowded(false) && hasFlag(c.Code, storesState)
 	if waits && s.Pause() {
 		w.loop.Relieved(w.driver.Resume)
 	}
@@ -61,11 +60,14 @@ func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
 
 // dispatch gives a request to its handler.
 func (w *worker) dispatch(conn *conn, c *protocol.Command) {
-	switch h, ok := w.d.table[c.Code]; {
-	case !ok:
+	h := w.d.table[c.Code]
+	if h == nil {
 		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})
-	case !h.open && w.loop.Admit(&conn.caller, admission.Operate, admission.Cluster.Any()) != nil:
-		conn.refuse(c, w.loop.Admit(&conn.caller, admission.Operate, admission.Cluster.Any()))
+		return
+	}
+	switch err := w.admit(conn, c, h); {
+	case err != nil:
+		conn.refuse(c, err)
 	case h.hot != nil:
 		if err := h.hot(w, conn, c); err != nil {
 			conn.refuse(c, err)
@@ -75,25 +77,6 @@ func (w *worker) dispatch(conn *conn, c *protocol.Command) {
 	default:
 		w.loop.Go(conn.reply(c, 0), conn.task(c, h.cold))
 	}
-}
-
-// brings says whether requests of a code have messages to be stored. While the disk does not keep up, they wait with those who send them.
-func brings(code int32) bool {
-	switch code {
-	case protocol.ReqSendMessage, protocol.ReqSendMessageV2, protocol.ReqSendBatchMessage, protocol.ReqSendReplyMessage, protocol.ReqSendReplyMessageV2, protocol.ReqConsumerSendMsgBack:
-		return true
-	}
-	return false
-}
-
-// changes says whether requests of a code put something small into the log. They wait only when there is very much of it.
-func changes(code int32) bool {
-	switch code {
-	case protocol.ReqEndTransaction, protocol.ReqUpdateConsumerOffset, protocol.ReqPullMessage, protocol.ReqLitePullMessage, protocol.ReqPopMessage,
-		protocol.ReqAckMessage, protocol.ReqBatchAckMessage, protocol.ReqChangeMessageInvisibletime:
-		return true
-	}
-	return false
 }
 
 // Flush implements remoting.Worker.

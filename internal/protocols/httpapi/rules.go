@@ -1,0 +1,176 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+)
+
+// routeRule says what a route does.
+type routeRule struct {
+	// The route's use case asks admission for these; a test compares the two.
+	action   admission.Action
+	resource admission.Kind
+
+	repeatable     bool // it changes nothing, so it may be served twice
+	anyNode        bool // it works without a leader, so it is never forwarded
+	messaging      bool // producers and consumers call it
+	survivesClient bool // it counts even if the client has closed the connection
+}
+
+// routeRules has every route, by its method and its path below Prefix.
+var routeRules = map[string]routeRule{
+	// Producers and consumers.
+	"POST /topics/{topic}/messages": {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/batch":    {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/recall":   {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/receive":  {action: admission.Consume, resource: admission.Group, messaging: true},
+	"POST /topics/{topic}/ack":      {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/extend":   {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
+
+	// Topics and messages.
+	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}":                      {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}/messages":             {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}/events":               {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{id}":                       {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}":         {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/body":    {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/groups":  {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/journey": {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /traces/{id}":                         {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /timers":                              {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /timers/{shard}/{position}":           {action: admission.View, resource: admission.Topic, repeatable: true},
+	"POST /topics":                             {action: admission.Create, resource: admission.Topic},
+	"PATCH /topics/{topic}":                    {action: admission.Change, resource: admission.Topic},
+	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic},
+	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic},
+
+	// Clients and transactions.
+	"GET /clients":                                   {action: admission.View, resource: admission.Client, repeatable: true},
+	"GET /transactions":                              {action: admission.View, resource: admission.Producer, repeatable: true},
+	"GET /transactions/{shard}/{position}":           {action: admission.View, resource: admission.Producer, repeatable: true},
+	"POST /transactions/{shard}/{position}/commit":   {action: admission.Intervene, resource: admission.Producer},
+	"POST /transactions/{shard}/{position}/rollback": {action: admission.Intervene, resource: admission.Producer},
+	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer},
+
+	// Groups. Dry runs of resets and resends are admitted as View.
+	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}":                                  {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}/events":                           {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}/offsets/{topic}":                  {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /dead-letters":                                    {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /dead-letters/{group}":                            {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /dead-letters/{group}/reasons":                    {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /dead-letters/{group}/export":                     {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /resends":                                         {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /resends/{id}":                                    {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /resends/{id}/events":                             {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}/members/{client}":                 {action: admission.InspectClient, resource: admission.Group, repeatable: true},
+	"POST /groups":                                         {action: admission.Create, resource: admission.Group},
+	"PATCH /groups/{group}":                                {action: admission.Change, resource: admission.Group},
+	"DELETE /groups/{group}":                               {action: admission.Delete, resource: admission.Group},
+	"POST /groups/{group}/reset":                           {action: admission.ChangeOffsets, resource: admission.Group},
+	"DELETE /groups/{group}/offsets/{topic}":               {action: admission.ChangeOffsets, resource: admission.Group},
+	"POST /groups/{group}/members/{client}/consume":        {action: admission.Redeliver, resource: admission.Group},
+	"POST /dead-letters/{group}/{shard}/{position}/resend": {action: admission.Redeliver, resource: admission.Group},
+	"POST /dead-letters/{group}/resend":                    {action: admission.Redeliver, resource: admission.Group},
+	"DELETE /resends/{id}":                                 {action: admission.Redeliver, resource: admission.Group},
+
+	// Signing in, users and tokens.
+	"GET /access":                   {action: admission.Public, resource: admission.User, repeatable: true},
+	"POST /access/session":          {action: admission.Public, resource: admission.User},
+	"DELETE /access/session":        {action: admission.Public, resource: admission.User},
+	"POST /access/recover":          {action: admission.Public, resource: admission.User},
+	"GET /users":                    {action: admission.View, resource: admission.User, repeatable: true},
+	"POST /access/init":             {action: admission.ManageUsers, resource: admission.User},
+	"POST /users":                   {action: admission.ManageUsers, resource: admission.User},
+	"DELETE /users/{user}":          {action: admission.ManageUsers, resource: admission.User},
+	"PATCH /users/{user}":           {action: admission.ChangeAccount, resource: admission.User},
+	"POST /users/{user}/password":   {action: admission.ChangeAccount, resource: admission.User},
+	"DELETE /users/{user}/sessions": {action: admission.ChangeAccount, resource: admission.User},
+	"DELETE /tokens/{id}":           {action: admission.ChangeAccount, resource: admission.User},
+	"GET /tokens":                   {action: admission.View, resource: admission.Token, repeatable: true},
+	"POST /tokens":                  {action: admission.CreateToken, resource: admission.Token},
+
+	// Applications.
+	"GET /applications":                         {action: admission.View, resource: admission.Application, repeatable: true},
+	"GET /applications/unowned":                 {action: admission.View, resource: admission.Application, repeatable: true},
+	"GET /applications/{kind}/{name}":           {action: admission.View, resource: admission.Application, repeatable: true},
+	"POST /applications":                        {action: admission.Apply, resource: admission.Application},
+	"POST /applications/adopt":                  {action: admission.Apply, resource: admission.Application},
+	"POST /applications/{kind}/{name}/transfer": {action: admission.Apply, resource: admission.Application},
+	"POST /applications/{kind}/{name}/renew":    {action: admission.Apply, resource: admission.Application},
+	"POST /applications/{kind}/{name}/end":      {action: admission.Apply, resource: admission.Application},
+	"POST /applications/{kind}/{name}/approve":  {action: admission.Review, resource: admission.Application},
+	"POST /applications/{kind}/{name}/reject":   {action: admission.Review, resource: admission.Application},
+
+	// Alarms.
+	"GET /alarms":                 {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /alarms/events":          {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /alarms/{id}":            {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /alarm-kinds":            {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /alarm-outbox":           {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /alarm-rules":            {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /silences":               {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"GET /receivers":              {action: admission.View, resource: admission.Alarm, repeatable: true},
+	"POST /alarms/{id}/take":      {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /alarms/{id}/release":   {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /alarm-rules":           {action: admission.HandleAlarm, resource: admission.Alarm},
+	"DELETE /alarm-rules/{kind}":  {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /silences":              {action: admission.HandleAlarm, resource: admission.Alarm},
+	"DELETE /silences/{id}":       {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /receivers/{name}/test": {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /receivers":             {action: admission.ChangeReceivers, resource: admission.Alarm},
+	"DELETE /receivers/{name}":    {action: admission.ChangeReceivers, resource: admission.Alarm},
+
+	// The server and the cluster.
+	"GET /version":              {action: admission.Public, resource: admission.Cluster, repeatable: true},
+	"GET /openapi.json":         {action: admission.Public, resource: admission.Cluster, repeatable: true, anyNode: true},
+	"GET /settings":             {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /environment":          {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /audit":                {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /history/{metric}":     {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /shards":               {action: admission.View, resource: admission.Shard, repeatable: true},
+	"GET /shards/events":        {action: admission.View, resource: admission.Shard, repeatable: true},
+	"PATCH /settings":           {action: admission.Configure, resource: admission.Cluster},
+	"PUT /environment":          {action: admission.Configure, resource: admission.Cluster},
+	"GET /cluster":              {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
+	"POST /cluster/move-leader": {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/add":         {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/promote":     {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/replace":     {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/rebalance":   {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/remove":      {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/recover":     {action: admission.RecoverShard, resource: admission.Shard, anyNode: true},
+}
+
+// ruleHandler lets a ServeMux find a rule. It is never asked to serve.
+type ruleHandler struct {
+	http.Handler
+	rule routeRule
+}
+
+// ruleMux matches requests as the API's own mux does, which takes much longer to build.
+var ruleMux = sync.OnceValue(func() *http.ServeMux {
+	mux := http.NewServeMux()
+	for route, rule := range routeRules {
+		mux.Handle(strings.Replace(route, " ", " "+Prefix, 1), &ruleHandler{rule: rule})
+	}
+	mux.Handle("/", &ruleHandler{}) // spares the search for other methods
+	return mux
+})
+
+// ruleOf returns the rule of a request. Pages of the console and unknown routes have no action, and are repeatable if their method only reads.
+func (a *API) ruleOf(r *http.Request) routeRule {
+	h, _ := ruleMux().Handler(r)
+	if found, ok := h.(*ruleHandler); ok && found.rule.action != 0 {
+		return found.rule
+	}
+	return routeRule{
+		repeatable: r.Method == http.MethodGet || r.Method == http.MethodHead,
+		anyNode:    strings.HasPrefix(r.URL.Path, Prefix+"/cluster"), // a mistyped route is explained also during an outage
+	}
+}

@@ -1,0 +1,113 @@
+package httpapi
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/approval"
+)
+
+// validBodies pass the validation that precedes a use case. Other routes take an empty object.
+var validBodies = map[string]string{
+	"POST /topics":                                  `{"name":"T"}`,
+	"POST /topics/{topic}/batch":                    `{"messages":[{}]}`,
+	"POST /topics/{topic}/recall":                   `{"recall_handle":""}`,
+	"POST /topics/{topic}/ack":                      `{"receipts":[]}`,
+	"POST /topics/{topic}/extend":                   `{"receipt":""}`,
+	"POST /groups":                                  `{"name":"G"}`,
+	"POST /groups/{group}/reset":                    `{"topic":"T"}`,
+	"POST /groups/{group}/members/{client}/consume": `{"shard":"a","position":1}`,
+	"POST /access/init":                             `{"name":"u"}`,
+	"POST /users":                                   `{"name":"u","role":"viewer"}`,
+	"POST /tokens":                                  `{"name":"t"}`,
+	"POST /applications":                            `{"kind":"topic","name":"T","purpose":"p","rate":1}`,
+	"POST /applications/adopt":                      `{"kind":"topic","name":"T","purpose":"p","rate":1}`,
+	"POST /applications/{kind}/{name}/transfer":     `{"owner":"u"}`,
+	"POST /alarm-rules":                             `{"kind":"lag-age","threshold":1,"for_seconds":1}`,
+	"POST /silences":                                `{"until":"2100-01-01T00:00:00Z"}`,
+	"POST /receivers":                               `{"name":"r","channel":"webhook","address":"no URL"}`,
+	"PUT /environment":                              `{"mode":"open"}`,
+	"POST /cluster/add":                             `{"node":"x"}`,
+	"POST /cluster/promote":                         `{"node":"x"}`,
+	"POST /cluster/replace":                         `{"node":"x"}`,
+	"POST /cluster/remove":                          `{"node":"x"}`,
+	"POST /cluster/recover":                         `{"shard":"x"}`,
+}
+
+var validQueries = map[string]string{
+	"POST /topics/{topic}/receive": "?group=G",
+	"POST /topics/{topic}/ack":     "?group=G",
+	"POST /topics/{topic}/extend":  "?group=G&invisible=1s",
+}
+
+// lookedUpFirst are the routes that have to find their resource to know its owner. A caller who may view is told that it does not exist.
+var lookedUpFirst = []string{"POST /alarms/{id}/take", "POST /alarms/{id}/release", "DELETE /tokens/{id}"}
+
+var pathParameter = regexp.MustCompile(`\{\w+\}`)
+
+// requestLine fills in the parameters of a route.
+func requestLine(route string) string {
+	return pathParameter.ReplaceAllString(strings.NewReplacer("{kind}", "topic", "{metric}", "lag").Replace(route), "1") + validQueries[route]
+}
+
+func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
+	r := start(t, byRole)
+	o := &r.api.opts // the routes are built at the first request
+	o.Access = access.New(r.b, access.Options{})
+	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
+	served := []string{"GET " + descriptionPath}
+	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
+		for method := range methods {
+			served = append(served, strings.ToUpper(method)+" "+path)
+		}
+	}
+	require.ElementsMatch(t, served, slices.Collect(maps.Keys(routeRules)), "each route needs a row in routeRules")
+
+	for route, rule := range routeRules {
+		for _, role := range append([]admission.Role{""}, admission.Roles...) {
+			id := admission.Identity{Protocol: admission.HTTP, User: string(role), Role: role}
+			allowed := admission.Check(new(admission.State), &id, rule.action, rule.resource.Any(), 0) == nil
+			if allowed && strings.HasSuffix(route, "/events") { // it would stay open
+				break
+			}
+			got := r.open(requestLine(route), cmp.Or(validBodies[route], "{}"), "Authorization", "Bearer "+string(role)).StatusCode
+			switch {
+			case allowed:
+				require.NotContains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, got, "%s as %s", route, role)
+			case role == "":
+				require.Equal(t, http.StatusUnauthorized, got, route)
+			case slices.Contains(lookedUpFirst, route):
+				require.Equal(t, http.StatusNotFound, got, "%s as %s", route, role)
+			default:
+				require.Equal(t, http.StatusForbidden, got, "%s as %s", route, role)
+			}
+		}
+	}
+}
+
+func TestRequestsFindTheirRule(t *testing.T) {
+	ruleOf := func(method, target string) routeRule {
+		return New(Options{}).ruleOf(httptest.NewRequest(method, target, nil))
+	}
+	for route, rule := range routeRules {
+		method, path, _ := strings.Cut(requestLine(route), " ")
+		require.Equal(t, rule, ruleOf(method, Prefix+path), route)
+		require.Equal(t, method == http.MethodGet, rule.repeatable, route)
+	}
+	require.True(t, ruleOf("POST", Prefix+"/topics/a%2Fb/messages").messaging)
+	require.Equal(t, routeRules["GET /topics"], ruleOf("HEAD", Prefix+"/topics"))
+	require.Equal(t, routeRule{repeatable: true}, ruleOf("GET", ConsolePrefix+"topics"))
+	require.Equal(t, routeRule{}, ruleOf("POST", ConsolePrefix+"topics-new"))
+	require.Equal(t, routeRule{anyNode: true}, ruleOf("POST", Prefix+"/cluster/mistyped"))
+}
