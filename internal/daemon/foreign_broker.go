@@ -79,7 +79,7 @@ var brokerConf = slices.Concat(
 
 	// Access control and encryption.
 	unless(isFalse, becauseAccess, "aclEnable", "authenticationEnabled", "authorizationEnabled", "migrateAuthFromV1Enabled"),
-	not("without access control there are no users to begin with", "initAuthenticationUser", "innerClientAuthenticationCredentials",
+	not("the classic protocol has no login, and users of the HTTP API are made with metaq access", "initAuthenticationUser", "innerClientAuthenticationCredentials",
 		"authConfigPath", "authenticationProvider", "authenticationMetadataProvider", "authenticationStrategy", "authenticationWhitelist",
 		"authorizationProvider", "authorizationMetadataProvider", "authorizationStrategy", "authorizationWhitelist"),
 	unless(oneOf("disabled", "permissive"), "this version does not speak TLS, so connections would not be encrypted", "tls.server.mode"),

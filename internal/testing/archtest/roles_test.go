@@ -1,0 +1,56 @@
+package archtest
+
+import (
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// roleInCode finds the name of a role, or a comparison with one.
+var roleInCode = regexp.MustCompile(`\b(broker|admission)\.(Viewer|Developer|Operator|Administrator)\b|Role\.Includes\(|Role [!=]= "(viewer|developer|operator|administrator)"`)
+
+// mayNameRoles are the files in which a role is data, and decides no request.
+var mayNameRoles = map[string]string{
+	"internal/broker/broker.go":                "aliases",
+	"internal/operations/access/recover.go":    "makes an administrator",
+	"internal/operations/access/service.go":    "keeps the last administrator",
+	"internal/operations/access/tokens.go":     "the default scope",
+	"internal/operations/access/users.go":      "the first user",
+	"internal/operations/approval/resource.go": "the server's own identity",
+	"internal/operations/manage/send.go":       "clientRole",
+	"internal/operations/manage/timers.go":     "older nodes forward a producer's recall without its role",
+}
+
+func checkRoles(shown string, src []byte) []string {
+	if isTest(shown) || mayNameRoles[shown] != "" || path.Base(shown) == "legacy.go" || strings.HasPrefix(shown, "internal/broker/admission/") {
+		return nil
+	}
+	if found := roleInCode.Find(src); found != nil {
+		return []string{fmt.Sprintf("%s decides by a role (%s): call Broker.Admit with an action of internal/broker/admission", shown, found)}
+	}
+	return nil
+}
+
+func TestOnlyAdmissionDecidesByRole(t *testing.T) {
+	for _, p := range listed {
+		for _, name := range p.GoFiles {
+			src, err := os.ReadFile(filepath.Join(p.Dir, name))
+			require.NoError(t, err)
+			report(t, checkRoles(path.Join(p.rel, name), src))
+		}
+	}
+}
+
+func TestRolesRule(t *testing.T) {
+	for _, src := range []string{`c.Role == broker.Operator`, `admission.Viewer`, `c.Role.Includes(needed)`, `c.Role != "viewer"`} {
+		require.Len(t, checkRoles("internal/x/x.go", []byte(src)), 1, src)
+		require.Empty(t, checkRoles("internal/x/x_test.go", []byte(src)), src)
+	}
+	require.Empty(t, checkRoles("internal/x/x.go", []byte(`b.Admit(c, admission.Operate, on)`)))
+}
