@@ -23,20 +23,25 @@ type State struct {
 // Check returns nil if an identity may perform an action on a resource now, and otherwise a *refusal.Error. The last argument is the number of
 // message bytes that the request brings; no rule limits it. id may be nil for [Use]. Check does not allocate unless it refuses.
 func Check(s *State, id *Identity, action Action, on Resource, _ int) error {
-	if err := checkRole(id, action, &on); err != nil {
-		return err
+	// Each rule has its condition here, so that a classic send or pull costs a few comparisons and no further call.
+	if needsRole(id, action) {
+		if err := checkRole(id, action, &on); err != nil {
+			return err
+		}
 	}
-	if err := s.checkAddress(id, action); err != nil {
-		return err
+	if s.Policy.Secured && action.Administrative() && id.hasNoLogin() {
+		if err := s.checkAddress(id); err != nil {
+			return err
+		}
 	}
-	return s.checkPermit(id, action, &on)
+	if s.Policy.Controlled && needsPermit(id, action) {
+		return s.checkPermit(&on)
+	}
+	return nil
 }
 
-// checkAddress refuses administration without a login once there are users, unless it comes from loopback or from AdminNetworks.
-func (s *State) checkAddress(id *Identity, action Action) error {
-	if !s.Policy.Secured || !action.Administrative() || !id.hasNoLogin() {
-		return nil
-	}
+// checkAddress accepts administration without a login only from loopback and from AdminNetworks.
+func (s *State) checkAddress(id *Identity) error {
 	from := id.Addr.Addr().Unmap().WithZone("")
 	if from.IsLoopback() || slices.ContainsFunc(s.AdminNetworks, func(n netip.Prefix) bool { return n.Contains(from) }) {
 		return nil

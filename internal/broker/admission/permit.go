@@ -28,11 +28,13 @@ type Policy struct {
 // Audited says whether the audit trail is stored.
 func (p *Policy) Audited() bool { return p.Secured || p.Environment != "" }
 
-// checkPermit refuses the use and the definition of names that a controlled environment has not approved. The server itself may define any name.
-func (s *State) checkPermit(id *Identity, action Action, on *Resource) error {
-	if !s.Policy.Controlled || action != Use && (action != Define || !id.Addr.IsValid()) {
-		return nil
-	}
+// needsPermit reports whether a controlled environment restricts an action. The server itself, which has no address, may define any name.
+func needsPermit(id *Identity, action Action) bool {
+	return action == Use || action == Define && id.Addr.IsValid()
+}
+
+// checkPermit refuses a name that the environment has not approved.
+func (s *State) checkPermit(on *Resource) error {
 	switch on.Kind {
 	case Topic:
 		return s.topicPermit(on.Name)

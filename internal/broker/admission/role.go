@@ -44,12 +44,15 @@ func RoleWithoutUsers(from netip.AddrPort) Role {
 	return Viewer
 }
 
-// checkRole applies the role table. Identities without a role pass where their protocol has none: to the actions of clients, and to checkAddress.
+// needsRole reports whether the role table applies. Only HTTP requires a role of producers and consumers.
+func needsRole(id *Identity, action Action) bool {
+	need := &requirements[action]
+	return !need.open && (!need.client || id.Role != "" || id.Protocol == HTTP)
+}
+
+// checkRole applies the role table. It leaves identities without a login to checkAddress.
 func checkRole(id *Identity, action Action, on *Resource) error {
 	need := &requirements[action]
-	if need.open || need.client && id.Role == "" && id.Protocol != HTTP {
-		return nil
-	}
 	role := need.role
 	switch {
 	case role == "":
