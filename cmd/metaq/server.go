@@ -113,7 +113,7 @@ func newServer() *cobra.Command {
 		} else if limit > 0 {
 			log.Debug("memory limit", "bytes", limit)
 		}
-		if len(settings.Join) > 0 {
+		if len(settings.Join) > 0 && settings.SpareProcessor {
 			defer daemon.QuietScheduler()()
 		}
 		return server.Run(ctx, server.Options{Settings: settings, Reload: reload, Version: version, Log: log})

@@ -45,6 +45,7 @@ type Settings struct {
 	Shards            int // of a new cluster; 0: one for each node
 	ClusterSecret     string
 	ClusterSecretFile string
+	SpareProcessor    bool // see [QuietScheduler]
 
 	// The log.
 	Durability          Durability

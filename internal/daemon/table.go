@@ -121,6 +121,10 @@ var Table = append([]Setting{
 		Name: "retention-follower-wait", Group: "Cluster", Default: "30m", Reloadable: true,
 		Help:    "How long retention keeps segments for a replica that lacks them. It does not wait above `disk-max-use`.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionFollowerWait }, 0, 365*24*time.Hour),
+	}, {
+		Name: "spare-processor", Group: "Cluster", Default: "true",
+		Help:    "On Linux, a node of a cluster gives Go's scheduler one more processor, which [saves wake-ups](performance.md#the-spare-processor). The node then reads its container's processor limit only at its start.",
+		binding: toggle(func(s *Settings) *bool { return &s.SpareProcessor }),
 	},
 
 	{
