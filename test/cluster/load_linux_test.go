@@ -46,7 +46,7 @@ type ack struct {
 
 // load sends and consumes all the time, and remembers what the cluster has promised. A body is the sender's name, a slash and a number.
 type load struct {
-	t       *testing.T
+	t       testing.TB
 	sending context.Context
 	end     context.CancelFunc
 	running sync.WaitGroup
@@ -305,7 +305,7 @@ func (l *load) check(g group) {
 			require.GreaterOrEqual(t, a.offset, next[a.queue], "the order of %s in %v", name, a.queue)
 			next[a.queue] = a.offset + 1
 		}
-		require.True(t, len(next) == 1 || name == goPlain || name == javaPlain, "%s has changed its queue: %v", name, next)
+		require.True(t, len(next) == 1 || name == goPlain || name == javaPlain || name == httpOnce, "%s has changed its queue: %v", name, next)
 	}
 	for _, n := range g {
 		n.lead()

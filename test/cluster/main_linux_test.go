@@ -83,7 +83,7 @@ func withShards(t *testing.T, test func(t *testing.T, shards int)) {
 }
 
 // eventually calls f until it succeeds.
-func eventually(t *testing.T, f func() error) {
+func eventually(t testing.TB, f func() error) {
 	t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
@@ -104,7 +104,7 @@ func command(ctx context.Context, program string, args ...string) *exec.Cmd {
 
 // node is a data folder at an address, and the process that runs there.
 type node struct {
-	t       *testing.T
+	t       testing.TB
 	address string
 	dir     string
 	program []string // the command line before its arguments
@@ -114,7 +114,7 @@ type node struct {
 }
 
 // newNode takes a loopback address of its own, so that nobody gets its port while it is down.
-func newNode(t *testing.T) *node {
+func newNode(t testing.TB) *node {
 	t.Helper()
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(250), rand.N(250), 1+rand.N(250)))
 	require.NoError(t, err)
@@ -260,7 +260,7 @@ func (n *node) lead() {
 // group is the nodes of a cluster.
 type group []*node
 
-func newGroup(t *testing.T) group { return group{newNode(t), newNode(t), newNode(t)} }
+func newGroup(t testing.TB) group { return group{newNode(t), newNode(t), newNode(t)} }
 
 func (g group) addresses() string {
 	var list []string

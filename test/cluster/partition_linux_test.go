@@ -149,7 +149,7 @@ func bridgedGroup(t *testing.T) group {
 	return g
 }
 
-func run(t *testing.T, line ...string) {
+func run(t testing.TB, line ...string) {
 	t.Helper()
 	out, err := command(t.Context(), line[0], line[1:]...).CombinedOutput()
 	require.NoError(t, err, "%q: %s", line, out)

@@ -22,7 +22,7 @@ const hold = 2 * time.Second
 
 // pipe keeps sends in flight through one node and repeats none, like the asynchronous sends of an official client. A body is its queue offset.
 type pipe struct {
-	t      *testing.T
+	t      testing.TB
 	via    *node
 	topic  string
 	conn   *remoting.Client

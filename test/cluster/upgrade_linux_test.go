@@ -24,6 +24,8 @@ import (
 
 var shardNames = []string{"broker-a", "broker-b", "broker-c"}
 
+const quickSamples = "--set=sample-interval=500ms"
+
 // withRelease runs a test with each durability, on three nodes and three shards of the program that METAQ_SHARDS_BIN names.
 func withRelease(t *testing.T, test func(g group, release, durability string)) {
 	release := os.Getenv("METAQ_SHARDS_BIN")
@@ -38,7 +40,7 @@ func withRelease(t *testing.T, test func(g group, release, durability string)) {
 			for _, n := range g {
 				n.program = []string{release}
 			}
-			test(g.form(len(shardNames), "--durability="+durability), release, "--durability="+durability)
+			test(g.form(len(shardNames), "--durability="+durability, quickSamples), release, "--durability="+durability)
 		})
 	}
 }
@@ -59,8 +61,14 @@ func TestFoldersOfAReleasedClusterOpenWhole(t *testing.T) {
 
 func TestARollingUpgradeOfShardsLosesNothing(t *testing.T) {
 	withRelease(t, func(g group, release, durability string) {
+		control := g.awaitWhole() // first, so that the steps give its shard and the others leaders of both programs
+		g = append(group{control}, g.without(control)...)
 		state := writeState(g[0])
+		session, err := os.ReadFile(g[0].path("session"))
+		require.NoError(g[0].t, err)
+		api := newAPIClient(g[0].t, strings.TrimSpace(string(session)))
 		l := startLoad(g)
+		l.addHTTP(g, api)
 		if long && durability == "--durability=sync" {
 			l.addJava(g, true)
 		}
@@ -72,10 +80,12 @@ func TestARollingUpgradeOfShardsLosesNothing(t *testing.T) {
 			step.node.stop()
 			l.awaitProgress()
 			step.node.program = []string{step.program}
-			step.node.start(g.join(), durability)
+			step.node.start(g.join(), durability, quickSamples)
 			g.awaitBalance()
 			l.awaitProgress()
 			step.node.useNewTopic(fmt.Sprint("mixed-", i))
+			api.checkRoutes(g, fmt.Sprint("http-", i))
+			api.awaitCompleteSample(g)
 		}
 		l.check(g)
 		l.requireNoJavaError(len(shardNames))
