@@ -83,20 +83,25 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 	}
 	c.loop.ctx = ctx
 	c.pass(func() {
-		if to := (Reply{Conn: c}); !c.loop.follows(to) {
+		switch to := (Reply{Conn: c}); {
+		case c.loop.follows(to):
+		case b.store.StillLeads(ctx) != nil:
+			to.refuse(refusal.ErrFollower)
+		default:
 			serve(c.loop, to)
 		}
 	})
 	for {
 		done := c.done
-		if c.loop.flying > 0 { // the caller's next request has to see what a pull has committed
+		if c.loop.flying > 0 && b.replica == nil { // the caller's next request has to see what a pull has committed; a leader keeps that in memory
 			done = nil
 		}
 		select {
 		case err := <-done:
 			a := c.result
-			c.result, c.loop.ctx = result{}, nil
-			b.calls.Put(c)
+			if c.result, c.loop.ctx = (result{}), nil; c.loop.flying == 0 {
+				b.calls.Put(c)
+			}
 			if err != nil && ctx.Err() != nil { // a task has ended with it
 				err = context.Cause(ctx)
 			}

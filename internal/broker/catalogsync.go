@@ -44,7 +44,7 @@ func (b *Broker) Fence(ctx context.Context) (message.Position, error) {
 
 // Sync returns when the shard has what the control shard had at a position, or later.
 func (m *CatalogSync) Sync(ctx context.Context, at message.Position) error {
-	if err := m.reach(ctx, at); err != nil {
+	if err := m.control.AwaitApplied(ctx, at); err != nil {
 		return err
 	}
 	select {
@@ -58,7 +58,7 @@ func (m *CatalogSync) Sync(ctx context.Context, at message.Position) error {
 	if m.fenced != term && from.differs(to) {
 		at, err := m.fence(ctx)
 		if err == nil {
-			err = m.reach(ctx, at)
+			err = m.control.AwaitApplied(ctx, at)
 		}
 		if err != nil {
 			return err
@@ -96,9 +96,9 @@ func (m *CatalogSync) snapshots(term uint64) (from, to *catalog) {
 	return from, m.b.catalog(changes, own)
 }
 
-// reach waits until this node has applied the control shard's log up to a position.
-func (m *CatalogSync) reach(ctx context.Context, at message.Position) error {
-	for wait := time.Millisecond; m.control.Shard().Applied() < at; wait = min(2*wait, reachPeriod) {
+// AwaitApplied waits until this replica has applied the log up to a position.
+func (b *Broker) AwaitApplied(ctx context.Context, at message.Position) error {
+	for wait := time.Millisecond; b.Shard().Applied() < at; wait = min(2*wait, reachPeriod) {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)

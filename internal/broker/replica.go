@@ -55,9 +55,9 @@ func (b *Broker) Leader() Leader {
 	return *b.replica.leader.Load()
 }
 
-// InTerm has all that is written with the context refused once the current leadership is over.
-func (b *Broker) InTerm(ctx context.Context) context.Context {
-	return b.store.InTerm(ctx, b.store.Term())
+// InTerm has all that is written with the context refused unless this node leads in a term.
+func (b *Broker) InTerm(ctx context.Context, term uint64) context.Context {
+	return b.store.InTerm(ctx, term)
 }
 
 // AddDuty adds a duty to a replica, before Run.

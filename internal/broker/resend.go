@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"net/netip"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -13,6 +12,13 @@ import (
 // REQUIRES: this node has served in that term.
 func (b *Broker) Earlier(ctx context.Context, term uint64, client netip.AddrPort, d sending.Doubt) (*sending.Earlier, error) {
 	return b.sending.Earlier(ctx, term, client, d)
+}
+
+// SendAgain is [Loop.SendAgain].
+func (b *Broker) SendAgain(ctx context.Context, c *Caller, r *sending.Request, e *sending.Earlier) (sending.Sent, error) {
+	own := *r
+	a, err := b.call(ctx, func(l *Loop, to Reply) { l.SendAgain(c, &own, e, to) })
+	return a.sent, err
 }
 
 // SendAgain is Send for a request that an earlier leader has left unanswered. If it was stored, it gets the answer that that leader would have given.
@@ -27,7 +33,7 @@ func (l *Loop) SendAgain(c *Caller, r *sending.Request, e *sending.Earlier, to R
 	default:
 		l.Go(to, func(ctx context.Context, to Reply) error {
 			err := l.b.sending.Complete(ctx, found)
-			if err != nil && !strings.Contains(refusal.Of(err).Text, refusal.Follower) { // any other refusal would say that nothing is stored
+			if err != nil && refusal.Of(err).Detail != refusal.NoLeader { // any other refusal would say that nothing is stored
 				err = refusal.New(refusal.Internal, "the batch is stored, but where the originals of its duplicates are is not known (%v)", refusal.Of(err).Reason)
 			}
 			l.b.answerSend(to, &found.Sent, err)

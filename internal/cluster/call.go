@@ -50,7 +50,14 @@ type answer struct {
 	Result  any    `json:"result,omitempty"`
 	Error   string `json:"error,omitempty"`
 	Pending bool   `json:"pending,omitempty"` // of Error
+	Final   bool   `json:"final,omitempty"`   // of Error: it does not pass with an election
 }
+
+// unsettled is an error that may pass with an election. Older releases do not tell, so all their errors count as such.
+type unsettled struct{ error }
+
+// unsettledTime is how long a change that was pending is repeated after such an error.
+const unsettledTime = 30 * time.Second
 
 // pending says how far a request has come that has to be repeated.
 type pending string
@@ -113,6 +120,7 @@ func (o Operator) Rebalance(ctx context.Context, shards int, dryRun bool) (outco
 // await repeats a request while it is pending, also over the elections that it causes.
 func (o Operator) await(ctx context.Context, r request) (outcome string, err error) {
 	var last pending
+	var progressed time.Time
 	r.Audited = o.audited
 	for again := true; again; again = period.Sleep(ctx, urgentSurvey) {
 		err = o.call(ctx, r, &outcome)
@@ -120,8 +128,8 @@ func (o Operator) await(ctx context.Context, r request) (outcome string, err err
 			if p != last && o.Progress != nil {
 				o.Progress(string(p))
 			}
-			last, r.Again = p, true
-		} else if err == nil || !r.Again || ctx.Err() == nil && err.Error() != errNoLeader.Error() {
+			last, r.Again, progressed = p, true, time.Now()
+		} else if err == nil || !r.Again || ctx.Err() == nil && (!errors.As(err, new(unsettled)) || time.Since(progressed) > unsettledTime) {
 			return outcome, err
 		}
 	}
@@ -139,10 +147,13 @@ func (o Operator) call(ctx context.Context, r request, result any) error {
 	if err := within(ctx, c, func() error { return exchange(c, r, &a) }); err != nil || a.Error == "" {
 		return err
 	}
-	if a.Pending {
+	switch {
+	case a.Pending:
 		return pending(a.Error)
+	case a.Final:
+		return errors.New(a.Error)
 	}
-	return errors.New(a.Error)
+	return unsettled{errors.New(a.Error)}
 }
 
 func (n *Node) serveCall(_ uint64, c net.Conn) {
@@ -160,7 +171,7 @@ func (n *Node) serveCall(_ uint64, c net.Conn) {
 	result, err := n.answer(ctx, r)
 	a := answer{Result: result}
 	if err != nil {
-		a = answer{Error: err.Error(), Pending: errors.As(err, new(pending))}
+		a = answer{Error: err.Error(), Pending: errors.As(err, new(pending)), Final: !errors.Is(err, errNoLeader) && !errors.As(err, new(unsettled))}
 	}
 	_ = writeJSON(c, a) // the caller notices
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -11,39 +12,54 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/server/legacy"
 )
 
-// httpStreams is the purpose of the streams on which nodes speak HTTP to each other.
-const httpStreams = "http"
+// leaderStreams is the purpose of the streams that carry the operations of package leader.
+const leaderStreams = "leader"
 
-// openAPI makes the use cases and the HTTP API.
+// openAPI makes the way to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
-	n.openManage()
-	n.openPeople()
-	pages, past := n.openConsole()
-	n.api = httpapi.New(httpapi.Options{
-		Manage: n.manage, Alarms: n.alarms,
-		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
-		Console: pages, History: past,
-
-		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: daemon.Throttle(n.log, refusedEvery),
-	})
-}
-
-func (n *Server) openManage() {
-	o := manage.Options{Broker: n.broker, Host: n.storeHostOf, Settings: n.describe, Set: n.set}
+	o, log := leader.Options{Control: n.broker, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
+	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set}
 	if n.cluster != nil {
-		o.Cluster = &manage.Cluster{
-			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow, Settle: n.Settle, Operator: n.cluster.Operator,
+		admin.Operator = n.cluster.Operator
+		o.Cluster = &leader.Cluster{
+			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow,
 			Dial: func(ctx context.Context, node uint64) (net.Conn, error) {
-				return n.cluster.Dial(ctx, node, httpStreams)
+				return n.cluster.Dial(ctx, node, leaderStreams)
 			},
 		}
 	}
-	n.manage = manage.New(o)
-	n.closers = append(n.closers, n.manage.Close)
+	n.router = leader.New(o)
+	n.manage = manage.New(n.router, admin)
+	n.closers = append(n.closers, n.router.Close, n.manage.Close)
+	leader.Handle(n.router, sampleOp, n.serveSample)
+	n.openPeople()
+	messages := messaging.New(gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle}), n.manage)
+	pages, past := n.openConsole(messages)
+	n.api = httpapi.New(httpapi.Options{
+		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms,
+		Access: n.access, Authenticate: n.access.Authenticate, Current: n.catalogCurrent, Approval: n.approval,
+		Console: pages, History: past,
+
+		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: log,
+	})
+	if n.cluster != nil {
+		older := legacy.New(n.cluster, n.router, http.HandlerFunc(n.api.ServeHere), log)
+		o.Cluster.Fallback, n.closers = older.Call, append(n.closers, older.Close)
+		n.cluster.Handle(leaderStreams, func(_ uint64, c net.Conn) { n.router.Accept(c) })
+	}
+}
+
+// catalogCurrent says whether this node's replica of the control shard is as new as any leader's, give or take moments.
+func (n *Server) catalogCurrent() bool {
+	return n.cluster == nil || n.broker.Leader().ID == 0 || n.cluster.ControlInSync()
 }
 
 // storeHostOf is the address in the records of a shard.
@@ -64,12 +80,4 @@ func (n *Server) apiConfig(s daemon.Settings) httpapi.Config {
 		hosts[i] = (&url.URL{Host: strings.TrimSpace(address)}).Hostname()
 	}
 	return httpapi.Config{Hosts: hosts, MaxMessageBytes: s.MaxMessageBytes}
-}
-
-// runHTTP serves clients, and other nodes, until ctx ends.
-func (n *Server) runHTTP(ctx context.Context) error {
-	if n.cluster != nil {
-		n.cluster.Handle(httpStreams, func(_ uint64, c net.Conn) { n.http.ServeNode(c) })
-	}
-	return n.http.Run(ctx)
 }

@@ -7,16 +7,17 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console"
 )
 
 // openConsole makes the console, and the history that its charts and the API show.
-func (n *Server) openConsole() (http.Handler, *history.History) {
+func (n *Server) openConsole(messages *messaging.Service) (http.Handler, *history.History) {
 	past := new(history.History)
 	n.samples.OnSample(past.Add)
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
-		Manage:   n.manage, Access: n.access, Approval: n.approval, Alarms: n.alarms, Samples: &n.samples, History: past,
+		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Samples: &n.samples, History: past,
 		Cluster: n.broker.Config().Cluster, Version: n.opts.Version, Now: n.opts.Now, Log: daemon.Throttle(n.log, refusedEvery),
 	}
 	if o.Now == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -60,9 +61,9 @@ func requireChangesForOneShard(t *testing.T, all []*member) {
 	require.Contains(t, b.does(t, protocol.ReqUpdateBrokerConfig, "maxMessageSize=31000").Remark, "applies to all shards")
 	require.Contains(t, b.does(t, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"H"}`).Remark, "applies to all shards")
 	for _, key := range []string{"", "1", "2", "3"} {
-		var sent manage.Sent
+		var sent messaging.Sent
 		until(t, func() error {
-			return api.Do(t.Context(), "POST", "/topics/Part/messages", manage.Outgoing{Body: "x", OrderKey: key}, &sent)
+			return api.Do(t.Context(), "POST", "/topics/Part/messages", messaging.Outgoing{Body: "x", OrderKey: key}, &sent)
 		})
 		require.Equal(t, "broker-c", sent.Shard)
 	}

@@ -19,7 +19,7 @@ import (
 
 // openPeople makes the services for users and for applications.
 func (n *Server) openPeople() {
-	o := access.Options{Settle: n.Settle, Log: daemon.Throttle(n.log, refusedEvery)}
+	o := access.Options{Settle: n.Settle, Spread: func(ctx context.Context) { n.host.Spread(ctx) }, Log: daemon.Throttle(n.log, refusedEvery)}
 	if n.data != nil {
 		o.Folder = n.data.Path
 	}

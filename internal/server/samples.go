@@ -3,24 +3,27 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/gob"
-	"net"
-	"strings"
-	"sync"
+	"errors"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 const (
-	// sampleStreams is the purpose of the streams on which a node tells its readings.
-	sampleStreams = "sample"
 	// countTime is how long a node waits for its disk, and answerTime how long the leader waits for a node.
 	countTime  = 5 * time.Second
 	answerTime = 8 * time.Second
 )
+
+// sampleOp asks a node for its readings.
+var sampleOp = leader.Op[struct{}, sample.Node]{Name: "sample"}
+
+func (n *Server) serveSample(ctx context.Context, _ leader.Shard, _ struct{}) (sample.Node, error) {
+	return n.readNode(ctx), nil
+}
 
 // eachBroker yields the brokers of this node's replicas, and keeps each open meanwhile.
 func (n *Server) eachBroker(yield func(*broker.Broker) bool) {
@@ -38,13 +41,6 @@ func (n *Server) eachBroker(yield func(*broker.Broker) bool) {
 
 // runCounts counts topics and groups on request until ctx ends. It is a goroutine of its own, so a disk that hangs holds up no alarm.
 func (n *Server) runCounts(ctx context.Context) error {
-	if n.cluster != nil {
-		n.cluster.Handle(sampleStreams, func(_ uint64, c net.Conn) {
-			defer c.Close()
-			c.SetDeadline(time.Now().Add(answerTime))
-			_ = gob.NewEncoder(c).Encode(n.readNode(ctx)) // who has asked sees the failure too
-		})
-	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -55,7 +51,7 @@ func (n *Server) runCounts(ctx context.Context) error {
 				counts[b.Config().Name] = b.Sampler.Count(ctx)
 			}
 			answer <- counts
-			n.http.PrepareMetrics()
+			n.metrics.Prepare()
 		}
 	}
 }
@@ -97,20 +93,12 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	return node
 }
 
-func (n *Server) askNode(ctx context.Context, m cluster.Member) (node sample.Node) {
-	if m.ID == n.cluster.Self().ID {
-		return n.readNode(ctx)
-	}
+func (n *Server) askNode(ctx context.Context, m cluster.Member) sample.Node {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	c, err := n.cluster.Dial(ctx, m.ID, sampleStreams)
-	if err == nil {
-		defer c.Close()
-		defer context.AfterFunc(ctx, func() { c.Close() })()
-		err = gob.NewDecoder(c).Decode(&node)
-	}
-	if err != nil && !strings.Contains(err.Error(), "serves no streams") { // so answers an older release, which is up
-		return sample.Node{Name: m.Address, Error: cmp.Or(ctx.Err(), err).Error()}
+	node, err := sampleOp.Attempt(ctx, n.router, leader.Target{}, broker.Leader{ID: m.ID, Here: m.ID == n.cluster.Self().ID}, struct{}{})
+	if err != nil {
+		return sample.Node{Name: m.Address, Error: cmp.Or(ctx.Err(), errors.Unwrap(err), err).Error()}
 	}
 	return node
 }
@@ -121,13 +109,7 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 	if n.cluster == nil {
 		nodes = append(nodes, n.readNode(ctx))
 	} else {
-		var asking sync.WaitGroup
-		members := n.cluster.Members()
-		nodes = make([]sample.Node, len(members))
-		for i, m := range members {
-			asking.Go(func() { nodes[i] = n.askNode(ctx, m) })
-		}
-		asking.Wait()
+		nodes, _ = leader.Each(n.cluster.Members(), func(m cluster.Member) (sample.Node, error) { return n.askNode(ctx, m), nil })
 	}
 	s := sample.Merge(time.Now(), n.Shards(), nodes, n.samples.Latest())
 	if ctx.Err() == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -24,6 +25,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/server/legacy"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -79,6 +81,7 @@ type Server struct {
 	names     *nameserver.Server
 	registrar *nameserver.Registrar // nil without other name servers
 	http      *httpserver.Door
+	router    *leader.Router
 	manage    *manage.Service
 	access    *access.Service
 	approval  *approval.Service
@@ -244,7 +247,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 
 // doorOptions are those that the doors of all shards have.
 func (n *Server) doorOptions(shard string) classic.Options {
-	o := classic.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, Started: n.started, Log: n.log}
+	o := classic.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, OlderDetail: legacy.Detail, Started: n.started, Log: n.log}
 	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
 		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
@@ -324,7 +327,7 @@ func (n *Server) run(ctx context.Context) error {
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
 		g.Add("registration", n.registrar.Run)
 	}
-	g.Add("http", n.runHTTP)
+	g.Add("http", n.http.Run)
 	g.Add("monitor", n.runMonitor)
 	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.remote, n.log) })
 	if n.cluster != nil {

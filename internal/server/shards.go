@@ -17,7 +17,7 @@ func (n *Server) openShards(folder string) {
 	connections := n.connectionOptions()
 	connections.Beside = n.remote
 	n.host = shards.New(shards.Options{
-		Node: n.cluster, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
+		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
 		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardDoor,
 		Added: n.addRoutes, Register: n.registerShard, Refresh: n.followOverrides, Log: n.log,
 	})

@@ -80,10 +80,22 @@ type Detail uint8
 
 // The details.
 const (
-	NoLeader Detail = iota + 1 // nothing was changed, and another node may serve
-	Stopping                   // the request may have been carried out
-	Recalled                   // by an earlier request
+	NoLeader    Detail = iota + 1 // nothing was changed, and another node may serve
+	Stopping                      // the request may have been carried out
+	Recalled                      // by an earlier request
+	Unreachable                   // nothing was changed, and waiting for a leader has been in vain
+	Unanswered                    // the request may have been carried out
 )
+
+// NotExecuted says whether an error is a refusal after which the request may be repeated, because no leader has carried it out.
+func NotExecuted(err error) bool {
+	return err != nil && (Of(err).Detail == NoLeader || Of(err).Detail == Unreachable)
+}
+
+// OutcomeUnknown says whether an error is a refusal of a request that may have been carried out.
+func OutcomeUnknown(err error) bool {
+	return err != nil && (Of(err).Detail == Stopping || Of(err).Detail == Unanswered)
+}
 
 func (e *Error) Error() string { return e.Text }
 
@@ -91,7 +103,12 @@ func New(r Reason, format string, args ...any) error {
 	return &Error{Reason: r, Text: fmt.Sprintf(format, args...)}
 }
 
-// Follower is in the text of a refusal after which nothing was changed, and the leader may be asked instead.
+// AtLimit refuses to make something because the limit of a setting is reached. The classic protocol has no better reason for it than Internal.
+func AtLimit(setting, format string, args ...any) error {
+	return &Error{Reason: Internal, Setting: setting, Text: fmt.Sprintf(format, args...)}
+}
+
+// Follower is in the text of a follower's refusal. Nodes of older releases recognize such a refusal by it.
 const Follower = "this node does not lead the shard"
 
 // Refusals of a replica.

@@ -24,7 +24,7 @@ func (reg *Registry) CheckTopics(name string, more int) error {
 	if n += more - len(systemTopics(c)); n < c.MaxTopics {
 		return nil
 	}
-	return refusal.New(refusal.Internal, "topic %s cannot be made: there are %d topics, with those for retries and dead letters, and the limit is %d (max-topics). "+
+	return refusal.AtLimit("max-topics", "topic %s cannot be made: there are %d topics, with those for retries and dead letters, and the limit is %d (max-topics). "+
 		"Those that are there go on; deleteTopic removes one, and the setting may be changed while the broker runs", name, n, c.MaxTopics)
 }
 
@@ -37,7 +37,7 @@ func (reg *Registry) CheckGroups(name string, more int) error {
 	if n += more - len(systemGroups); n < c.MaxGroups {
 		return nil
 	}
-	return refusal.New(refusal.Internal, "consumer group %s cannot be made: there are %d groups, and the limit is %d (max-groups). "+
+	return refusal.AtLimit("max-groups", "consumer group %s cannot be made: there are %d groups, and the limit is %d (max-groups). "+
 		"Those that are there go on; deleteSubGroup removes one, and the setting may be changed while the broker runs", name, n, c.MaxGroups)
 }
 

@@ -33,7 +33,7 @@ func (reg *Registry) EnsureLights(ctx context.Context, names ...[]byte) error {
 		}
 	}
 	if limit := reg.store.Config().MaxLights; n+len(missing) > limit {
-		return refusal.New(refusal.Internal, "light queue %s cannot be made: there are %d, the limit is %d (max-light-queues, maxLmqConsumeQueueNum); deleteTopic removes one", missing[0], n, limit)
+		return refusal.AtLimit("max-light-queues", "light queue %s cannot be made: there are %d, the limit is %d (max-light-queues, maxLmqConsumeQueueNum); deleteTopic removes one", missing[0], n, limit)
 	}
 	return reg.store.Do(ctx, &entry.PutLights{Names: missing})
 }

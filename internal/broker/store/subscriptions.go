@@ -27,6 +27,6 @@ func (s *Store) MaySubscribe(group, topic string) error {
 }
 
 func TooManySubscriptions(group, topic string, limit int) error {
-	return refusal.New(refusal.Internal, "group %s cannot begin to consume topic %s: the limit of %d pairs of group and topic is reached (max-subscriptions). "+
+	return refusal.AtLimit("max-subscriptions", "group %s cannot begin to consume topic %s: the limit of %d pairs of group and topic is reached (max-subscriptions). "+
 		"Those that are there go on; deleting a topic, or a group with its offsets, makes room, and the setting may be changed while the broker runs", group, topic, limit)
 }

@@ -35,6 +35,7 @@ func (a *account) administers() bool { return a.Role == admission.Administrator 
 type Options struct {
 	Folder string                // the data folder, for [Service.Recover]
 	Settle func(context.Context) // waits a moment for all shards to know that there are users
+	Spread func(context.Context) // waits a moment for all nodes to know of a changed account; may be nil
 	Log    *slog.Logger          // for failed sign-ins, which come at any rate
 }
 
@@ -95,6 +96,9 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 		}
 		// The policy's version guards the set of administrators against a write that is still under way.
 		writes = append(writes, policies.Put(policyKey, admission.Policy{Secured: true}).If(policy.Version))
+	}
+	if s.opts.Spread != nil {
+		defer s.opts.Spread(ctx)
 	}
 	if change == nil {
 		return s.records.Write(ctx, writes...)

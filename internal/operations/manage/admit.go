@@ -9,7 +9,7 @@ import (
 
 // Admit asks admission at this node's replica of the control shard.
 func (m *Service) Admit(c *broker.Caller, action admission.Action, on admission.Resource) error {
-	return m.opts.Broker.Admit(c, action, on)
+	return m.catalog.Admit(c, action, on)
 }
 
 // admitted runs an operation at a shard if the caller may perform the action.

@@ -99,7 +99,7 @@ var runningOp = Define("running", func(ctx context.Context, s Shard, q question)
 
 // Running asks a member of a group what it is doing, through the first shard that it is connected to.
 func (m *Service) Running(ctx context.Context, c *broker.Caller, group, client string, threads bool) (r Running, err error) {
-	for _, name := range m.led() {
+	for _, name := range m.router.Led() {
 		if r, err = runningOp.admitted(ctx, m, c, admission.InspectClient, admission.Group.Named(group), name, question{Group: group, Client: client, Threads: threads}); !is(err, refusal.NotOnline) {
 			break
 		}

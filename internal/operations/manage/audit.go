@@ -9,7 +9,7 @@ import (
 )
 
 var auditOp = Define("audit", func(ctx context.Context, s Shard, change audit.Change) (done struct{}, _ error) {
-	if s.m.opts.Cluster != nil && !s.Shard().Leads() { // after a move of the lead, its event comes before the broker has noticed
+	if s.m.router.Clustered() && !s.Shard().Leads() { // after a move of the lead, its event comes before the broker has noticed
 		return done, refusal.ErrFollower
 	}
 	return done, s.Audit.Record(ctx, s.Caller, change)

@@ -3,9 +3,7 @@ package manage
 import (
 	"context"
 	"errors"
-	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -19,8 +17,8 @@ type named[T any] struct {
 func defineChange[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	return Define(name, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		defer func() {
-			if others := s.m.opts.Cluster; others != nil && err == nil {
-				others.Settle(ctx)
+			if settle := s.m.opts.Settle; settle != nil && err == nil {
+				settle(ctx)
 			}
 		}()
 		select {
@@ -33,17 +31,9 @@ func defineChange[In, Out any](name string, run func(context.Context, Shard, In)
 	})
 }
 
-// as runs an operation at a shard for a caller that needs a role.
-func (op Op[In, Out]) as(ctx context.Context, m *Service, c *broker.Caller, role broker.Role, shard string, in In) (out Out, err error) {
-	if err := c.Require(role); err != nil {
-		return out, err
-	}
-	return op.On(ctx, m, c, shard, in)
-}
-
 // blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.
 func blame(err error, reason refusal.Reason) error {
-	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && !strings.Contains(why.Text, "(max-") {
+	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && why.Setting == "" {
 		return &refusal.Error{Reason: reason, Text: why.Text}
 	}
 	return err

@@ -14,7 +14,7 @@ var topicConsumersOp = Define("topic-consumers", func(_ context.Context, s Shard
 // ConsumersOf asks the leaders of all shards but one which groups and broadcast members have offsets in topics. Shards that have no leader, or do
 // not answer before ctx ends, are left out. It is for the server itself, and checks no role.
 func (m *Service) ConsumersOf(ctx context.Context, except string, topics []string) map[string][]string {
-	shards := slices.DeleteFunc(slices.Clone(m.shards()), func(name string) bool { return name == except || m.leader(name).ID == 0 })
+	shards := slices.DeleteFunc(slices.Clone(m.shards()), func(name string) bool { return name == except || m.router.Leader(name).ID == 0 })
 	parts, _ := topicConsumersOp.each(ctx, m, &broker.Caller{}, shards, topics)
 	found := map[string][]string{}
 	for _, part := range parts {

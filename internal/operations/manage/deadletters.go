@@ -129,7 +129,7 @@ func (m *Service) unlessNoneDied(group string, err error) error {
 	if !is(err, refusal.TopicNotFound) {
 		return err
 	}
-	if _, ok := m.opts.Broker.Group(group); !ok {
+	if _, ok := m.catalog.Group(group); !ok {
 		return noGroup(group)
 	}
 	return nil
@@ -188,7 +188,7 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 	if s, err = m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f, BodyLimit: bodyLimit}); err != nil {
 		return nil, 0, err
 	}
-	if _, err := s.at(Shard{Broker: m.opts.Broker}); err != nil { // its filter is wrong
+	if _, err := s.at(Shard{Broker: m.catalog}); err != nil { // its filter is wrong
 		return nil, 0, err
 	}
 	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
@@ -198,7 +198,7 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 			s.Before[p.Shard], total = mark{p.End}, total+p.Count[0]
 		}
 	}
-	if _, ok := m.opts.Broker.Group(group); !ok && total == 0 {
+	if _, ok := m.catalog.Group(group); !ok && total == 0 {
 		err = cmp.Or(err, noGroup(group))
 	}
 	return s, total, whole(missing, err)

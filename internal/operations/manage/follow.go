@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
@@ -64,8 +65,8 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- part[Message]) error {
 	for ctx.Err() == nil {
 		p, err := scanOp.On(ctx, m, c, name, s)
-		if _, exists := m.opts.Broker.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
-			pause(ctx, time.Second)
+		if _, exists := m.catalog.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
+			period.Sleep(ctx, time.Second)
 			continue
 		}
 		if err != nil {
@@ -78,7 +79,7 @@ func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string
 			}
 		}
 		if !p.More {
-			pause(ctx, followPause)
+			period.Sleep(ctx, followPause)
 		}
 	}
 	return nil

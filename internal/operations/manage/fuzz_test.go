@@ -7,20 +7,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func FuzzCursorsAndReceipts(f *testing.F) {
+func FuzzCursors(f *testing.F) {
 	f.Add([]byte(`{"broker-a":[1,2]}`))
-	f.Add([]byte("broker-a 0 1 1700000000000 30000 5 1 false"))
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		text := base64.RawURLEncoding.EncodeToString(raw)
 		if at, err := parseCursor(text); err == nil {
 			again, err := parseCursor(at.String())
 			require.NoError(t, err)
 			require.Equal(t, at, again)
-		}
-		if r, err := ParseReceipt("G", "T", text); err == nil {
-			again, err := ParseReceipt("G", "T", FormatReceipt(&r))
-			require.NoError(t, err)
-			require.Equal(t, r, again)
 		}
 	})
 }

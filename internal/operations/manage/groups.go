@@ -115,7 +115,7 @@ func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 	if err := m.Admit(c, admission.View, admission.Group.Any()); err != nil {
 		return page, err
 	}
-	names := q.page(m.opts.Broker.Admin(c).GroupNames(), systemGroup)
+	names := q.page(m.catalog.Admin(c).GroupNames(), systemGroup)
 	groups, err := m.consumers(ctx, c, names.Items...)
 	if err != nil {
 		return page, err
@@ -171,7 +171,7 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 	if err := m.Admit(c, admission.View, admission.Group.Named(name)); err != nil {
 		return Group{}, err
 	}
-	found, ok := m.opts.Broker.Group(name)
+	found, ok := m.catalog.Group(name)
 	if !ok {
 		return Group{}, noGroup(name)
 	}

@@ -69,6 +69,15 @@ func MessageOf(shard string, r *message.Record, bodyLimit int) Message {
 	return (&reader{shard: shard, bodyLimit: bodyLimit}).message(r)
 }
 
+// Describer returns a function that describes the records of one answer, which together are decompressed up to a limit.
+func Describer() func(shard string, r *message.Record) Message {
+	var d reader
+	return func(shard string, r *message.Record) Message {
+		d.shard = shard
+		return d.message(r)
+	}
+}
+
 // reader describes the records of one answer.
 type reader struct {
 	shard     string
@@ -170,7 +179,7 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 		page.Items, page.Missing, err = messageOp.All(ctx, m, c, int64(position))
 		page.Items = slices.DeleteFunc(page.Items, func(found Message) bool {
 			stored, at, err := message.ParseOffsetID(found.OffsetID)
-			return err != nil || !search.SameOffsetID(id, stored, at, m.opts.Cluster != nil)
+			return err != nil || !search.SameOffsetID(id, stored, at, m.router.Clustered())
 		})
 	}
 	if len(page.Items) > 0 {

@@ -55,8 +55,8 @@ func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan
 	return s, cmp.Or(m.Admit(c, admission.View, admission.Topic.Named(topic)), cmp.Or(errs[:]...))
 }
 
-// expression is a filter as the broker wants it.
-func expression(tag, sql string) (kind, text []byte, err error) {
+// Expression is a filter as the broker wants it.
+func Expression(tag, sql string) (kind, text []byte, err error) {
 	switch {
 	case sql == "":
 		return []byte("TAG"), []byte(cmp.Or(tag, "*")), nil
@@ -90,7 +90,7 @@ func (q *scan) at(s Shard) (*admin.Scan, error) {
 	if q.Before != nil {
 		a.Until = message.Position(q.Before[s.Name][0])
 	}
-	kind, text, err := expression(q.Tag, q.SQL)
+	kind, text, err := Expression(q.Tag, q.SQL)
 	if err == nil {
 		a.Filter, err = s.Clients.ParseFilter(kind, text)
 	}
@@ -104,7 +104,7 @@ func (q *scan) wants(s Shard, r *message.Record) bool {
 		}
 	}
 	return (q.Key == "" || slices.Contains(strings.Split(property(r, message.PropertyKeys), " "), q.Key)) &&
-		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.m.opts.Cluster != nil))
+		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.m.router.Clustered()))
 }
 
 func property(r *message.Record, name string) string {

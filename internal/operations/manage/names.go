@@ -29,9 +29,9 @@ func (q NameQuery) page(names []string, system func(string) bool) Page[string] {
 	return PageOf(names, q.Paging, func(name string) string { return name })
 }
 
-// systemTopics gives the test for the topics that the server has made for itself.
-func (m *Service) systemTopics() func(string) bool {
-	c := m.opts.Broker.Config()
+// SystemTopics gives the test for the topics that the server has made for itself.
+func (m *Service) SystemTopics() func(string) bool {
+	c := m.catalog.Config()
 	own := append([]string{c.Cluster, message.ReplyTopic(c.Cluster), message.TopicUndelivered}, m.shards()...)
 	return func(name string) bool {
 		return message.IsRetryTopic(name) || message.IsDLQTopic(name) || message.IsSystemTopic(name) || slices.Contains(own, name)
@@ -55,9 +55,9 @@ func (m *Service) Names(ctx context.Context, c *broker.Caller) (Names, error) {
 		return Names{}, err
 	}
 	producers, _, err := producersOp.All(ctx, m, c, struct{}{})
-	a := m.opts.Broker.Admin(c)
+	a := m.catalog.Admin(c)
 	return Names{
-		Topics:    distinct(slices.DeleteFunc(a.TopicNames(), m.systemTopics())),
+		Topics:    distinct(slices.DeleteFunc(a.TopicNames(), m.SystemTopics())),
 		Groups:    distinct(slices.DeleteFunc(a.GroupNames(), systemGroup)),
 		Producers: distinct(slices.DeleteFunc(slices.Concat(producers...), systemGroup)),
 	}, err

@@ -52,10 +52,10 @@ func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status
 	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return cluster.Status{}, err
 	}
-	if m.opts.Cluster == nil {
+	if !m.router.Clustered() {
 		return cluster.Status{Summary: "a single server: it has no replicas", Nodes: []cluster.NodeStatus{}}, nil
 	}
-	status, err := m.opts.Cluster.Operator().Status(ctx)
+	status, err := m.opts.Operator().Status(ctx)
 	if err != nil {
 		err = refusal.New(refusal.Unavailable, "%v", err)
 	}
@@ -67,10 +67,10 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
 		return "", err
 	}
-	if m.opts.Cluster == nil {
+	if !m.router.Clustered() {
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: "this is a single server", Setting: "join", Next: "start nodes with --join"}
 	}
-	outcome, err := do(m.opts.Cluster.Operator())
+	outcome, err := do(m.opts.Operator())
 	if err != nil {
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
 	}

@@ -1,26 +1,14 @@
 package manage
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
-	"net/netip"
-	"slices"
-	"strings"
-	"sync"
-	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/leader"
 )
-
-// opTime bounds an operation.
-const opTime = 28 * time.Second
 
 // Shard is where an operation runs, and for whom.
 type Shard struct {
@@ -32,71 +20,29 @@ type Shard struct {
 
 func (s Shard) admin() *admin.Admin { return s.Admin(s.Caller) }
 
-// Op is code that runs at the leader of a shard. In and Out travel as JSON, also between neighbouring releases. It checks no role.
-type Op[In, Out any] struct {
-	name string
-	run  func(context.Context, Shard, In) (Out, error)
-}
+// Op is the part of a use case that runs at the leader of a shard. The use case has admitted the caller.
+type Op[In, Out any] struct{ op leader.Op[In, Out] }
 
-// ops has all operations by name. It does not change once the program is initialized.
-var ops = map[string]Op[json.RawMessage, any]{}
+// definitions add the operations to the router of a new service. They do not change once the program is initialized.
+var definitions []func(*Service)
 
 // Define makes an operation. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	if _, taken := ops[name]; taken {
-		panic("manage: two operations are named " + name)
-	}
-	ops[name] = Op[json.RawMessage, any]{name, func(ctx context.Context, s Shard, raw json.RawMessage) (any, error) {
-		var in In
-		if err := json.Unmarshal(raw, &in); err != nil {
-			return nil, err
-		}
-		return run(ctx, s, in)
-	}}
-	return Op[In, Out]{name, run}
+	op := leader.Op[In, Out]{Name: name}
+	definitions = append(definitions, func(m *Service) {
+		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
+			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
+		})
+	})
+	return Op[In, Out]{op}
 }
 
 // On runs the operation at one shard; "" names the only one.
 func (op Op[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shard string, in In) (out Out, err error) {
-	if all := m.shards(); shard == "" && len(all) == 1 {
-		shard = all[0]
-	} else if !slices.Contains(all, shard) {
-		return out, refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", shard, strings.Join(all, ", "))
+	if shard, err = m.router.Resolve(shard); err != nil {
+		return out, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, opTime)
-	defer cancel()
-	for {
-		var refused error
-		here, err := m.Reach(ctx, shard, func(ctx context.Context, host string) error {
-			a := answer{Out: &out}
-			err := m.call(ctx, host, call{op.name, shard, c.Protocol, c.User, c.Token, c.Role, c.Addr, in}, &a)
-			if a.Refusal != nil {
-				refused = a.Refusal
-			}
-			return err
-		})
-		if here {
-			out, err = op.here(ctx, m, c, shard, in)
-		}
-		if err = cmp.Or(err, refused); m.opts.Cluster == nil || !deposed(err) || !pause(ctx, retryPause) {
-			return out, err
-		}
-	}
-}
-
-// here runs the operation at this node, if that leads the shard.
-func (op Op[In, Out]) here(ctx context.Context, m *Service, c *broker.Caller, shard string, in In) (out Out, err error) {
-	b, release := m.borrow(shard)
-	defer release()
-	if b == nil || !b.Leader().Here {
-		return out, refusal.ErrFollower
-	}
-	return op.run(ctx, Shard{b, shard, c, m}, in)
-}
-
-// deposed says whether an operation has changed nothing because its node lost the lead.
-func deposed(err error) bool {
-	return is(err, refusal.Unavailable, refusal.NotLeading) && strings.Contains(refusal.Of(err).Text, refusal.Follower)
+	return op.op.Call(ctx, m.router, leader.Target{Shard: shard, Identity: c.Identity}, in)
 }
 
 // All runs the operation at all shards at once, and names those that cannot answer. Shards that do not have the topic or group are left out. It
@@ -142,79 +88,5 @@ func (m *Service) choose(only string) []string {
 
 // each runs the operation at some shards at once: at the first in this goroutine.
 func (op Op[In, Out]) each(ctx context.Context, m *Service, c *broker.Caller, shards []string, in In) ([]Out, []error) {
-	outs, errs := make([]Out, len(shards)), make([]error, len(shards))
-	var running sync.WaitGroup
-	defer running.Wait()
-	for i, name := range slices.Backward(shards) {
-		if i == 0 {
-			outs[i], errs[i] = op.On(ctx, m, c, name, in)
-			break
-		}
-		running.Go(func() {
-			defer func() {
-				if p := recover(); p != nil { // as the HTTP server does for the request's own goroutine
-					errs[i] = fmt.Errorf("%s at shard %s has panicked: %v", op.name, name, p)
-				}
-			}()
-			outs[i], errs[i] = op.On(ctx, m, c, name, in)
-		})
-	}
-	return outs, errs
-}
-
-// call is an operation on its way to another node.
-type call struct {
-	Op, Shard             string
-	Protocol, User, Token string
-	Role                  broker.Role
-	Addr                  netip.AddrPort
-	In                    any
-}
-
-type answer struct {
-	Out     any
-	Refusal *refusal.Error
-}
-
-func (m *Service) call(ctx context.Context, host string, c call, a *answer) error {
-	body, err := json.Marshal(c)
-	if err != nil {
-		return err
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+host+"/call", bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	response, err := m.nodes.RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	switch body, err = io.ReadAll(response.Body); {
-	case err != nil:
-		return err
-	case response.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s: %.200s", response.Status, bytes.TrimSpace(body))
-	}
-	return json.Unmarshal(body, a)
-}
-
-// ServeCall runs an operation for another node. It believes who the caller is said to be, so only nodes may reach it.
-func (m *Service) ServeCall(w http.ResponseWriter, r *http.Request) {
-	var in json.RawMessage
-	c := call{In: &in}
-	body, err := io.ReadAll(r.Body) // to its end, so that the server notices when the other node hangs up
-	if err != nil || json.Unmarshal(body, &c) != nil || ops[c.Op].run == nil {
-		http.Error(w, "the operation is unknown: run the same release of metaq everywhere", http.StatusBadRequest)
-		return
-	}
-	if in == nil {
-		in = json.RawMessage("null")
-	}
-	caller := &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: c.User, Token: c.Token, Role: c.Role, Addr: c.Addr}}
-	var a answer
-	if a.Out, err = ops[c.Op].here(r.Context(), m, caller, c.Shard, in); err != nil {
-		a = answer{Refusal: refusal.Of(err)}
-	}
-	_ = json.NewEncoder(w).Encode(a) // the caller notices
+	return leader.Each(shards, func(shard string) (Out, error) { return op.On(ctx, m, c, shard, in) })
 }

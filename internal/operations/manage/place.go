@@ -35,7 +35,7 @@ func (m *Service) parsePlace(field, text string) (place, error) {
 		hours, unit = days+"h", 24
 	}
 	if age, err := time.ParseDuration(hours); err == nil && age >= 0 {
-		return place{atTime, max(m.opts.Broker.Admin(nil).Now()-age.Milliseconds()*unit, 1)}, nil
+		return place{atTime, max(m.catalog.Admin(nil).Now()-age.Milliseconds()*unit, 1)}, nil
 	}
 	return place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d", field, text)
 }

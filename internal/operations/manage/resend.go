@@ -162,7 +162,7 @@ func (m *Service) resend(ctx context.Context, job *resending, s *scan) error {
 			if err := pace.Wait(ctx); err != nil {
 				return err
 			}
-			if !m.leader(m.Control()).Here { // nobody could watch or cancel it any more
+			if !m.router.Leader(m.Control()).Here { // nobody could watch or cancel it any more
 				return errors.New("another node has taken the lead")
 			}
 			_, err := resendOp.On(ctx, m, itself, p.Shard, named[int64]{job.Group, letter.Position})

@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -86,11 +85,6 @@ func (m *Service) Timer(ctx context.Context, c *broker.Caller, at Ref) (Timer, e
 }
 
 var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.RecallRequest) (id string, _ error) {
-	if s.Caller.Protocol == admission.HTTP && s.Caller.Role == "" { // a producer's recall, which the entry node has admitted and sent without the role
-		producer := &broker.Caller{Identity: s.Caller.Identity}
-		producer.Role = admission.Developer
-		return s.Recall(ctx, producer, &r)
-	}
 	return s.RecallAsOperator(ctx, s.Caller, &r)
 })
 
@@ -101,17 +95,4 @@ func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) err
 		_, err = recallOp.On(ctx, m, c, t.Shard, timers.RecallRequest{Topic: t.Topic, Handle: t.Handle})
 	}
 	return err
-}
-
-// Recall cancels a delayed message by the handle that its sender got, and gives its id.
-func (m *Service) Recall(ctx context.Context, c *broker.Caller, topic, handle string) (string, error) {
-	if err := m.Admit(c, admission.Send, admission.Topic.Named(topic)); err != nil {
-		return "", err
-	}
-	h, err := message.ParseRecallHandle(handle)
-	if err != nil || !slices.Contains(m.shards(), h.Broker) {
-		h.Broker = m.Control() // which says what is wrong
-	}
-	producer := &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: c.User, Addr: c.Addr}} // with a role, each recall would be audited
-	return recallOp.On(ctx, m, producer, h.Broker, timers.RecallRequest{Topic: topic, Handle: handle})
 }

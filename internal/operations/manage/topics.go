@@ -55,8 +55,8 @@ func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return page, err
 	}
-	system := m.systemTopics()
-	names := q.page(m.opts.Broker.Admin(c).TopicNames(), system)
+	system := m.SystemTopics()
+	names := q.page(m.catalog.Admin(c).TopicNames(), system)
 	page = convert(names, func(name string) TopicSummary { return TopicSummary{Name: name, System: system(name)} })
 	var parts [][]TopicSummary
 	parts, page.Missing, err = topicSizesOp.All(ctx, m, c, names.Items)

@@ -67,7 +67,7 @@ type TraceEvent = clientadmin.TraceEvent
 func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic string) ([]TraceEvent, error) {
 	topics, events := []string{traceTopic}, []TraceEvent{}
 	if traceTopic == "" {
-		topics = []string{message.TopicTrace, message.SystemTopicPrefix + "TRACE_DATA_" + m.opts.Broker.Config().Region}
+		topics = []string{message.TopicTrace, message.SystemTopicPrefix + "TRACE_DATA_" + m.catalog.Config().Region}
 	}
 	for _, topic := range topics {
 		page, err := m.Messages(ctx, c, topic, MessageQuery{Key: id})

@@ -51,6 +51,8 @@ type Options struct {
 	Settle func(context.Context)
 	// Followers lists the other replicas that are up, without their offsets (GET_BROKER_HA_STATUS); may be nil.
 	Followers func(context.Context) []protocol.HAConnectionInfo
+	// OlderDetail finds protocol.FieldDetail for a refusal of a leader whose release sets none; may be nil.
+	OlderDetail func(*protocol.Command) string
 	// Hold is how long a request then waits for a leader, for the answer of one that was replaced, or for the next to settle it; 2 s when zero.
 	Hold time.Duration
 	// Started is when the process began.

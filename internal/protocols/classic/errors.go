@@ -2,7 +2,6 @@ package classic
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -42,7 +41,7 @@ var codes = [...]int32{
 }
 
 // details are the values of protocol.FieldDetail.
-var details = [...]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
+var details = map[refusal.Detail]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
 
 // outcome is the refusal for an error that a client is about to be told, and that the broker has to count.
 func outcome(count func(error) *refusal.Error, err error) *refusal.Error {
@@ -55,13 +54,13 @@ func outcome(count func(error) *refusal.Error, err error) *refusal.Error {
 // refusalOf is the answer that refuses a request.
 func refusalOf(request *protocol.Command, why *refusal.Error) *protocol.Command {
 	a := request.Reply(codes[why.Reason], why.Text)
-	if why.Detail != 0 {
-		a.Ext.Set(protocol.FieldDetail, details[why.Detail])
+	if detail, ok := details[why.Detail]; ok {
+		a.Ext.Set(protocol.FieldDetail, detail)
 	}
 	return a
 }
 
 // bounces says whether an answer is that of a node that does not lead any more, and has changed nothing.
 func bounces(a *protocol.Command) bool {
-	return a.Code != protocol.RespSuccess && strings.Contains(a.Remark, refusal.Follower)
+	return a.Code != protocol.RespSuccess && extText(a, protocol.FieldDetail) == protocol.DetailNoLeader
 }

@@ -266,9 +266,13 @@ type hopAnswer struct {
 }
 
 // verdictOf is that of an answer. Its positions are appended to room.
-func verdictOf(a *protocol.Command, room *[]message.Position) verdict {
+func (d *Door) verdictOf(a *protocol.Command, room *[]message.Position) verdict {
 	if a.Code != protocol.RespSuccess {
-		return verdict{bounce: bounces(a), stopping: a.Detail() == protocol.DetailStopping}
+		detail := extText(a, protocol.FieldDetail)
+		if detail == "" && d.opts.OlderDetail != nil {
+			detail = d.opts.OlderDetail(a)
+		}
+		return verdict{bounce: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
 	}
 	ids, _ := a.Ext.Get("msgId")
 	first := len(*room)
@@ -289,7 +293,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		switch {
 		case err != nil:
 		case c.IsResponse():
-			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
+			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, h.p.w.d.verdictOf(&c, &positions)}), bytes+len(frame)
 		case c.Code == protocol.ReqUnregisterClient:
 			h.revoke(&c)
 		case c.IsOneway():

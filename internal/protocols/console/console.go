@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/problem"
@@ -33,17 +34,18 @@ const (
 // Options are what the console shows. All are required.
 type Options struct {
 	// Identify says who makes a request.
-	Identify func(*http.Request) (*broker.Caller, error)
-	Manage   *manage.Service
-	Access   *access.Service
-	Approval *approval.Service
-	Alarms   *alarm.Service
-	Samples  *sample.Feed
-	History  *history.History
-	Cluster  string
-	Version  string
-	Now      func() time.Time // the broker's clock
-	Log      *slog.Logger
+	Identify  func(*http.Request) (*broker.Caller, error)
+	Manage    *manage.Service
+	Messaging *messaging.Service
+	Access    *access.Service
+	Approval  *approval.Service
+	Alarms    *alarm.Service
+	Samples   *sample.Feed
+	History   *history.History
+	Cluster   string
+	Version   string
+	Now       func() time.Time // the broker's clock
+	Log       *slog.Logger
 }
 
 // Console is the handler for /console/. It has to be mounted behind a check for cross-origin requests.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -112,7 +113,7 @@ func preview(m *manage.Message) ui.Cell {
 
 func (v *view) send() (*action, error) {
 	topic := v.param("topic")
-	out := manage.Outgoing{
+	out := messaging.Outgoing{
 		Body: strings.ReplaceAll(v.r.Form.Get("body"), "\r\n", "\n"), // browsers send every line break so
 		Tag:  v.param("tag"), Keys: strings.Fields(v.param("keys")), OrderKey: v.param("order-key"), Properties: v.pairs("properties", nil),
 		DelayMillis: 1000 * v.whole("delay"),
@@ -127,7 +128,7 @@ func (v *view) send() (*action, error) {
 		},
 	}
 	a.do = func() error {
-		sent, err := v.Manage.Send(v.ctx, v.caller, topic, out)
+		sent, err := v.Messaging.Send(v.ctx, v.caller, topic, out)
 		a.then = messageAt(sent.Ref)
 		return err
 	}

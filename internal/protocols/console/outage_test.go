@@ -18,6 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
@@ -40,14 +41,15 @@ func startWithout(t *testing.T, down string) *browser {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(t.Context()) })
-	alone, operator := manage.New(manage.Options{Broker: b}), &broker.Caller{Identity: broker.Identity{Role: broker.Administrator}}
-	m := manage.New(manage.Options{Broker: b, Cluster: &manage.Cluster{
+	alone, operator := manage.New(leader.New(leader.Options{Control: b}), manage.Options{}), &broker.Caller{Identity: broker.Identity{Role: broker.Administrator}}
+	router := leader.New(leader.Options{Control: b, Cluster: &leader.Cluster{
 		Shards: func() []string { return []string{"broker-a", "broker-b"} },
 		Leader: func(name string) broker.Leader { return map[bool]broker.Leader{true: b.Leader()}[name != down] },
 		Borrow: func(string) (*broker.Broker, func()) { return b, func() {} },
 	}})
+	m := manage.New(router, manage.Options{})
 	var api *httpapi.API
-	api = httpapi.New(httpapi.Options{Manage: m, Console: console.New(console.Options{
+	api = httpapi.New(httpapi.Options{Router: router, Manage: m, Console: console.New(console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) }, Manage: m,
 		Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
 		Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),

@@ -15,24 +15,25 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/message"
 )
 
 // fill sends "0", "1" and so on, over the first two queues of topic T, with the tags "even" and "odd".
-func (r *rig) fill(n int) (sent []manage.Sent) {
+func (r *rig) fill(n int) (sent []messaging.Sent) {
 	for i := range n {
 		line := fmt.Sprintf("POST /topics/T/messages?queue=%d&tag=%s&key=all&key=k%d&property=n=%[3]d", i%2, []string{"even", "odd"}[i%2], i)
-		sent = append(sent, ask[manage.Sent](r, line, fmt.Sprint(i)))
+		sent = append(sent, ask[messaging.Sent](r, line, fmt.Sprint(i)))
 	}
 	return sent
 }
 
-func (r *rig) receive(query string) []manage.Delivery {
+func (r *rig) receive(query string) []messaging.Delivery {
 	r.t.Helper()
-	return items[manage.Delivery](r, "POST /topics/T/receive?group=G&"+query)
+	return items[messaging.Delivery](r, "POST /topics/T/receive?group=G&"+query)
 }
 
-func (r *rig) ack(got ...manage.Delivery) {
+func (r *rig) ack(got ...messaging.Delivery) {
 	for _, d := range got {
 		r.do("POST /topics/T/ack?group=G", fmt.Sprintf(`{"receipts":[%q]}`, d.Receipt))
 	}

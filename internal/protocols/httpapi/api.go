@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -9,11 +10,13 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
 
@@ -25,13 +28,17 @@ const (
 
 // Options are what the routes call.
 type Options struct {
-	Manage   *manage.Service
-	Access   *access.Service   // may be nil
-	Approval *approval.Service // may be nil
-	Alarms   *alarm.Service    // may be nil
+	Router    *leader.Router
+	Messaging *messaging.Service
+	Manage    *manage.Service
+	Access    *access.Service   // may be nil
+	Approval  *approval.Service // may be nil
+	Alarms    *alarm.Service    // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error
+	// Current says whether this node knows the current users and topics. If not, messages go by way of the control shard's leader. It may be nil.
+	Current func() bool
 
 	Console http.Handler // may be nil
 	History *history.History
@@ -57,13 +64,16 @@ type API struct {
 	streams atomic.Int64 // that are open
 }
 
-// New makes the API.
+// New makes the API, and has the router give it the requests that other nodes forward.
 func New(o Options) *API {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.History = cmp.Or(o.History, new(history.History))
 	a := &API{opts: o}
 	a.mux = sync.OnceValue(a.build)
 	a.Configure(o.Config)
+	leader.Handle(o.Router, forwardOp, func(ctx context.Context, s leader.Shard, r ForwardedRequest) (AnswerPart, error) {
+		return r.Serve(ctx, s.Callback, http.HandlerFunc(a.serve))
+	})
 	return a
 }
 
@@ -81,16 +91,20 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a.inspect(r)
-	if answeredByAnyNode(r.URL.Path) || !a.forward(w, r) {
+	if rule := a.ruleOf(r); (a.servedHere(rule) || !a.forward(w, r, rule)) && !a.dropAbandoned(w, r, rule) {
+		a.serve(w, r)
+	}
+}
+
+// ServeHere answers a request that another node has checked and passed on over HTTP.
+func (a *API) ServeHere(w http.ResponseWriter, r *http.Request) {
+	if !a.dropAbandoned(w, r, a.ruleOf(r)) {
 		a.serve(w, r)
 	}
 }
 
 // serve answers a request at this node.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
-	if a.dropAbandoned(w, r) {
-		return
-	}
 	if a.HasConsole() && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
 		a.opts.Console.ServeHTTP(w, r)
 		return

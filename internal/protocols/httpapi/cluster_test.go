@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/metaqtest"
@@ -56,7 +57,7 @@ func until(t testing.TB, what string, is func() bool) {
 // take receives and acknowledges so many messages of topic T for a group.
 func (n node) take(group string, count int) {
 	until(n.t, "all are received", func() bool {
-		for _, d := range call[manage.Page[manage.Delivery]](n, "POST /topics/T/receive?max=32&wait=1s&invisible=9h&group="+group, nil).Items {
+		for _, d := range call[manage.Page[messaging.Delivery]](n, "POST /topics/T/receive?max=32&wait=1s&invisible=9h&group="+group, nil).Items {
 			call[any](n, "POST /topics/T/ack?group="+group, object{"receipts": []string{d.Receipt}})
 			count--
 		}
@@ -96,7 +97,7 @@ func TestAFollowerAnswersForAllShards(t *testing.T) {
 	n.requireGuards()
 
 	call[any](n, "POST /topics", object{"name": "Homed", "queues": 1, "attributes": object{"shard": "broker-c"}})
-	require.Equal(t, "broker-c", call[manage.Sent](n, "POST /topics/Homed/messages", nil).Shard)
+	require.Equal(t, "broker-c", call[messaging.Sent](n, "POST /topics/Homed/messages", nil).Shard)
 	require.Equal(t, []string{"broker-c"}, call[manage.Topic](n, "GET /topics/Homed", nil).Shards)
 	call[any](n, "PATCH /settings", object{"max-topics": "777"})
 	require.Contains(t, call[object](n, "POST /cluster/move-leader", object{"shard": "broker-c", "dry_run": true})["outcome"], "would")
@@ -134,12 +135,12 @@ func (n node) requireWaking(c *metaqtest.Cluster) {
 	defer response.Body.Close()
 	lines := bufio.NewScanner(response.Body)
 	for _, name := range c.Shards() {
-		var got manage.Page[manage.Delivery]
+		var got manage.Page[messaging.Delivery]
 		var waiting errgroup.Group
 		waiting.Go(func() error {
 			return n.Do(n.t.Context(), "POST", "/topics/T/receive?group=G&wait=20s&invisible=9h", nil, &got)
 		})
-		sent := call[manage.Sent](n, "POST /topics/T/messages?shard="+name, nil)
+		sent := call[messaging.Sent](n, "POST /topics/T/messages?shard="+name, nil)
 		require.NoError(n.t, waiting.Wait())
 		require.Equal(n.t, sent.Ref, got.Items[0].Ref)
 		for !strings.Contains(lines.Text(), sent.ID) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 )
 
 // Consumer is a group that consumes a topic.
@@ -35,7 +36,7 @@ type receipt struct {
 }
 
 func (a *API) consumeRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Messaging
 	type ack struct {
 		Consumer
 		Body struct {
@@ -48,8 +49,8 @@ func (a *API) consumeRoutes(r routes) {
 		Body      receipt
 	}
 	route(r, "POST /topics/{topic}/receive", "receive", "Receive messages for a group",
-		func(ctx context.Context, c *broker.Caller, in *receiving) (manage.Page[manage.Delivery], error) {
-			return listed(m.Receive(ctx, c, manage.Receive{
+		func(ctx context.Context, c *broker.Caller, in *receiving) (manage.Page[messaging.Delivery], error) {
+			return listed(m.Receive(ctx, c, messaging.Receive{
 				Topic: in.Topic, Group: in.Group, Max: in.Max, Wait: in.Wait.value, Invisible: cmp.Or(in.Invisible.value, defaultInvisible),
 				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
 			}))

@@ -2,50 +2,44 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"io"
-	"log/slog"
+	"maps"
 	"net/http"
-	"net/http/httputil"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
-
-// clientHeader has the address of the client for which a node asks.
-const clientHeader = "Metaq-Client"
 
 // errorPages is a console that can tell a reader why the leader does not answer.
 type errorPages interface {
 	ServeError(http.ResponseWriter, *http.Request, error)
 }
 
-// answeredByAnyNode says whether a path has to work while there is no leader, or the lead moves.
-func answeredByAnyNode(path string) bool {
-	return strings.HasPrefix(path, Prefix+"/cluster") || path == Prefix+descriptionPath
+// servedHere says whether this node answers a request, whoever leads the control shard. Administration needs that leader's memory and log.
+func (a *API) servedHere(rule routeRule) bool {
+	return rule.anyNode || rule.messaging && (a.opts.Current == nil || a.opts.Current())
 }
 
 // forward has the leader of the control shard answer a request. It is false if that is this node.
-func (a *API) forward(w http.ResponseWriter, r *http.Request) bool {
-	m := a.opts.Manage
-	here, err := m.Reach(r.Context(), m.Control(), func(ctx context.Context, host string) (failed error) {
-		if a.dropAbandoned(w, r) {
+func (a *API) forward(w http.ResponseWriter, r *http.Request, rule routeRule) bool {
+	router, here, client := a.opts.Router, false, &relay{w: longAnswer{w}, body: r.Body}
+	to := leader.Target{Shard: router.Control(), Callback: leader.NewCallback(client.take)}
+	request := ForwardedRequest{r.Method, r.URL.RequestURI(), r.Host, r.RemoteAddr, r.Header, r.ContentLength}
+	err := router.Do(r.Context(), to.Shard, rule.repeatable, func(ctx context.Context, l broker.Leader) error {
+		if here = l.Here; here || a.dropAbandoned(w, r, rule) {
 			return nil
 		}
-		proxy := httputil.ReverseProxy{
-			Rewrite: func(p *httputil.ProxyRequest) {
-				p.Out.URL.Scheme, p.Out.URL.Host = "http", host
-				p.Out.Header.Set(clientHeader, r.RemoteAddr)
-				for _, name := range []string{strangeHostHeader, "Forwarded", "X-Forwarded-Proto"} {
-					p.Out.Header[name] = r.Header[name]
-				}
-			},
-			Transport: m.Transport(), ErrorLog: slog.NewLogLogger(a.opts.Log.Handler(), slog.LevelDebug),
-			ErrorHandler: func(_ http.ResponseWriter, _ *http.Request, err error) { failed = err },
+		last, err := forwardOp.Attempt(ctx, router, to, l, request)
+		switch {
+		case err == nil:
+			_ = client.write(last) // the client is gone
+		case client.begun:
+			panic(http.ErrAbortHandler) // so that a part is not taken for the whole
 		}
-		attempt := r.WithContext(ctx)
-		attempt.Body = io.NopCloser(r.Body) // the next one needs it
-		proxy.ServeHTTP(longAnswer{w}, attempt)
-		return failed
+		return err
 	})
 	if err == nil {
 		return !here
@@ -58,14 +52,30 @@ func (a *API) forward(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// ServeNode serves another node of the cluster, which has proved that it is one.
-func (a *API) ServeNode(w http.ResponseWriter, r *http.Request) {
-	if client := r.Header.Get(clientHeader); client != "" {
-		r.RemoteAddr = client
-		a.serve(w, r)
-		return
+// relay is the client's side of a forwarded request.
+type relay struct {
+	w     http.ResponseWriter
+	body  io.Reader
+	begun bool // the answer
+}
+
+// take writes a part of the answer, or reads the next part of the request's body.
+func (c *relay) take(_ context.Context, p AnswerPart) (bodyPart, error) {
+	if !p.WantsBody {
+		return bodyPart{}, errors.Join(c.write(p), http.NewResponseController(c.w).Flush())
 	}
-	if !a.dropAbandoned(w, r) {
-		a.opts.Manage.ServeCall(w, r)
+	data, err := io.ReadAll(io.LimitReader(c.body, partBytes))
+	return bodyPart{data, len(data) < partBytes}, err
+}
+
+func (c *relay) write(p AnswerPart) (err error) {
+	if !c.begun {
+		c.begun = true
+		maps.Copy(c.w.Header(), p.Header)
+		c.w.WriteHeader(p.Status)
 	}
+	if len(p.Body) > 0 {
+		_, err = c.w.Write(p.Body)
+	}
+	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
@@ -35,13 +36,13 @@ func TestWithoutUsersOnlyKnownNamesAreServed(t *testing.T) {
 func TestAProxyOnThisMachineIsNotLoopback(t *testing.T) {
 	r := start(t)
 	for _, header := range []string{"X-Forwarded-For", "Forwarded", "X-Real-IP"} {
-		r.refused("403 no-permission", "POST /topics", `{"name":"T"}`, header, "127.0.0.1", clientHeader, "127.0.0.1:1")
+		r.refused("403 no-permission", "POST /topics", `{"name":"T"}`, header, "127.0.0.1", "Metaq-Client", "127.0.0.1:1")
 		r.do("POST /topics/open/messages", "x", header, "127.0.0.1")
 	}
 }
 
 func TestAProxyOnThisMachineNamesItsClient(t *testing.T) {
-	a := New(Options{})
+	a := New(Options{Router: leader.New(leader.Options{})})
 	from := func(peer string, forwarded ...string) string {
 		r := httptest.NewRequest("GET", "http://localhost/", nil)
 		r.RemoteAddr, r.Header["X-Forwarded-For"] = peer, forwarded

@@ -19,6 +19,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/message"
 )
@@ -84,13 +85,13 @@ func TestBodiesOfAllKindsAreShownSafely(t *testing.T) {
 
 func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
 	r := start(t)
-	page := ask[manage.Page[manage.Outcome]](r, "POST /topics/T/batch",
+	page := ask[manage.Page[messaging.Outcome]](r, "POST /topics/T/batch",
 		`{"messages":[{"body":"0","order_key":"a"},{"body":"1","order_key":"b"},{"body_base64":"Mg==","order_key":"a"},{"body":"3","delay_ms":3600000}]}`)
 	for i, o := range page.Items {
 		m := ask[manage.Message](r, "GET /messages/"+at(o.Sent.Ref), "")
 		require.Equal(t, []any{fmt.Sprint(i), o.Sent.ID, o.Sent.Offset}, []any{m.Body, m.ID, m.Offset})
 	}
-	require.Equal(t, 'a'%8, ask[manage.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
+	require.Equal(t, 'a'%8, ask[messaging.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
 	require.Equal(t, []string{"0", "2", "4"}, bodies(r.receive("queue=1&max=9")))
 	require.Equal(t, []string{"1"}, bodies(r.receive("max=9")))
 

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/leader"
 )
 
 func TestAShardWithoutALeaderIsNamedAndAvoided(t *testing.T) {
@@ -15,12 +15,12 @@ func TestAShardWithoutALeaderIsNamedAndAvoided(t *testing.T) {
 	r := start(t)
 	r.fill(2)
 	r.do("POST /groups", `{"name":"G"}`)
-	m := manage.New(manage.Options{Broker: r.b, Cluster: &manage.Cluster{
+	o := optionsOn(leader.Options{Control: r.b, Cluster: &leader.Cluster{
 		Shards: func() []string { return []string{"broker-a", "broker-b"} },
 		Leader: func(name string) broker.Leader { return map[string]broker.Leader{"broker-a": r.b.Leader()}[name] },
 		Borrow: func(string) (*broker.Broker, func()) { return r.b, func() {} },
-	}})
-	r = &rig{t: t, b: r.b, server: httptest.NewServer(New(Options{Manage: m, Config: Config{MaxMessageBytes: 1}}))}
+	}}, 1)
+	r = &rig{t: t, b: r.b, server: httptest.NewServer(New(o))}
 	defer r.server.Close()
 	for _, target := range []string{"/topics", "/topics/T", "/topics/T/messages", "/groups", "/groups/G", "/dead-letters", "/timers", "/clients", "/shards"} {
 		require.Contains(t, r.do("GET "+target, ""), `"missing":["broker-b"]`, target)

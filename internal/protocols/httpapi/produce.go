@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 )
 
 func (a *API) produceRoutes(r routes) {
@@ -34,7 +35,7 @@ func (a *API) produceRoutes(r routes) {
 	responses := r.OpenAPI().Paths[op.Path].Post.Responses
 	responses["207"] = &huma.Response{Description: "Only some are stored", Content: responses["200"].Content}
 	route(r, "POST /topics/{topic}/recall", "recall", "Recall a delayed message", func(ctx context.Context, c *broker.Caller, in *recall) (recalled, error) {
-		id, err := a.opts.Manage.Recall(ctx, c, in.Topic, in.Body.Handle)
+		id, err := a.opts.Messaging.Recall(ctx, c, in.Topic, in.Body.Handle)
 		return recalled{id}, err
 	})
 }
@@ -51,37 +52,37 @@ type oneMessage struct {
 	DeliverAt  time.Time `query:"deliver_at"`
 }
 
-func (a *API) send(ctx context.Context, c *broker.Caller, in *oneMessage) (manage.Sent, error) {
-	o := manage.Outgoing{
+func (a *API) send(ctx context.Context, c *broker.Caller, in *oneMessage) (messaging.Sent, error) {
+	o := messaging.Outgoing{
 		BodyBase64: exchangeOf(ctx).body, ID: in.ID, Tag: in.Tag, Keys: in.Keys, OrderKey: in.OrderKey, Properties: map[string]string{},
 		DelayMillis: in.Delay.value.Milliseconds(), DeliverAt: in.DeliverAt, Shard: in.Shard, Queue: &in.Queue,
 	}
 	for _, p := range in.Properties {
 		name, value, ok := strings.Cut(p, "=")
 		if !ok {
-			return manage.Sent{}, refusal.New(refusal.InvalidParameter, "property %.100q is not NAME=VALUE", p)
+			return messaging.Sent{}, refusal.New(refusal.InvalidParameter, "property %.100q is not NAME=VALUE", p)
 		}
 		o.Properties[name] = value
 	}
-	return a.opts.Manage.Send(ctx, c, in.Topic, o)
+	return a.opts.Messaging.Send(ctx, c, in.Topic, o)
 }
 
 type batch struct {
 	TopicName
 	Body struct {
-		Messages []manage.Outgoing `json:"messages" minItems:"1" maxItems:"1000" nullable:"false"`
+		Messages []messaging.Outgoing `json:"messages" minItems:"1" maxItems:"1000" nullable:"false"`
 	}
 }
 
 type batchResult struct {
 	Status int
-	Body   manage.Page[manage.Outcome]
+	Body   manage.Page[messaging.Outcome]
 }
 
 func (a *API) sendBatch(ctx context.Context, in *batch) (*batchResult, error) {
-	page, err := listed(a.opts.Manage.SendAll(ctx, exchangeOf(ctx).caller, in.Topic, in.Body.Messages))
+	page, err := listed(a.opts.Messaging.SendAll(ctx, exchangeOf(ctx).caller, in.Topic, in.Body.Messages))
 	result := &batchResult{http.StatusOK, page}
-	if slices.ContainsFunc(page.Items, func(o manage.Outcome) bool { return o.Problem != nil }) {
+	if slices.ContainsFunc(page.Items, func(o messaging.Outcome) bool { return o.Problem != nil }) {
 		result.Status = http.StatusMultiStatus
 	}
 	return result, a.explain(ctx, err)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -17,10 +18,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/testing/conformance"
 )
 
 // rig is a broker in memory behind the API.
@@ -41,7 +46,7 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(t.Context()) })
-	o := Options{Manage: manage.New(manage.Options{Broker: b}), Config: Config{MaxMessageBytes: 300 << 10}}
+	o := optionsOn(leader.Options{Control: b}, 300<<10)
 	for _, f := range change {
 		f(&o)
 	}
@@ -54,6 +59,14 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 		require.NoError(t, b.Close())
 	})
 	return r
+}
+
+// optionsOn makes the services behind an API.
+func optionsOn(shards leader.Options, maxMessageBytes int) Options {
+	router := leader.New(shards)
+	m := manage.New(router, manage.Options{})
+	g := gateway.New(gateway.Options{Router: router, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
+	return Options{Router: router, Manage: m, Messaging: messaging.New(g, m), Config: Config{MaxMessageBytes: maxMessageBytes}}
 }
 
 // pass moves the broker's clock.

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
@@ -98,7 +99,7 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 
 func TestRequestsFindTheirRule(t *testing.T) {
 	ruleOf := func(method, target string) routeRule {
-		return New(Options{}).ruleOf(httptest.NewRequest(method, target, nil))
+		return New(Options{Router: leader.New(leader.Options{})}).ruleOf(httptest.NewRequest(method, target, nil))
 	}
 	for route, rule := range routeRules {
 		method, path, _ := strings.Cut(requestLine(route), " ")

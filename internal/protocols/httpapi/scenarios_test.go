@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -22,7 +21,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/testing/conformance"
 	"github.com/metaqio/metaq/message"
@@ -40,8 +41,7 @@ var applicable = strings.Fields(`
 func TestScenarios(t *testing.T) {
 	t.Parallel()
 	conformance.Run(t, func(_ *testing.T, b *broker.Broker) (func(conformance.Peer) conformance.Client, func()) {
-		m := manage.New(manage.Options{Broker: b, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
-		server := httptest.NewServer(New(Options{Manage: m, Config: Config{MaxMessageBytes: b.Config().MaxMessageBytes}}))
+		server := httptest.NewServer(New(optionsOn(leader.Options{Control: b}, b.Config().MaxMessageBytes)))
 		server.Client().Transport.(*http.Transport).MaxIdleConnsPerHost = 64
 		dial := func(conformance.Peer) conformance.Client { return &overHTTP{server: server, b: b} }
 		return dial, func() { server.CloseClientConnections(); server.Close() }
@@ -108,7 +108,7 @@ func (c *overHTTP) Send(ctx context.Context, r *sending.Request) (sending.Sent, 
 	for name, value := range message.Properties(r.Properties) {
 		query.Add("property", fmt.Sprintf("%s=%s", name, value))
 	}
-	var s manage.Sent
+	var s messaging.Sent
 	err := c.post(ctx, r.Topic, "messages", query, r.Body, &s)
 	return sending.Sent{
 		Queue: s.Queue, Offset: message.QueueOffset(s.Offset), Positions: []message.Position{message.Position(s.Position)}, Key: []byte(s.ID), Handle: []byte(s.Handle),
@@ -119,10 +119,10 @@ func (c *overHTTP) sendBatch(ctx context.Context, r *sending.Request) (sent send
 	var in batch
 	members := message.NewBatchReader(r.Body)
 	for _, body, properties, ok := members.Next(); ok; _, body, properties, ok = members.Next() {
-		o := manage.Outgoing{BodyBase64: body, Queue: &r.QueueID, Properties: manage.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
+		o := messaging.Outgoing{BodyBase64: body, Queue: &r.QueueID, Properties: manage.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
 		in.Body.Messages = append(in.Body.Messages, o)
 	}
-	var page manage.Page[manage.Outcome]
+	var page manage.Page[messaging.Outcome]
 	err := c.post(ctx, r.Topic, "batch", nil, in.Body, &page)
 	for _, o := range page.Items {
 		sent.Queue, sent.Offset = page.Items[0].Sent.Queue, message.QueueOffset(page.Items[0].Sent.Offset)
@@ -138,12 +138,12 @@ func (c *overHTTP) Recall(ctx context.Context, r *timers.RecallRequest) (string,
 }
 
 func (c *overHTTP) Receive(ctx context.Context, r *popping.Request) (got broker.Received, _ error) {
-	query := parameters("group", string(r.Group), "queue", r.QueueID, "max", max(r.Max, 1), "wait", min(r.Wait, manage.MaxWait), "ordered", r.Order,
+	query := parameters("group", string(r.Group), "queue", r.QueueID, "max", max(r.Max, 1), "wait", min(r.Wait, messaging.MaxWait), "ordered", r.Order,
 		"invisible", time.Duration(r.Invisible)*time.Millisecond, "tag", string(r.Expression), "attempt", string(r.Attempt))
 	if r.FromEnd {
 		query.Set("from", "latest")
 	}
-	var page manage.Page[manage.Delivery]
+	var page manage.Page[messaging.Delivery]
 	err := c.post(ctx, r.Topic, "receive", query, []byte{}, &page)
 	if p, ok := errors.AsType[coded](err); ok && p.Setting == "max-popped" {
 		return broker.Received{Full: true}, nil
@@ -153,7 +153,7 @@ func (c *overHTTP) Receive(ctx context.Context, r *popping.Request) (got broker.
 		for name, value := range d.Properties {
 			record.Properties = message.AppendProperty(record.Properties, name, value)
 		}
-		parsed, bad := manage.ParseReceipt(string(r.Group), d.Topic, d.Receipt)
+		parsed, bad := messaging.ParseReceipt(string(r.Group), d.Topic, d.Receipt)
 		got.Messages, err = append(got.Messages, broker.Delivery{Record: record, Receipt: parsed, Attempts: d.Attempts}), errors.Join(err, bad)
 	}
 	return got, err
@@ -162,15 +162,15 @@ func (c *overHTTP) Receive(ctx context.Context, r *popping.Request) (got broker.
 func (c *overHTTP) Ack(ctx context.Context, receipts ...popping.Receipt) error {
 	var texts []string
 	for _, r := range receipts {
-		texts = append(texts, manage.FormatReceipt(&r))
+		texts = append(texts, messaging.FormatReceipt(&r))
 	}
 	return c.post(ctx, receipts[0].Topic, "ack", parameters("group", string(receipts[0].Group)), map[string]any{"receipts": texts}, nil)
 }
 
 func (c *overHTTP) ChangeInvisible(ctx context.Context, r popping.Receipt, d time.Duration) (popping.Receipt, error) {
-	text := receipt{manage.FormatReceipt(&r)}
+	text := receipt{messaging.FormatReceipt(&r)}
 	if err := c.post(ctx, r.Topic, "extend", parameters("group", string(r.Group), "invisible", d), text, &text); err != nil {
 		return r, err
 	}
-	return manage.ParseReceipt(string(r.Group), string(r.Topic), text.Receipt)
+	return messaging.ParseReceipt(string(r.Group), string(r.Topic), text.Receipt)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // Limits of a connection. Whoever asks for metrics is near and asks for little; slower ones hold a connection for nothing.
@@ -39,11 +40,11 @@ type Options struct {
 	Version string
 	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
 	Address string
-	// API serves /api/ and, if Console is set, /console/. Nodes serves the connections of ServeNode. Both may be nil.
-	API, Nodes http.HandlerFunc
-	Console    bool
-	Config     Config
-	Log        *slog.Logger
+	// API serves /api/ and, if Console is set, /console/. It may be nil.
+	API     http.HandlerFunc
+	Console bool
+	Config  Config
+	Log     *slog.Logger
 }
 
 // Config is what may change while a door serves.
@@ -69,7 +70,7 @@ func New(o Options) *Door {
 	d.Configure(o.Config)
 	d.server = &http.Server{
 		Handler: d.routes(), ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
-		MaxHeaderBytes: maxHeader, ConnContext: markNodes,
+		MaxHeaderBytes: maxHeader, ConnContext: remoting.WithConn,
 		ErrorLog: slog.NewLogLogger(d.log.Handler(), slog.LevelDebug), // broken requests of strangers: of no interest to an operator
 	}
 	return d

@@ -45,7 +45,7 @@ func (d *Door) routes() http.Handler {
 	if d.opts.Console {
 		mux.Handle(consolePath, d.opts.API)
 	}
-	return d.safely(d.apartFromNodes(mux))
+	return d.safely(mux)
 }
 
 // safely answers 500 when a handler panics, and logs it.
@@ -177,11 +177,4 @@ func local(r *http.Request) bool {
 func callerOf(r *http.Request) *broker.Caller {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none where the listener is not TCP
 	return &broker.Caller{Identity: broker.Identity{Protocol: "http", Addr: from}}
-}
-
-// PrepareMetrics lets Options.Metrics prepare the next scrape.
-func (d *Door) PrepareMetrics() {
-	if m, ok := d.opts.Metrics.(interface{ Prepare() }); ok {
-		m.Prepare()
-	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -37,7 +36,7 @@ var kinds = [refusal.Reasons]struct {
 	refusal.ClientSilent:     {http.StatusGatewayTimeout, "see the client's log"},
 }
 
-// The broker words its refusals for classic clients, which get only a text: "…, the limit is 10 (max-topics)".
+// The broker words its refusals for classic clients, which get only a text: "…, the limit is 10 (max-topics)". These only fill in fields.
 var (
 	namedLimit   = regexp.MustCompile(`(?:limit is|limit of|max delay) (\d+\w*)`)
 	namedSetting = regexp.MustCompile(`\((?:\w+, )?([a-z]+(?:-[a-z]+)+)[,)]`)
@@ -54,7 +53,7 @@ func Of(err error) *Problem {
 	why := refusal.Of(err)
 	kind, code := kinds[why.Reason], why.Reason.String()
 	limit, setting := cmp.Or(why.Limit, find(namedLimit, why.Text)), cmp.Or(why.Setting, find(namedSetting, why.Text))
-	if why.Reason == refusal.Internal && strings.HasPrefix(setting, "max-") { // the classic protocol has no better code for these
+	if why.Reason == refusal.Internal && why.Setting != "" { // see refusal.AtLimit
 		kind.status, kind.next, code = http.StatusConflict, "delete what is not needed, or raise "+setting, "limit-reached"
 	}
 	p := New(cmp.Or(kind.status, http.StatusUnprocessableEntity), code, why.Text, cmp.Or(why.Next, kind.next, "correct the request"))

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/classic"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -24,6 +25,7 @@ import (
 // Options are what a host needs of its node.
 type Options struct {
 	Node     *cluster.Node
+	Router   *leader.Router
 	Control  *broker.Broker
 	Door     *classic.Door   // of the control shard
 	Settings daemon.Settings // with the ports that are open
@@ -45,18 +47,15 @@ type Host struct {
 	opts   Options
 	adding sync.Mutex              // held by who adds units
 	units  atomic.Pointer[[]*unit] // in the order of the layout
-	life   context.Context         // of other nodes' calls
-	end    context.CancelFunc
 }
 
 // New makes a host, before the control shard serves.
 func New(o Options) *Host {
 	h := &Host{opts: o}
-	h.life, h.end = context.WithCancel(context.Background())
 	h.units.Store(new([]*unit))
 	o.Control.Registry.Sharing.Shards = func() []string { return Layout(o.Control).Names() }
 	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
-	o.Node.Handle(callStreams, h.serveCall)
+	h.handleOperations()
 	return h
 }
 
@@ -105,7 +104,6 @@ func (h *Host) all() []*unit {
 
 // Run runs the shards until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
-	defer h.end()
 	var g errgroup.Group
 	for running := 0; ctx.Err() == nil; {
 		changed := layouts.Changed(h.opts.Control.Records)
@@ -128,7 +126,6 @@ func (h *Host) Run(ctx context.Context) error {
 
 // Close closes replicas and ports. Run must have ended.
 func (h *Host) Close() (err error) {
-	h.end()
 	for _, u := range h.all() {
 		err = errors.Join(err, u.closeReplica(), u.port.Close())
 	}

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
-	"github.com/metaqio/metaq/message"
+	"github.com/metaqio/metaq/internal/leader"
 )
 
 // settleTime is how long a change waits for the shards: longer than an election, and shorter than the 3 s that clients wait.
@@ -28,6 +26,22 @@ func (h *Host) Settle(ctx context.Context) {
 	}
 }
 
+// spreadTime is how long a change waits for the other nodes' replicas of the control shard.
+const spreadTime = 500 * time.Millisecond
+
+// Spread waits a moment for all nodes to have applied what the control shard has now. They authenticate and route messages by their own replicas.
+func (h *Host) Spread(ctx context.Context) {
+	if h == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, spreadTime)
+	defer cancel()
+	at := h.opts.Control.Shard().Applied()
+	leader.Each(h.opts.Node.Heard(), func(node uint64) (struct{}, error) {
+		return awaitOp.Attempt(ctx, h.opts.Router, leader.Target{}, broker.Leader{ID: node}, at)
+	})
+}
+
 // settle has all shards copy, and then drops the tombstones that every shard which they concern has seen.
 func (h *Host) settle(ctx context.Context) error {
 	control := h.opts.Control
@@ -36,12 +50,13 @@ func (h *Host) settle(ctx context.Context) error {
 		keys = append(keys, row.Key)
 	}
 	at, names := control.Shard().Applied(), Layout(control).Names()
-	errs := make([]error, len(names))
-	var calls sync.WaitGroup
-	for i := 1; i < len(names); i++ {
-		calls.Go(func() { _, errs[i] = h.call(ctx, call{Shard: names[i], Sync: at}) })
-	}
-	calls.Wait()
+	_, errs := leader.Each(names, func(name string) (struct{}, error) {
+		if name == h.opts.Router.Control() {
+			h.Spread(ctx)
+			return struct{}{}, nil
+		}
+		return syncOp.Call(ctx, h.opts.Router, leader.Target{Shard: name}, at)
+	})
 	err := errors.Join(errs...)
 	var seen []records.Change
 	for _, key := range keys {
@@ -68,41 +83,4 @@ func (h *Host) sweep(ctx context.Context) error {
 			_ = h.settle(ctx) // they stay for the next round
 		}
 	}
-}
-
-// sync is a leader's part of settle.
-func (h *Host) sync(ctx context.Context, shard string, at message.Position) error {
-	r := h.borrow(shard)
-	if r == nil {
-		return refusal.ErrFollower
-	}
-	defer r.users.Done()
-	if !r.broker.Leader().Here {
-		return refusal.ErrFollower
-	}
-	defer h.opts.Refresh()
-	return r.catalog.Sync(ctx, at)
-}
-
-// request is registry.Sharing.Request.
-func (h *Host) request(ctx context.Context, catalog *broker.CatalogSync, m registry.Missing) error {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
-	r, err := h.call(ctx, call{Shard: h.controlName(), Missing: &m})
-	if err != nil {
-		return err
-	}
-	return catalog.Sync(ctx, r.At)
-}
-
-func (h *Host) fence(ctx context.Context) (message.Position, error) {
-	r, err := h.call(ctx, call{Shard: h.controlName()})
-	return r.At, err
-}
-
-// askControl is classic.Options.Control.
-func (h *Host) askControl(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
-	a := &adminCall{Frame: frame, Protocol: by.Protocol, User: by.User, Token: by.Token, Role: by.Role, Addr: by.Addr}
-	r, err := h.call(ctx, call{Shard: h.controlName(), Admin: a})
-	return r.Frame, err
 }

@@ -92,6 +92,9 @@ var floors = []room{
 	{path: "internal/operations/access", floor: 5, step: 10},
 	{path: "internal/operations/approval", floor: 5, step: 11},
 
+	{path: "internal/leader", floor: 5, step: 12},
+	{path: "internal/gateway", floor: 5, step: 13},
+
 	{path: "client/outbox/*", floor: 6},
 	{path: "client/dedup/*", floor: 6},
 	{path: "internal/protocols/classic", floor: 6},
@@ -104,6 +107,7 @@ var floors = []room{
 	{path: "internal/protocols/apiclient", floor: 6, step: 12},
 	{path: "internal/operations/manage", floor: 6, step: 12},
 	{path: "internal/operations/alarm/notify", floor: 6, step: 11},
+	{path: "internal/operations/messaging", floor: 6, step: 14},
 	{path: "internal/operations/alarm", floor: 6, step: 14},
 	{path: "internal/operations/history", floor: 6, step: 14},
 	{path: "internal/operations/journey", floor: 6, step: 14},
@@ -112,6 +116,7 @@ var floors = []room{
 	{path: "internal/protocols/console", floor: 6, step: 16},
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
+	{path: "internal/server/legacy", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/server", floor: 7, step: 31},
 	{path: "internal/operations/doctor", floor: 7, onlyBy: "cmd"},
 
@@ -166,6 +171,7 @@ var owners = []owner{
 		module: "github.com/magiconair/properties", by: []string{"internal/daemon", "internal/protocols/classic"},
 		why: "configuration is read in one place; the classic protocol sends changes of it in this form",
 	},
+	{module: "github.com/fxamacker/cbor/v2", by: []string{"internal/leader"}, why: "nodes have one format for their calls"},
 	{module: "go.yaml.in/yaml", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
 	{module: "github.com/KimMachineGun/automemlimit", by: []string{"internal/daemon"}, why: "the process shell sets the memory limit"},
 	{module: "google.golang.org/grpc", by: []string{"internal/grpcdoor", "client"}, why: "gRPC stays behind its door and in the SDK"},

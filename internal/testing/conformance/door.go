@@ -70,6 +70,7 @@ type Client interface {
 // suite has the scenarios as its methods.
 type suite struct {
 	door       Door
+	gateway    GatewayDoor // in place of door
 	replicated bool
 	durability shard.Durability // unless a scenario needs one
 }

@@ -3,6 +3,7 @@ package conformance
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"sync"
 	"testing"
 
@@ -25,6 +26,7 @@ type network struct {
 	mu      sync.Mutex // guards the following
 	changed sync.Cond
 	queued  [replicas][]raftlog.Message
+	dead    uint64 // the ID of a broker that is cut off, or 0
 	paused  bool
 	closed  bool
 }
@@ -53,7 +55,26 @@ func (n *network) send(m raftlog.Message) {
 	for i, frame := range m.Frames {
 		received.Frames[i] = bytes.Clone(frame)
 	}
-	n.update(func() { n.queued[m.To()-1] = append(n.queued[m.To()-1], received) })
+	n.update(func() {
+		if m.From() != n.dead && m.To() != n.dead {
+			n.queued[m.To()-1] = append(n.queued[m.To()-1], received)
+		}
+	})
+}
+
+// kill drops the messages from and to a broker, also those that are queued.
+func (n *network) kill(id uint64) {
+	n.update(func() {
+		n.dead, n.queued[id-1] = id, nil
+		for i := range n.queued {
+			n.queued[i] = slices.DeleteFunc(n.queued[i], func(m raftlog.Message) bool { return m.From() == id })
+		}
+	})
+}
+
+func (n *network) isDead(id uint64) (dead bool) {
+	n.update(func() { dead = n.dead == id })
+	return dead
 }
 
 // next waits for the messages of a broker; nil when the network is closed.

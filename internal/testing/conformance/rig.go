@@ -49,6 +49,7 @@ type rig struct {
 	followers []*vfs.MemFS // the disks of the other brokers
 	brokers   []*broker.Broker
 	net       *network
+	nodes     []*node // if the door serves a gateway
 	closeDoor func()
 }
 
@@ -126,8 +127,13 @@ func (r *rig) open() {
 
 // serve puts the door before a broker.
 func (r *rig) serve(b *broker.Broker) {
-	dial, stop := r.suite.door(r.t, b)
-	r.b, r.dial, r.closeDoor = b, dial, sync.OnceFunc(stop)
+	var stop func()
+	if r.b = b; r.suite.gateway != nil {
+		r.dial, stop = r.serveGateway()
+	} else {
+		r.dial, stop = r.suite.door(r.t, b)
+	}
+	r.closeDoor = sync.OnceFunc(stop)
 }
 
 // restart closes the broker in order, opens it again, and connects a client.

@@ -22,22 +22,23 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/testing/conformance"
 	"github.com/metaqio/metaq/message"
 )
 
-// A whole door, and its client: JSON objects over loopback, a goroutine for each request.
+// A whole door for a cluster, and its client: JSON objects over loopback, a goroutine for each request.
 func TestToyDoor(t *testing.T) {
 	t.Parallel()
-	conformance.Run(t, func(t *testing.T, b *broker.Broker) (func(conformance.Peer) conformance.Client, func()) {
+	conformance.RunOnGateway(t, func(t *testing.T, g *gateway.Gateway) (func(conformance.Peer) conformance.Client, func()) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		ctx, cancel := context.WithCancel(context.Background())
 		var serving sync.WaitGroup
 		serving.Go(func() {
 			for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-				serving.Go(func() { serve(ctx, b, conn) })
+				serving.Go(func() { serve(ctx, g, conn) })
 			}
 		})
 		return func(p conformance.Peer) conformance.Client { return dial(t, ln.Addr(), p) }, func() { ln.Close(); cancel(); serving.Wait() }
@@ -112,11 +113,11 @@ func (s session) push(a answer) {
 	}
 }
 
-func serve(ctx context.Context, b *broker.Broker, conn net.Conn) {
+func serve(ctx context.Context, g *gateway.Gateway, conn net.Conn) {
 	ctx, cancel := context.WithCancel(ctx)
 	context.AfterFunc(ctx, func() { conn.Close() })
 	s, in := session{conn: conn, out: make(chan answer, 128)}, json.NewDecoder(conn)
-	caller := &broker.Caller{Identity: broker.Identity{Protocol: "toy", Addr: s.Addr()}, Host: conformance.StoreHost, Peer: s}
+	client := g.Open(broker.Identity{Protocol: "toy", Addr: s.Addr()}, s)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for ctx.Err() == nil {
@@ -128,48 +129,48 @@ func serve(ctx context.Context, b *broker.Broker, conn net.Conn) {
 		}
 	})
 	for r := new(request); in.Decode(r) == nil; r = new(request) {
-		running.Go(func() { write(conn, handle(ctx, b, caller, r)) })
+		running.Go(func() { write(conn, handle(ctx, client, r)) })
 	}
 	cancel()
 	running.Wait()
-	b.Disconnect(caller)
+	client.Close()
 }
 
-func handle(ctx context.Context, b *broker.Broker, c *broker.Caller, r *request) answer {
+func handle(ctx context.Context, s *gateway.Session, r *request) answer {
 	a := answer{ID: r.ID}
 	var err error
 	switch r.Op {
 	case "Send":
-		a.Sent, err = b.Send(ctx, c, r.Send)
+		a.Sent, err = s.Send(ctx, conformance.Shard, r.Send)
 	case "Recall":
-		a.Key, err = b.Recall(ctx, c, r.Recall)
+		a.Key, err = s.Recall(ctx, r.Recall)
 	case "End":
 		r.End.EndRequest.Decision = entry.Decision(r.End.Decision)
-		err = b.End(ctx, c, &r.End.EndRequest)
+		err = s.End(ctx, conformance.Shard, &r.End.EndRequest)
 	case "Pull":
-		a.Pulled, a.Records, err = b.Pull(ctx, c, r.Pull)
+		a.Pulled, a.Records, err = s.Pull(ctx, conformance.Shard, r.Pull)
 	case "Commit":
-		a.Outcome, err = b.Commit(ctx, c, r.Commit)
+		a.Outcome, err = s.Commit(ctx, conformance.Shard, r.Commit)
 	case "Offset":
-		a.Offset, err = b.Offset(ctx, c, r.Offset)
+		a.Offset, err = s.Offset(ctx, conformance.Shard, r.Offset)
 	case "SendBack":
-		err = b.SendBack(ctx, c, r.SendBack)
+		err = s.SendBack(ctx, conformance.Shard, r.SendBack)
 	case "Receive":
-		a.Received, err = b.Receive(ctx, c, r.Receive)
+		a.Received, err = s.ReceiveFrom(ctx, conformance.Shard, r.Receive)
 	case "Ack":
-		err = b.Ack(ctx, c, r.Receipts...)
+		err = s.Ack(ctx, r.Receipts...)
 	case "ChangeInvisible":
-		a.Receipt, err = b.ChangeInvisible(ctx, c, r.Receipts[0], r.For)
+		a.Receipt, err = s.ChangeInvisible(ctx, r.Receipts[0], r.For)
 	case "Heartbeat":
-		err = b.Heartbeat(ctx, c, r.Heartbeat)
+		err = s.Heartbeat(ctx, r.Heartbeat)
 	case "Unregister":
-		err = b.Unregister(ctx, c, r.Client, r.Producers, r.Group)
+		err = s.Unregister(ctx, r.Client, r.Producers, r.Group)
 	case "Lock":
-		a.Held, err = b.Lock(ctx, c, r.Group, r.Client, r.Queues)
+		a.Held, err = s.Lock(ctx, conformance.Shard, r.Group, r.Client, r.Queues)
 	case "Partners":
-		a.Partners, err = b.Partners(ctx, c, r.Group)
+		a.Partners, err = s.Partners(ctx, r.Group)
 	case "Unlock":
-		err = b.Unlock(ctx, c, r.Group, r.Client, r.Queues)
+		err = s.Unlock(ctx, conformance.Shard, r.Group, r.Client, r.Queues)
 	}
 	if err != nil {
 		a.Refused = refusal.Of(err)

@@ -9,8 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-// These scenarios send requests while the entries of earlier ones are not committed. On a replicated shard they need a door that answers a
-// pull without waiting for its entry, which the blocking API does not.
+// These scenarios send requests while the entries of earlier ones are not committed.
 
 // A member follows a reset and pulls on before the replicas have stored that.
 func (s suite) TestOneResetOfABroadcastMemberReplaysOnce(t *testing.T) {

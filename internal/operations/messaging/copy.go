@@ -1,4 +1,4 @@
-package manage
+package messaging
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -18,12 +19,12 @@ var ofFirstSend = []string{
 }
 
 // SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
-func (m *Service) SendCopy(ctx context.Context, c *broker.Caller, at Ref) (Sent, error) {
-	old, err := m.Message(ctx, c, at)
+func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref) (Sent, error) {
+	old, err := s.manage.Message(ctx, c, at)
 	switch {
 	case err != nil:
 		return Sent{}, err
-	case m.systemTopics()(old.Topic):
+	case s.manage.SystemTopics()(old.Topic):
 		return Sent{}, invalid("the message is in %s, which is the server's own topic: copy its original", old.Topic)
 	case old.Compression != "":
 		return Sent{}, invalid("the %s body of the message is damaged, or too large to be decompressed", old.Compression)
@@ -31,5 +32,5 @@ func (m *Service) SendCopy(ctx context.Context, c *broker.Caller, at Ref) (Sent,
 	maps.DeleteFunc(old.Properties, func(name, _ string) bool {
 		return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_")
 	})
-	return m.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
+	return s.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
 }

@@ -1,15 +1,15 @@
-package manage
+package messaging
 
 import (
 	"cmp"
 	"context"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -22,31 +22,27 @@ type Outcome struct {
 }
 
 // alone says whether a message needs what the broker does only for those that are not in a batch.
-func (p *parcel) alone(t *entry.Topic) bool {
-	for name := range message.Properties(p.Properties) {
+func (p *encoded) alone(t *entry.Topic) bool {
+	for name := range message.Properties(p.properties) {
 		switch string(name) {
 		case message.PropertyDelayLevel, message.PropertyTimerDelaySec, message.PropertyTimerDelayMs, message.PropertyTimerDeliverMs, message.PropertyPriority:
 			return true
 		}
 	}
-	config, _ := t.On(p.Shard)
+	config, _ := t.On(p.to.Shard)
 	return config.Attributes["dedup"] != "" || strings.HasPrefix(t.Name, "%") // a duplicate has an offset of its own
 }
 
 // memberBytes is more than a message takes in a batch besides its body and properties.
 const memberBytes = 32
 
-// bundle says which parcels go together, by their indexes. Those for one queue keep their order.
-func bundle(parcels []parcel, t *entry.Topic, maxBytes int) (bundles [][]int) {
-	type destination struct {
-		shard string
-		queue int32
-	}
+// bundle says which messages go together, by their indexes. Those for one queue keep their order.
+func bundle(list []encoded, t *entry.Topic, maxBytes int) (bundles [][]int) {
 	type open struct{ bundle, room int }
-	last := map[destination]open{}
-	for i := range parcels {
-		p := &parcels[i]
-		to, size := destination{p.Shard, p.Queue}, len(p.Body)+len(p.Properties)+memberBytes
+	last := map[gateway.Queue]open{}
+	for i := range list {
+		p := &list[i]
+		to, size := p.to, len(p.body)+len(p.properties)+memberBytes
 		if p.alone(t) {
 			size = maxBytes
 		}
@@ -61,28 +57,31 @@ func bundle(parcels []parcel, t *entry.Topic, maxBytes int) (bundles [][]int) {
 
 // SendAll stores messages, those for one queue together. It fails if it has stored none. Else it stops at the first error, so that no message
 // overtakes another one, and the outcomes say which are stored.
-func (m *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
-	err := c.Require(clientRole(c))
+func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
+	session, err := s.producer(c, topic)
 	if err != nil {
 		return nil, err
 	}
-	maxBytes, parcels, ids := m.opts.Broker.Config().MaxMessageBytes, make([]parcel, len(messages)), make([]string, len(messages))
+	maxBytes, list, ids := s.catalog.Config().MaxMessageBytes, make([]encoded, len(messages)), make([]string, len(messages))
 	for i, o := range messages {
 		o.ID = cmp.Or(o.ID, o.Properties[message.PropertyUniqueKey], message.NewUniqueKey())
-		if parcels[i], err = o.parcel(topic, maxBytes); err != nil {
+		if list[i], err = o.encode(maxBytes); err != nil {
 			return nil, refusal.New(refusal.Of(err).Reason, "messages[%d]: %v", i, err)
 		}
 		ids[i] = o.ID
 	}
-	t, err := m.writable(ctx, c, topic)
-	for i, turn := 0, rand.Int(); i < len(parcels) && err == nil; i++ {
-		err = m.route(&parcels[i], &t, messages[i].OrderKey, turn)
+	route, err := session.Route(ctx, topic)
+	for i := 0; i < len(list) && err == nil; i++ {
+		list[i].to, err = route.Choose(list[i].to, messages[i].OrderKey)
+	}
+	if err != nil {
+		return nil, err
 	}
 	outcomes := make([]Outcome, len(messages))
-	for n, members := range bundle(parcels, &t, maxBytes) {
+	for n, members := range bundle(list, &route.Topic, maxBytes) {
 		var sent sending.Sent
-		if p := join(parcels, members); err == nil {
-			sent, err = sendOp.On(ctx, m, c, p.Shard, p)
+		if err == nil {
+			sent, err = session.Send(ctx, list[members[0]].to.Shard, join(topic, list, members))
 		}
 		if err != nil && n == 0 {
 			return nil, err
@@ -92,7 +91,7 @@ func (m *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 				outcomes[i].Problem = problem.Of(err)
 				continue
 			}
-			outcomes[i].Sent = new(sentOf(parcels[i].Shard, &sent, k))
+			outcomes[i].Sent = new(sentOf(list[i].to.Shard, &sent, k))
 			outcomes[i].Sent.ID = ids[i]
 		}
 		if err != nil {
@@ -102,13 +101,15 @@ func (m *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 	return outcomes, nil
 }
 
-func join(parcels []parcel, members []int) parcel {
-	p := parcels[members[0]]
-	if len(members) > 1 {
-		p.Batch, p.Properties, p.Body = true, nil, nil
-		for _, i := range members {
-			p.Body = message.AppendBatchMember(p.Body, 0, parcels[i].Body, parcels[i].Properties)
-		}
+// join is the request for the messages of a bundle.
+func join(topic string, list []encoded, members []int) *sending.Request {
+	first := list[members[0]]
+	if len(members) == 1 {
+		return SendRequest(topic, first.to.ID, false, first.properties, first.body)
 	}
-	return p
+	var body []byte
+	for _, i := range members {
+		body = message.AppendBatchMember(body, 0, list[i].body, list[i].properties)
+	}
+	return SendRequest(topic, first.to.ID, true, nil, body)
 }

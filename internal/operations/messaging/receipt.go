@@ -1,4 +1,4 @@
-package manage
+package messaging
 
 import (
 	"cmp"
@@ -32,45 +32,26 @@ func ParseReceipt(group, topic, text string) (popping.Receipt, error) {
 	return r, nil
 }
 
-var ackOp = Define("ack", func(ctx context.Context, s Shard, receipts []popping.Receipt) (done struct{}, _ error) {
-	return done, s.Ack(ctx, s.Caller, receipts...)
-})
-
 // Ack says that a group is done with messages. A repeat succeeds. If a receipt is over, that is the error, and the others count all the same.
-func (m *Service) Ack(ctx context.Context, c *broker.Caller, group, topic string, receipts []string) (err error) {
-	if err := c.Require(clientRole(c)); err != nil {
+func (s *Service) Ack(ctx context.Context, c *broker.Caller, group, topic string, receipts []string) error {
+	session, err := s.consumer(c, group, topic)
+	parsed := make([]popping.Receipt, len(receipts))
+	for i := 0; i < len(receipts) && err == nil; i++ {
+		parsed[i], err = ParseReceipt(group, topic, receipts[i])
+	}
+	if err != nil {
 		return err
 	}
-	byShard := map[string][]popping.Receipt{}
-	for _, text := range receipts {
-		r, err := ParseReceipt(group, topic, text)
-		if err != nil {
-			return err
-		}
-		byShard[string(r.Broker)] = append(byShard[string(r.Broker)], r)
-	}
-	for name, list := range byShard {
-		_, refused := ackOp.On(ctx, m, c, name, list)
-		err = cmp.Or(err, refused)
-	}
-	return err
+	return session.Ack(ctx, parsed...)
 }
-
-type renewal struct {
-	Receipt   popping.Receipt
-	Invisible time.Duration
-}
-
-var renewOp = Define("change-invisible", func(ctx context.Context, s Shard, in renewal) (string, error) {
-	r, err := s.ChangeInvisible(ctx, s.Caller, in.Receipt, in.Invisible)
-	return FormatReceipt(&r), err
-})
 
 // ChangeInvisible has a message come again so long from now, and gives its new receipt.
-func (m *Service) ChangeInvisible(ctx context.Context, c *broker.Caller, group, topic, receipt string, d time.Duration) (string, error) {
-	r, err := ParseReceipt(group, topic, receipt)
-	if err := cmp.Or(c.Require(clientRole(c)), err); err != nil {
+func (s *Service) ChangeInvisible(ctx context.Context, c *broker.Caller, group, topic, receipt string, d time.Duration) (string, error) {
+	session, err := s.consumer(c, group, topic)
+	r, malformed := ParseReceipt(group, topic, receipt)
+	if err := cmp.Or(err, malformed); err != nil {
 		return "", err
 	}
-	return renewOp.On(ctx, m, c, string(r.Broker), renewal{r, d})
+	r, err = session.ChangeInvisible(ctx, r, d)
+	return FormatReceipt(&r), err
 }

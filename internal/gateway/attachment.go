@@ -1,0 +1,213 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/message"
+)
+
+// attachOp keeps a session at a leader for as long as it runs.
+var attachOp = leader.Op[attachRequest, none]{Name: "attach"}
+
+type attachRequest struct {
+	Entry netip.AddrPort     // of the node that has the client's connection
+	Beat  *clients.Heartbeat // the last one, or nil
+	Age   time.Duration      // of Beat
+}
+
+// question is what a leader says to a session: notices, or one of the other fields.
+type question struct {
+	Notices []notice
+	Reply   *clients.PushedReply
+	Consume *clients.DirectMessage
+	Running *runningQuestion
+	Offsets *offsetsQuestion
+}
+
+// notice has one of its fields set.
+type notice struct {
+	Changed string // a group
+	Check   *clients.TransactionCheck
+	Reset   *clients.ClientReset
+	Revoke  *departure // see [clients.Relay.Unregister]
+}
+
+type runningQuestion struct {
+	Group, ClientID string
+	Stacks          bool
+}
+
+type offsetsQuestion struct{ Group, Topic string }
+
+type answer struct {
+	Told    clients.Told
+	Offsets map[int32]message.QueueOffset
+}
+
+// maxNoticeBytes bounds the notices that wait for a session's node. More are dropped: checks are repeated, and clients rebalance periodically.
+const maxNoticeBytes, noticeBytes = 16 << 20, 256
+
+type attachmentKey struct{ shard, session string }
+
+// attachment is a session at the leader of a shard. It implements [clients.Peer].
+type attachment struct {
+	caller   *broker.Caller
+	term     uint64
+	callback *leader.Callback
+	detach   context.CancelFunc
+	more     chan struct{}
+
+	mu      sync.Mutex // guards the following
+	notices []notice
+	bytes   int
+}
+
+var errDetached = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoLeader, Text: "the session has not reached the leader yet"}
+
+// callerAt is who calls an operation: the same caller for all requests of a session.
+func (g *Gateway) callerAt(s leader.Shard) (*broker.Caller, error) {
+	if s.Session == "" {
+		s.Caller.Host = g.opts.Host(s.Name)
+		return s.Caller, nil
+	}
+	term := s.Leader().Term
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if a := g.attached[attachmentKey{s.Name, s.Session}]; a != nil && a.term == term {
+		return a.caller, nil
+	}
+	return nil, errDetached
+}
+
+// serveAttach is the leader's side of a session. It ends with the session, the connection between the nodes, or the leadership.
+func (g *Gateway) serveAttach(ctx context.Context, s leader.Shard, r attachRequest) (none, error) {
+	ctx, detach := context.WithCancel(ctx)
+	a := &attachment{caller: s.Caller, term: s.Leader().Term, callback: s.Callback, detach: detach, more: make(chan struct{}, 1)}
+	a.caller.Host, a.caller.Peer = g.opts.Host(s.Name), a
+	if g.router.Clustered() {
+		a.caller.Relay = &clients.Relay{Entry: r.Entry, Forwarded: true, Unregister: func(clientID, producer, consumer string) {
+			a.notify(notice{Revoke: &departure{clientID, producer, consumer}}, 0)
+		}}
+	}
+	var delivering sync.WaitGroup
+	delivering.Go(func() { a.deliver(ctx) })
+	defer delivering.Wait()
+	defer detach()
+	defer s.Disconnect(a.caller)
+	if r.Beat != nil {
+		h := cloneHeartbeat(r.Beat)
+		h.Replayed = time.Now().Add(-r.Age)
+		_ = s.Heartbeat(ctx, a.caller, h) // the client learns of a refusal with its next heartbeat
+	}
+	defer g.register(attachmentKey{s.Name, s.Session}, a)()
+	for l := s.Leader(); l.Here && l.Term == a.term; l = s.Leader() {
+		select {
+		case <-l.Changed:
+		case <-ctx.Done():
+			return none{}, context.Cause(ctx)
+		}
+	}
+	return none{}, refusal.ErrFollower
+}
+
+// register makes an attachment that of its session, and ends an earlier one whose connection has broken unnoticed.
+func (g *Gateway) register(key attachmentKey, a *attachment) (unregister func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if old := g.attached[key]; old != nil {
+		old.detach()
+	}
+	g.attached[key] = a
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		if g.attached[key] == a {
+			delete(g.attached, key)
+		}
+	}
+}
+
+// notify queues a notice with a payload of so many bytes. It does not block.
+func (a *attachment) notify(n notice, size int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.bytes < maxNoticeBytes {
+		a.notices, a.bytes = append(a.notices, n), a.bytes+noticeBytes+size
+	}
+	select {
+	case a.more <- struct{}{}:
+	default:
+	}
+}
+
+// deliver sends the queued notices in order, until ctx ends.
+func (a *attachment) deliver(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-a.more:
+		}
+		a.mu.Lock()
+		notices := a.notices
+		a.notices, a.bytes = nil, 0
+		a.mu.Unlock()
+		_, _ = a.ask(ctx, question{Notices: notices}) // it fails only when the attachment ends
+	}
+}
+
+func (a *attachment) ask(ctx context.Context, q question) (answer, error) {
+	return leader.Ask[answer](ctx, a.callback, q)
+}
+
+// Addr implements [clients.Peer].
+func (a *attachment) Addr() netip.AddrPort { return a.caller.Addr }
+
+// ConsumersChanged implements [clients.Peer].
+func (a *attachment) ConsumersChanged(group string) { a.notify(notice{Changed: group}, 0) }
+
+// CheckTransaction implements [clients.Peer].
+func (a *attachment) CheckTransaction(c *clients.TransactionCheck) {
+	own := *c
+	own.Record = bytes.Clone(c.Record)
+	a.notify(notice{Check: &own}, len(own.Record))
+}
+
+// OffsetsReset implements [clients.Peer].
+func (a *attachment) OffsetsReset(r *clients.ClientReset) {
+	own := *r
+	own.Items = slices.Clone(r.Items)
+	a.notify(notice{Reset: &own}, 0)
+}
+
+// PushReply implements [clients.Peer].
+func (a *attachment) PushReply(ctx context.Context, r *clients.PushedReply) error {
+	return errorOf(a.ask(ctx, question{Reply: r}))
+}
+
+// ConsumeNow implements [clients.Peer].
+func (a *attachment) ConsumeNow(ctx context.Context, m *clients.DirectMessage) (clients.Told, error) {
+	got, err := a.ask(ctx, question{Consume: m})
+	return got.Told, err
+}
+
+// RunningInfo implements [clients.Peer].
+func (a *attachment) RunningInfo(ctx context.Context, group, clientID string, stacks bool) (clients.Told, error) {
+	got, err := a.ask(ctx, question{Running: &runningQuestion{group, clientID, stacks}})
+	return got.Told, err
+}
+
+// ConsumerOffsets implements [clients.Peer].
+func (a *attachment) ConsumerOffsets(ctx context.Context, group, topic string) (map[int32]message.QueueOffset, error) {
+	got, err := a.ask(ctx, question{Offsets: &offsetsQuestion{group, topic}})
+	return got.Offsets, err
+}

@@ -1,0 +1,77 @@
+package gateway
+
+import (
+	"context"
+	"net/netip"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/leader"
+)
+
+// Options say what a gateway stands on.
+type Options struct {
+	Router *leader.Router
+	// Host is this node's address for a shard, which is stored with the messages. It may be nil.
+	Host func(shard string) netip.AddrPort
+	// Settle waits a moment for all shards to have what the control shard has. It may be nil.
+	Settle func(context.Context)
+}
+
+// Gateway opens sessions, and serves those of all nodes at the shards that this node leads. Any goroutine may use it.
+type Gateway struct {
+	opts   Options
+	router *leader.Router
+
+	marks   sync.Map // *mark by shard
+	sending identicalSends
+
+	mu       sync.Mutex // guards attached
+	attached map[attachmentKey]*attachment
+}
+
+// New makes a gateway, and adds its operations to the router.
+func New(o Options) *Gateway {
+	if o.Host == nil {
+		o.Host = func(string) netip.AddrPort { return netip.AddrPort{} }
+	}
+	if o.Settle == nil {
+		o.Settle = func(context.Context) {}
+	}
+	g := &Gateway{opts: o, router: o.Router, attached: map[attachmentKey]*attachment{}}
+	leader.Handle(g.router, attachOp, g.serveAttach)
+	g.handleTopics()
+	g.handleSends()
+	g.handleReceives()
+	g.handleOffsets()
+	g.handleMembers()
+	return g
+}
+
+// Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
+func (g *Gateway) Catalog() *broker.Broker { return g.router.Catalog() }
+
+// none is the input or output of an operation that has none.
+type none = struct{}
+
+// handle gives an operation its code, which gets the caller of the session.
+func handle[In, Out any](g *Gateway, op leader.Op[In, Out], run func(context.Context, *broker.Broker, *broker.Caller, In) (Out, error)) {
+	leader.Handle(g.router, op, func(ctx context.Context, s leader.Shard, in In) (out Out, err error) {
+		c, err := g.callerAt(s)
+		if err != nil {
+			return out, err
+		}
+		return run(ctx, s.Broker, c, in)
+	})
+}
+
+// call runs an operation of a session at a shard that the client has named.
+func call[In, Out any](ctx context.Context, s *Session, op leader.Op[In, Out], shard string, in In) (out Out, err error) {
+	to, err := s.target(shard)
+	if err != nil {
+		return out, err
+	}
+	return op.Call(ctx, s.router, to, in)
+}
+
+func errorOf[T any](_ T, err error) error { return err }

@@ -1,0 +1,107 @@
+package gateway
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+var ensureTopicOp = leader.Op[string, entry.Topic]{Name: "ensure-topic", Repeatable: true}
+
+func (g *Gateway) handleTopics() {
+	handle(g, ensureTopicOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, name string) (entry.Topic, error) {
+		t, err := b.Admin(c).EnsureTopic(ctx, name)
+		if err == nil {
+			g.opts.Settle(ctx)
+		}
+		return t, err
+	})
+}
+
+// Queue names a queue of a topic, or leaves the choice open.
+type Queue struct {
+	Shard string // "": any
+	ID    int32  // negative: any
+}
+
+// Route chooses the queues for the messages of one request.
+type Route struct {
+	Topic  entry.Topic
+	router *leader.Router
+	open   []string // the shards that take messages
+	turn   int      // messages that leave the choice open go to the same shard
+}
+
+// Route finds a topic that is sent to, and creates it if that is allowed.
+func (s *Session) Route(ctx context.Context, topic string) (r *Route, err error) {
+	catalog := s.router.Catalog()
+	t, ok := catalog.CatalogTopic(topic)
+	switch {
+	case ok:
+	case strings.HasPrefix(topic, "%") || message.ValidTopic(topic) != nil || message.IsSystemTopic(topic): // the broker has its rules for these
+		t = entry.Topic{Name: topic, WriteQueues: 1, Perm: config.PermWrite}
+	default:
+		if t, err = call(ctx, s, ensureTopicOp, s.router.Control(), topic); err != nil {
+			return nil, err
+		}
+	}
+	r = &Route{Topic: t, router: s.router, turn: rand.Int()}
+	for _, shard := range s.router.Shards() {
+		if own, ok := t.On(shard); ok && own.WriteQueues > 0 && own.Perm&catalog.Config().SettingsOf(shard).Permission&config.PermWrite != 0 {
+			r.open = append(r.open, shard)
+		}
+	}
+	if len(r.open) == 0 {
+		return nil, refusal.New(refusal.NoPermission, "topic %s takes no messages: it, or the broker, is not writable", topic)
+	}
+	return r, nil
+}
+
+// Choose names the shard for a message, and the queue if it has an order key. That goes where the Go client sends it, also while its shard is down.
+func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
+	if all := r.router.Shards(); q.Shard == "" && q.ID >= 0 {
+		q.Shard = all[max(slices.IndexFunc(all, func(shard string) bool { _, ok := r.Topic.On(shard); return ok }), 0)]
+	}
+	shards := r.open
+	if q.Shard != "" {
+		if _, err := r.router.Resolve(q.Shard); err != nil {
+			return q, err
+		}
+		if shards = []string{q.Shard}; !slices.Contains(r.open, q.Shard) {
+			return q, refusal.New(refusal.InvalidParameter, "topic %s is written only in shard %s", r.Topic.Name, strings.Join(r.open, ", "))
+		}
+	}
+	switch {
+	case q.ID >= 0:
+	case orderKey != "":
+		q = r.queueOfKey(slices.Sorted(slices.Values(shards)), orderKey)
+	case q.Shard == "":
+		if led := slices.DeleteFunc(slices.Clone(shards), func(shard string) bool { return r.router.Leader(shard).ID == 0 }); len(led) > 0 {
+			shards = led
+		}
+		q.Shard = shards[r.turn%len(shards)]
+	}
+	return q, nil
+}
+
+// queueOfKey picks one of the write queues of some shards by the hash of an order key.
+func (r *Route) queueOfKey(shards []string, orderKey string) Queue {
+	queuesOn := func(shard string) int { own, _ := r.Topic.On(shard); return int(own.WriteQueues) }
+	total, hash := 0, message.TagHash([]byte(orderKey))
+	for _, shard := range shards {
+		total += queuesOn(shard)
+	}
+	i := int(max(hash, -hash, 0)) % total
+	for ; i >= queuesOn(shards[0]); shards = shards[1:] {
+		i -= queuesOn(shards[0])
+	}
+	return Queue{shards[0], int32(i)}
+}

@@ -1,0 +1,130 @@
+package gateway
+
+import (
+	"context"
+	"crypto/rand"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/leader"
+)
+
+// reattachPause is how long a session waits before it tries again at a shard that is down, unless a leader appears.
+const reattachPause = time.Second
+
+// Session is one client of the cluster. Its methods mean what those of [broker.Broker] do. They may block, and be called concurrently.
+// Where a method takes a shard, "" names the only one.
+type Session struct {
+	gateway  *Gateway
+	router   *leader.Router
+	identity broker.Identity
+
+	// These are set if the session has a peer.
+	id      string
+	peer    clients.Peer
+	life    context.Context
+	end     context.CancelFunc
+	running sync.WaitGroup
+
+	mu     sync.Mutex // guards the following
+	shards int        // so many of the router's shards have a goroutine that keeps the session attached
+	beat   *clients.Heartbeat
+	beatAt time.Time
+}
+
+// Open begins a session. With a peer, the client can be a member of groups and be asked questions, and the session has to be closed.
+func (g *Gateway) Open(id broker.Identity, peer clients.Peer) *Session {
+	s := &Session{gateway: g, router: g.router, identity: id, peer: peer}
+	if peer != nil {
+		s.id = rand.Text()
+		s.life, s.end = context.WithCancel(context.Background())
+		s.attachNewShards()
+	}
+	return s
+}
+
+// Close says that the client's connection has ended. The peer is not called afterwards.
+func (s *Session) Close() {
+	if s.peer != nil {
+		s.mu.Lock()
+		s.end()
+		s.mu.Unlock()
+		s.running.Wait()
+	}
+}
+
+// target addresses a shard that the client has named.
+func (s *Session) target(shard string) (leader.Target, error) {
+	shard, err := s.router.Resolve(shard)
+	if s.peer != nil {
+		s.attachNewShards()
+	}
+	return leader.Target{Shard: shard, Identity: s.identity, Session: s.id}, err
+}
+
+// attachNewShards makes the session present at the shards that were added since the last call.
+func (s *Session) attachNewShards() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for all := s.router.Shards(); s.shards < len(all) && s.life.Err() == nil; s.shards++ {
+		shard := all[s.shards]
+		s.running.Go(func() { s.stayAttached(shard) })
+	}
+}
+
+// stayAttached keeps the session at each leader of a shard, until the session is closed.
+func (s *Session) stayAttached(shard string) {
+	to := leader.Target{Shard: shard, Identity: s.identity, Session: s.id, Callback: leader.NewCallback(
+		func(ctx context.Context, q question) (answer, error) { return s.answer(ctx, shard, q) })}
+	for s.life.Err() == nil {
+		changed := s.router.Leader(shard).Changed
+		_ = s.router.Do(s.life, shard, true, func(ctx context.Context, l broker.Leader) error { // requests report a shard that is down
+			return errorOf(attachOp.Attempt(ctx, s.router, to, l, s.replay()))
+		})
+		select {
+		case <-s.life.Done():
+		case <-changed:
+		case <-time.After(reattachPause):
+		}
+	}
+}
+
+// replay is what a new leader learns of the client: its last heartbeat, unless it has missed more than one.
+func (s *Session) replay() attachRequest {
+	r := attachRequest{Entry: s.gateway.opts.Host(s.router.Control())}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Age = time.Since(s.beatAt); r.Age < s.router.Catalog().Config().ClientExpiry/2 {
+		r.Beat = s.beat
+	}
+	return r
+}
+
+// answer passes what the leader of a shard says on to the peer.
+func (s *Session) answer(ctx context.Context, shard string, q question) (a answer, err error) {
+	for _, n := range q.Notices {
+		switch {
+		case n.Check != nil:
+			s.peer.CheckTransaction(n.Check)
+		case n.Reset != nil:
+			s.peer.OffsetsReset(n.Reset)
+		case n.Revoke != nil:
+			s.forget(*n.Revoke, true)
+		case n.Changed != "" && shard == s.membersShard():
+			s.peer.ConsumersChanged(n.Changed)
+		}
+	}
+	switch {
+	case q.Reply != nil:
+		err = s.peer.PushReply(ctx, q.Reply)
+	case q.Consume != nil:
+		a.Told, err = s.peer.ConsumeNow(ctx, q.Consume)
+	case q.Running != nil:
+		a.Told, err = s.peer.RunningInfo(ctx, q.Running.Group, q.Running.ClientID, q.Running.Stacks)
+	case q.Offsets != nil:
+		a.Offsets, err = s.peer.ConsumerOffsets(ctx, q.Offsets.Group, q.Offsets.Topic)
+	}
+	return a, err
+}

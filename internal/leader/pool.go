@@ -1,0 +1,85 @@
+package leader
+
+import (
+	"context"
+	"net"
+	"time"
+)
+
+// dial is the connection to a node, or the attempt to open it.
+type dial struct {
+	done chan struct{} // closed when the following are set
+	conn *conn
+	err  error
+	at   time.Time
+}
+
+// stale says whether the next call needs another connection. A failure counts for retryPause, so that callers share their attempts.
+func (d *dial) stale() bool {
+	select {
+	case <-d.done:
+		return d.err == nil && d.conn.ctx.Err() != nil || d.err != nil && time.Since(d.at) > retryPause
+	default:
+		return false
+	}
+}
+
+// callNode makes a call at another node.
+func (r *Router) callNode(ctx context.Context, node uint64, c *Call) error {
+	d := r.dialOf(node)
+	if d == nil {
+		return NotSent(net.ErrClosed)
+	}
+	select {
+	case <-d.done:
+	case <-ctx.Done():
+		return NotSent(context.Cause(ctx))
+	}
+	switch fallback := r.opts.Cluster.Fallback; {
+	case d.err == nil:
+		return d.conn.call(ctx, request{Header: c.Header}, c.In, c.Out)
+	case fallback != nil:
+		return fallback(ctx, node, d.err, c)
+	}
+	return NotSent(d.err)
+}
+
+// dialOf returns the connection to a node, which may still be opening; nil if the router is closed.
+func (r *Router) dialOf(node uint64) *dial {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.life.Err() != nil {
+		return nil
+	}
+	if d := r.dials[node]; d != nil && !d.stale() {
+		return d
+	}
+	d := &dial{done: make(chan struct{})}
+	r.dials[node] = d
+	r.running.Go(func() {
+		stream, err := r.opts.Cluster.Dial(r.life, node)
+		if d.err, d.at = err, time.Now(); err == nil {
+			d.conn = r.newConn(stream)
+		}
+		if close(d.done); err == nil {
+			d.conn.run()
+		}
+	})
+	return d
+}
+
+// Accept serves the calls on a stream that another node has opened, until the stream ends. It closes the stream.
+func (r *Router) Accept(stream net.Conn) {
+	r.mu.Lock()
+	open := r.life.Err() == nil
+	if open {
+		r.running.Add(1)
+		defer r.running.Done()
+	}
+	r.mu.Unlock()
+	if !open {
+		stream.Close()
+		return
+	}
+	r.newConn(stream).run()
+}

@@ -1,0 +1,115 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+// Options say which shards a router reaches.
+type Options struct {
+	Control *broker.Broker // this node's broker of the control shard
+	Cluster *Cluster       // nil for a single server
+	Log     *slog.Logger   // may be nil
+}
+
+// Cluster is what a router needs to know of the other shards and nodes.
+type Cluster struct {
+	Shards func() []string // the control shard first
+	Leader func(shard string) broker.Leader
+	Borrow func(shard string) (b *broker.Broker, release func()) // this node's broker, or nil
+	// Dial opens an authenticated stream to [Router.Accept] of another node.
+	Dial func(ctx context.Context, node uint64) (net.Conn, error)
+	// Fallback gets the calls for a node that Dial has failed to reach. It returns [NotSent] unless it knows another way. It may be nil.
+	Fallback func(ctx context.Context, node uint64, dialErr error, c *Call) error
+}
+
+// Router carries operations to leaders, and serves those of other nodes. Any goroutine may use it.
+type Router struct {
+	opts     Options
+	handlers map[string]handler // complete before the first call
+	gaveUp   sync.Map           // by shard: when a call last waited in vain for a leader
+
+	life    context.Context
+	end     context.CancelFunc
+	running sync.WaitGroup
+
+	mu    sync.Mutex // guards dials
+	dials map[uint64]*dial
+}
+
+// New makes a router. Operations are added with [Handle].
+func New(o Options) *Router {
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	r := &Router{opts: o, handlers: map[string]handler{}, dials: map[uint64]*dial{}}
+	r.life, r.end = context.WithCancel(context.Background())
+	return r
+}
+
+// Close closes all connections, and waits for the operations of other nodes to end. It may be called twice.
+func (r *Router) Close() error {
+	r.mu.Lock()
+	r.end()
+	r.mu.Unlock()
+	r.running.Wait()
+	return nil
+}
+
+// Clustered says whether the server is a node of a cluster.
+func (r *Router) Clustered() bool { return r.opts.Cluster != nil }
+
+// Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
+func (r *Router) Catalog() *broker.Broker { return r.opts.Control }
+
+// Control names the shard whose log has what concerns the whole cluster.
+func (r *Router) Control() string { return r.opts.Control.Config().Name }
+
+// Shards names all shards, the control shard first.
+func (r *Router) Shards() []string {
+	if !r.Clustered() {
+		return []string{r.Control()}
+	}
+	return r.opts.Cluster.Shards()
+}
+
+// Led names the shards that have a leader or, if none has, all.
+func (r *Router) Led() []string {
+	all := r.Shards()
+	if some := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return r.Leader(name).ID == 0 }); len(some) > 0 {
+		return some
+	}
+	return all
+}
+
+// Resolve checks the name of a shard that a client has given. "" names the only one.
+func (r *Router) Resolve(shard string) (string, error) {
+	switch all := r.Shards(); {
+	case shard == "" && len(all) == 1:
+		return all[0], nil
+	case !slices.Contains(all, shard):
+		return "", refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", shard, strings.Join(all, ", "))
+	}
+	return shard, nil
+}
+
+// Leader tells who leads a shard, as far as this node knows.
+func (r *Router) Leader(shard string) broker.Leader {
+	if !r.Clustered() {
+		return r.opts.Control.Leader()
+	}
+	return r.opts.Cluster.Leader(shard)
+}
+
+func (r *Router) borrow(shard string) (b *broker.Broker, release func()) {
+	if !r.Clustered() {
+		return r.opts.Control, func() {}
+	}
+	return r.opts.Cluster.Borrow(shard)
+}
