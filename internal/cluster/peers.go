@@ -3,6 +3,7 @@ package cluster
 import (
 	"maps"
 	"slices"
+	"time"
 )
 
 // Heard lists the other nodes that this one hears.
@@ -11,5 +12,18 @@ func (n *Node) Heard() []uint64 {
 	return slices.DeleteFunc(slices.Collect(maps.Keys(n.view.Load().peers)), func(id uint64) bool { return id == self })
 }
 
-// ControlInSync says whether the control shard's leader has lately found this node's replica in sync.
-func (n *Node) ControlInSync() bool { return n.inSync(n.control.name) }
+// staleTime is how long a replica of the control shard counts as current without its leader's word. It outlasts the replacement of a frozen leader.
+const staleTime = 10 * time.Second
+
+// ControlIsCurrent says whether this node may decide by its replica of the control shard: the leader has lately found the replica in sync, or no node
+// knows a leader that could change anything.
+func (n *Node) ControlIsCurrent() bool {
+	n.mu.Lock()
+	confirmed := n.control.verdict.at
+	n.mu.Unlock()
+	if time.Since(confirmed) < staleTime {
+		return true
+	}
+	id, _ := n.view.Load().namedLeader(n.control.name)
+	return id == 0 && !confirmed.IsZero()
+}

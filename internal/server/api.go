@@ -45,8 +45,8 @@ func (n *Server) openAPI() {
 	pages, past := n.openConsole(messages)
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms,
-		Access: n.access, Authenticate: n.access.Authenticate, Current: n.catalogCurrent, Approval: n.approval,
-		Console: pages, History: past,
+		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
+		Current: func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }, Console: pages, History: past,
 
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: log,
 	})
@@ -55,11 +55,6 @@ func (n *Server) openAPI() {
 		o.Cluster.Fallback, n.closers = older.Call, append(n.closers, older.Close)
 		n.cluster.Handle(leaderStreams, func(_ uint64, c net.Conn) { n.router.Accept(c) })
 	}
-}
-
-// catalogCurrent says whether this node's replica of the control shard is as new as any leader's, give or take moments.
-func (n *Server) catalogCurrent() bool {
-	return n.cluster == nil || n.broker.Leader().ID == 0 || n.cluster.ControlInSync()
 }
 
 // storeHostOf is the address in the records of a shard.

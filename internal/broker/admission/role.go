@@ -70,11 +70,11 @@ func checkRole(id *Identity, action Action, on *Resource) error {
 	case id.User == on.Owner:
 		role = cmp.Or(need.owner, role)
 	}
-	return id.Require(role)
+	return id.require(role)
 }
 
-// Require refuses a caller without a role: Unauthenticated if it is anonymous, else NoPermission.
-func (c *Identity) Require(role Role) error {
+// require refuses a caller without a role: Unauthenticated if it is anonymous, else NoPermission.
+func (c *Identity) require(role Role) error {
 	switch {
 	case c.Role.Includes(role):
 		return nil

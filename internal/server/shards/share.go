@@ -27,7 +27,7 @@ func (h *Host) Settle(ctx context.Context) {
 }
 
 // spreadTime is how long a change waits for the other nodes' replicas of the control shard.
-const spreadTime = 500 * time.Millisecond
+const spreadTime = time.Second
 
 // Spread waits a moment for all nodes to have applied what the control shard has now. They authenticate and route messages by their own replicas.
 func (h *Host) Spread(ctx context.Context) {
@@ -36,8 +36,9 @@ func (h *Host) Spread(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, spreadTime)
 	defer cancel()
-	at := h.opts.Control.Shard().Applied()
-	leader.Each(h.opts.Node.Heard(), func(node uint64) (struct{}, error) {
+	at, trailing := h.opts.Control.Shard().Applied(), h.opts.Control.Shard().Trailing()
+	inSync := slices.DeleteFunc(h.opts.Node.Heard(), func(node uint64) bool { return slices.Contains(trailing, node) }) // the others forward messages
+	leader.Each(inSync, func(node uint64) (struct{}, error) {
 		return awaitOp.Attempt(ctx, h.opts.Router, leader.Target{}, broker.Leader{ID: node}, at)
 	})
 }

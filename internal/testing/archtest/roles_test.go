@@ -23,8 +23,6 @@ var mayNameRoles = map[string]string{
 	"internal/operations/access/tokens.go":     "the default scope",
 	"internal/operations/access/users.go":      "the first user",
 	"internal/operations/approval/resource.go": "the server's own identity",
-	"internal/operations/manage/send.go":       "clientRole",
-	"internal/operations/manage/timers.go":     "older nodes forward a producer's recall without its role",
 }
 
 func checkRoles(shown string, src []byte) []string {
