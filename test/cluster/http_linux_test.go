@@ -55,7 +55,8 @@ type page[T any] struct {
 
 type object = map[string]any
 
-func (c *apiClient) request(ctx context.Context, n *node, method, path string, body []byte) ([]byte, error) {
+// open returns the body of a successful answer.
+func (c *apiClient) open(ctx context.Context, n *node, method, path string, body []byte) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+n.address+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -67,12 +68,21 @@ func (c *apiClient) request(ctx context.Context, n *node, method, path string, b
 	if err != nil {
 		return nil, err
 	}
+	if response.StatusCode/100 == 2 && response.StatusCode != http.StatusMultiStatus {
+		return response.Body, nil
+	}
 	defer response.Body.Close()
 	answer, err := io.ReadAll(response.Body)
-	if response.StatusCode/100 != 2 || response.StatusCode == http.StatusMultiStatus {
-		return nil, &statusError{response.StatusCode, fmt.Sprintf("%s %s at %s: %s: %s", method, path, n.address, response.Status, answer)}
+	return nil, errors.Join(err, &statusError{response.StatusCode, fmt.Sprintf("%s %s at %s: %s: %s", method, path, n.address, response.Status, answer)})
+}
+
+func (c *apiClient) request(ctx context.Context, n *node, method, path string, body []byte) ([]byte, error) {
+	answer, err := c.open(ctx, n, method, path, body)
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+	defer answer.Close()
+	return io.ReadAll(answer)
 }
 
 // call calls a route of the API. in is sent as it is if it is a string, and otherwise as JSON. in and out may be nil.

@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,8 @@ type apiRound struct {
 	topic string
 }
 
+const receiveTagged = "tag=wanted&wait=20s&invisible=1h&max=32"
+
 func (r apiRound) run(ctx context.Context) error {
 	if err := r.call(ctx, r.nodes[0], http.MethodPost, "/topics", object{"name": r.topic, "queues": 1}, nil); err != nil {
 		return err
@@ -54,29 +57,41 @@ func (r apiRound) run(ctx context.Context) error {
 	if html, err := r.request(ctx, r.nodes[2], http.MethodGet, "/console/topics/"+r.topic, nil); err != nil || !strings.Contains(string(html), shardNames[2]) {
 		return errors.Join(err, fmt.Errorf("the console does not show the queues of %s: %s", r.topic, html))
 	}
+	events, err := r.open(ctx, r.nodes[2], http.MethodGet, "/api/v1/topics/"+r.topic+"/events?from=earliest", nil)
+	if err != nil {
+		return err
+	}
+	defer events.Close()
+	lines := bufio.NewScanner(events)
 	for _, shard := range shardNames {
 		for _, step := range []func(context.Context, string) error{r.receiveWaiting, r.extendBatch, r.recall} {
 			if err := step(ctx, shard); err != nil {
 				return fmt.Errorf("shard %s: %w", shard, err)
 			}
 		}
+		for !strings.Contains(lines.Text(), `"body":"single"`) || !strings.Contains(lines.Text(), `"shard":"`+shard) {
+			if !lines.Scan() {
+				return errors.Join(lines.Err(), fmt.Errorf("the event stream has ended without the message of shard %s", shard))
+			}
+		}
 	}
 	return r.call(ctx, r.nodes[0], http.MethodDelete, "/topics/"+r.topic, nil, nil)
 }
 
-// receiveWaiting sends a message while a receive waits in all shards, and acknowledges the message.
+// receiveWaiting sends two messages while a receive waits in all shards for the tag of the second, and acknowledges that message.
 func (r apiRound) receiveWaiting(ctx context.Context, shard string) error {
 	var got []apiMessage
 	var receiving errgroup.Group
 	receiving.Go(func() (err error) {
-		got, err = r.receive(ctx, r.nodes[1], r.topic, "wait=20s&invisible=1h&max=32")
+		got, err = r.receive(ctx, r.nodes[1], r.topic, receiveTagged)
 		return err
 	})
-	sent, err := r.send(ctx, r.nodes[0], r.topic, "shard="+shard, "single")
-	if err := errors.Join(err, receiving.Wait()); err != nil {
+	_, otherErr := r.send(ctx, r.nodes[0], r.topic, "tag=other&shard="+shard, "passed over")
+	sent, err := r.send(ctx, r.nodes[0], r.topic, "tag=wanted&shard="+shard, "single")
+	if err := errors.Join(otherErr, err, receiving.Wait()); err != nil {
 		return err
 	}
-	if sent.place() != (place{queue{shard, 0}, 0}) || len(got) != 1 || got[0].place() != sent.place() || got[0].Body != "single" {
+	if sent.place() != (place{queue{shard, 0}, 1}) || len(got) != 1 || got[0].place() != sent.place() || got[0].Body != "single" {
 		return fmt.Errorf("sent %+v, and received %+v", sent, got)
 	}
 	return r.ack(ctx, r.nodes[2], r.topic, got...)
@@ -84,11 +99,11 @@ func (r apiRound) receiveWaiting(ctx context.Context, shard string) error {
 
 // extendBatch sends two messages. It acknowledges the first with an extended receipt, and gives the second back, which alone must come again.
 func (r apiRound) extendBatch(ctx context.Context, shard string) error {
-	sent, err := r.sendBatch(ctx, r.nodes[0], r.topic, object{"body": "kept", "shard": shard}, object{"body": "returned", "shard": shard})
+	sent, err := r.sendBatch(ctx, r.nodes[0], r.topic, object{"body": "kept", "tag": "wanted", "shard": shard}, object{"body": "returned", "tag": "wanted", "shard": shard})
 	if err != nil {
 		return err
 	}
-	got, err := r.receive(ctx, r.nodes[1], r.topic, "wait=20s&invisible=1h&max=32&shard="+shard)
+	got, err := r.receive(ctx, r.nodes[1], r.topic, receiveTagged+"&shard="+shard)
 	if err != nil || !slices.EqualFunc(sent, got, func(a, b apiMessage) bool { return a.place() == b.place() }) {
 		return errors.Join(err, fmt.Errorf("sent %+v, and received %+v", sent, got))
 	}
@@ -107,7 +122,7 @@ func (r apiRound) extendBatch(ctx context.Context, shard string) error {
 	if err := extend(&got[1], "1ms"); err != nil {
 		return err
 	}
-	got, err = r.receive(ctx, r.nodes[0], r.topic, "wait=20s&invisible=1h&max=32")
+	got, err = r.receive(ctx, r.nodes[0], r.topic, receiveTagged)
 	if err != nil || len(got) != 1 || got[0].Body != "returned" || got[0].Attempts != 1 {
 		return errors.Join(err, fmt.Errorf("in place of the returned message came %+v", got))
 	}
