@@ -195,7 +195,12 @@ func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 	if err != nil || len(brokers) < len(r.Brokers) {
 		return err
 	}
-	_, err = c.call(ctx, anyServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
+	return c.DeleteRoute(ctx, name)
+}
+
+// DeleteRoute makes the name server forget a topic that was deleted from its brokers. DeleteTopic does that by itself.
+func (c *Client) DeleteRoute(ctx context.Context, name string) error {
+	_, err := c.call(ctx, anyServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
 	if answered(err, protocol.RespRequestCodeNotSupported) {
 		return nil
 	}

@@ -63,8 +63,8 @@ func TestADryRunSaysWhatAChangeOfOffsetsMeans(t *testing.T) {
 	require.Equal(t, int64(12345), committed("copy"))
 
 	for line, want := range map[string]string{
-		"offset clone --from nobody --group copy --topic orders --dry-run":  "has no offset",
-		"offset clone --from billing --group copy --topic none --dry-run":   "TOPIC_NOT_EXIST",
+		"offset clone --from nobody --group copy --topic orders --dry-run":  `there is no group "nobody"`,
+		"offset clone --from billing --group copy --topic none --dry-run":   `there is no topic "none"`,
 		"offset reset --group billing --topic orders --to 99999 --dry-run":  "has offsets",
 		"offset reset --group nobody --topic orders --to 99999999999 --yes": "place",
 	} {

@@ -2,13 +2,14 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
+	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -37,27 +38,26 @@ func addGroupFlags(cmd *cobra.Command) *groupFlags {
 	return f
 }
 
-// apply changes what was given.
-func (f *groupFlags) apply(c *admin.GroupConfig) error {
-	if f.config.RetryQueues < 0 || f.config.RetryMaxTimes < -1 || f.config.TimeoutMinutes < 1 {
-		return cli.Usagef("--retry-queues must not be negative, --retry-max not below -1 and --consume-timeout at least 1")
+// change is what the flags ask for.
+func (f *groupFlags) change() (manage.GroupChange, error) {
+	cmd, c := f.cmd, &f.config
+	if c.RetryQueues < 0 || c.RetryMaxTimes < -1 || c.TimeoutMinutes < 1 {
+		return manage.GroupChange{}, cli.Usagef("--retry-queues must not be negative, --retry-max not below -1 and --consume-timeout at least 1")
 	}
-	for name, set := range map[string]func(){
-		"consume":         func() { c.ConsumeEnable = f.config.ConsumeEnable },
-		"broadcast":       func() { c.BroadcastEnable = f.config.BroadcastEnable },
-		"from-min":        func() { c.FromMinEnable = f.config.FromMinEnable },
-		"orderly":         func() { c.Orderly = f.config.Orderly },
-		"notify":          func() { c.NotifyChanges = f.config.NotifyChanges },
-		"retry-max":       func() { c.RetryMaxTimes = f.config.RetryMaxTimes },
-		"retry-queues":    func() { c.RetryQueues = f.config.RetryQueues },
-		"consume-timeout": func() { c.TimeoutMinutes = f.config.TimeoutMinutes },
-	} {
-		if f.cmd.Flags().Changed(name) {
-			set()
-		}
+	attributes, err := parseAttributes(f.attributes)
+	return manage.GroupChange{
+		Consume: given(cmd, "consume", c.ConsumeEnable), Broadcast: given(cmd, "broadcast", c.BroadcastEnable), FromMin: given(cmd, "from-min", c.FromMinEnable),
+		Orderly: given(cmd, "orderly", c.Orderly), Notify: given(cmd, "notify", c.NotifyChanges), RetryMax: given(cmd, "retry-max", c.RetryMaxTimes),
+		RetryQueues: given(cmd, "retry-queues", c.RetryQueues), TimeoutMinutes: given(cmd, "consume-timeout", c.TimeoutMinutes), Attributes: attributes,
+	}, err
+}
+
+// storeGroup has the server create or change a group.
+func (f *groupFlags) storeGroup(ctx context.Context, api *cli.UseCases, method, path string, body any) error {
+	err := api.Do(ctx, method, path, body, nil)
+	if err == nil && f.broker != "" && len(api.Shards) > 1 {
+		cli.Done(f.cmd, "note: the configuration of a group applies to all shards; its offsets belong to each shard")
 	}
-	var err error
-	c.Attributes, err = parseAttributes(f.attributes)
 	return err
 }
 
@@ -68,25 +68,23 @@ func newGroupCreate() *cobra.Command {
 		Example: "  metaq group create billing --retry-max 5\n  metaq group create audit --orderly\n  metaq group create caches --attribute broadcast.progress=server",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := cli.RemoteFlags(cmd), addGroupFlags(cmd)
+	server, flags := cli.AdminFlags(cmd), addGroupFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if err := message.ValidGroup(name); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		config := admin.DefaultGroup()
-		config.Broker = flags.broker
-		if err := flags.apply(&config); err != nil {
+		change, err := flags.change()
+		if err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			switch g, err := c.Group(ctx, name); {
-			case err == nil && (flags.broker == "" || len(onBroker(g, flags.broker)) > 0):
-				return fmt.Errorf("group %s exists already; `metaq group update` changes it", name)
-			case err != nil && !errors.Is(err, admin.ErrNotThere):
-				return err
+		return server.RunOn(cmd, flags.broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			if api != nil {
+				err = flags.storeGroup(ctx, api, http.MethodPost, "/groups", manage.NewGroup{Name: name, GroupChange: change})
+			} else {
+				err = fallback.CreateGroup(ctx, c, name, flags.broker, change)
 			}
-			if err := c.PutGroup(ctx, name, config); err != nil {
+			if err != nil {
 				return err
 			}
 			cli.Done(cmd, "group %s created", name)
@@ -94,14 +92,4 @@ func newGroupCreate() *cobra.Command {
 		})
 	}
 	return cmd
-}
-
-// onBroker gives the group's configurations on the broker of a name, or all if the name is empty.
-func onBroker(g admin.Group, broker string) (configs []admin.GroupConfig) {
-	for _, b := range g.Brokers {
-		if broker == "" || b.Broker == broker {
-			configs = append(configs, b)
-		}
-	}
-	return configs
 }

@@ -2,13 +2,17 @@ package main
 
 import (
 	"context"
-	"strings"
+	"fmt"
+	"net/http"
+	"net/url"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/message"
+	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newGroupDelete() *cobra.Command {
@@ -20,7 +24,7 @@ func newGroupDelete() *cobra.Command {
 		Example: "  metaq group delete billing --yes\n  metaq group delete billing --keep-offsets --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, yes := cli.RemoteFlags(cmd), cli.YesFlag(cmd)
+	server, yes := cli.AdminFlags(cmd), cli.YesFlag(cmd)
 	keep := cmd.Flags().Bool("keep-offsets", false, "keep how far it has consumed: a group of that name goes on from there")
 	topics := cmd.Flags().Bool("topics", false, "also delete its retry and dead-letter topics, with their messages")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -35,30 +39,38 @@ func newGroupDelete() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes, what); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if err := warnOfMembers(ctx, cmd, c, group); err != nil {
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			if err := warnOfMembers(ctx, cmd, c, api, group); err != nil {
 				return err
 			}
 			if err := cli.Confirm(cmd, *yes, what); err != nil {
 				return err
 			}
-			if err := c.DeleteGroup(ctx, group, !*keep); err != nil {
+			own, err := deleteGroup(ctx, cmd, c, api, group, manage.GroupDeletion{KeepOffsets: *keep, Topics: *topics})
+			if err != nil {
 				return err
 			}
 			cli.Done(cmd, "group %s deleted%s", group, offsets)
-			return settleTopics(ctx, cmd, c, group, *topics)
+			for _, topic := range own {
+				if *topics {
+					cli.Done(cmd, "topic %s deleted", topic)
+				} else {
+					cli.Done(cmd, "topic %s stays; `metaq topic delete` deletes it", topic)
+				}
+			}
+			return nil
 		})
 	}
 	return cmd
 }
 
 // warnOfMembers says who is connected for a group that is about to be deleted, and what they will do.
-func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, group string) error {
-	m, err := c.Members(ctx, group)
-	if err != nil || len(m.Members) == 0 {
+func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, group string) error {
+	count, example, err := connectedMembers(ctx, c, api, group)
+	if err != nil || count == 0 {
 		return err
 	}
-	auto, err := firstSetting(ctx, c, "autoCreateSubscriptionGroup")
+	auto, err := firstSetting(ctx, c, api, "autoCreateSubscriptionGroup")
 	if err != nil {
 		return err
 	}
@@ -70,27 +82,45 @@ func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, gro
 	case auto.Source == "": // Apache RocketMQ
 		next = again + "default settings. To delete it for good, stop them first"
 	}
-	cli.Done(cmd, "warning: group %s has %s, such as %s. %s.", group, cli.Counted(len(m.Members), "connected member"), m.Members[0].ClientID, next)
+	cli.Done(cmd, "warning: group %s has %s, such as %s. %s.", group, cli.Counted(count, "connected member"), example, next)
 	return nil
 }
 
-// settleTopics deletes the retry and dead-letter topics of a group, or says that they stay.
-func settleTopics(ctx context.Context, cmd *cobra.Command, c *admin.Client, group string, remove bool) error {
-	all, err := c.Topics(ctx)
-	if err != nil {
-		return err
+// connectedMembers counts the members of a group, and returns the client ID of one.
+func connectedMembers(ctx context.Context, c *admin.Client, api *cli.UseCases, group string) (count int, example string, err error) {
+	if api != nil {
+		var g manage.Group
+		if err = api.Do(ctx, http.MethodGet, cli.Path("groups", group), nil, &g); len(g.Clients) > 0 {
+			count, example = g.Members, g.Clients[0].ID
+		}
+		return count, example, err
 	}
-	for _, t := range all {
-		switch {
-		case t.Name != message.RetryTopic(group) && t.Name != message.DLQTopic(group) && !strings.HasPrefix(t.Name, message.PopRetryTopicV2(group, "")):
-		case !remove:
-			cli.Done(cmd, "topic %s stays; `metaq topic delete` deletes it", t.Name)
-		default:
-			if err := c.DeleteTopic(ctx, t.Name); err != nil {
-				return err
-			}
-			cli.Done(cmd, "topic %s deleted", t.Name)
+	m, err := c.Members(ctx, group)
+	if len(m.Members) > 0 {
+		count, example = len(m.Members), m.Members[0].ClientID
+	}
+	return count, example, err
+}
+
+// deleteGroup deletes a group, and returns the retry and dead-letter topics that it had.
+func deleteGroup(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, group string, d manage.GroupDeletion) (topics []string, err error) {
+	if api == nil {
+		return fallback.DeleteGroup(ctx, c, group, d)
+	}
+	found, err := apiclient.All[manage.TopicSummary](ctx, api, "/topics?system=true&search="+url.QueryEscape("%"+group), 0)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range found {
+		if manage.BelongsToGroup(t.Name, group) {
+			topics = append(topics, t.Name)
 		}
 	}
-	return nil
+	if err := api.Do(ctx, http.MethodDelete, fmt.Sprintf("%s?keep_offsets=%t&topics=%t", cli.Path("groups", group), d.KeepOffsets, d.Topics), nil, nil); err != nil {
+		return nil, err
+	}
+	for i := 0; d.Topics && i < len(topics) && err == nil; i++ {
+		_, err = deleteRoute(ctx, cmd, c, api, topics[i], "")
+	}
+	return topics, err
 }

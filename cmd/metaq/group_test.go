@@ -108,7 +108,7 @@ func TestTheOffsetsOfOneTopicAreForgotten(t *testing.T) {
 	leave := l.join()
 	require.Contains(t, l.fails("offset delete --group billing --topic orders --yes"), "would commit its offsets again")
 	l.ok("offset delete --group billing --topic prices --yes")
-	require.Contains(t, l.fails("offset delete --group billing --topic prices --yes"), "does not exist")
+	require.Contains(t, l.fails("offset delete --group billing --topic prices --yes"), "has no offsets in topic prices")
 	leave()
 	require.NotContains(t, l.ok("group progress billing"), "prices")
 	require.Equal(t, []int64{1, admin.NoOffset}, []int64{committed("billing -t orders"), committed("billing -t prices")})

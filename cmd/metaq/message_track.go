@@ -7,6 +7,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newMessageTrack() *cobra.Command {
@@ -19,7 +21,7 @@ func newMessageTrack() *cobra.Command {
 		Example: "  metaq message track 7F00000100002A9F0000000000003F29\n  metaq message track --topic orders C0A8006400002A9F0000018C2F3B0001 --output json",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	topic := cmd.Flags().StringP("topic", "t", "", "`TOPIC`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -27,9 +29,13 @@ func newMessageTrack() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			tracks, err := c.Track(ctx, m)
+			api, err := server.UseCases(ctx, c, m.Broker)
 			if err != nil {
 				return err
+			}
+			tracks, err := track(ctx, c, api, m)
+			if err != nil {
+				return server.Explain(err)
 			}
 			if len(tracks) == 0 && *output == cli.FormatTable {
 				cli.Done(cmd, "no group consumes topic %s", m.Topic)
@@ -43,4 +49,21 @@ func newMessageTrack() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+func track(ctx context.Context, c *admin.Client, api *cli.UseCases, m admin.Message) ([]admin.Track, error) {
+	if api == nil {
+		return c.Track(ctx, m)
+	}
+	groups, err := apiclient.All[manage.Consumption](ctx, api, cli.Path("messages", m.Broker, m.Position, "groups"), 0)
+	tracks := []admin.Track{}
+	for _, g := range groups {
+		if g.Committed == nil { // the shard is led by an older release
+			return c.Track(ctx, m)
+		}
+		tracks = append(tracks, admin.Track{
+			Group: g.Group, State: admin.TrackState(g.State), Members: g.Members, Committed: *g.Committed, Pulled: g.Pulled, Expression: g.Expression,
+		})
+	}
+	return tracks, err
 }

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"net/url"
+
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
@@ -42,4 +44,9 @@ func (f *offsetFlags) check() error {
 		return cli.Usagef("--group and --topic are needed")
 	}
 	return nil
+}
+
+// path is the API's path of the offsets.
+func (f *offsetFlags) path() string {
+	return cli.Path("groups", f.group, "offsets", f.topic) + "?member=" + url.QueryEscape(f.member)
 }

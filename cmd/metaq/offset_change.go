@@ -1,22 +1,30 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
+	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
 // change is a change of offsets that a user has asked for.
 type change struct {
-	group, what string
-	plan        []admin.Reset
+	of          *offsetFlags
+	what        string
+	reset       manage.Reset // without topic and member
 	output      cli.Format
 	yes, dryRun bool
+
+	plan []admin.Reset
 }
 
 // dryRunFlag gives a command that changes offsets --dry-run.
@@ -24,8 +32,22 @@ func dryRunFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "only show what would be set, and what the group would get again or miss")
 }
 
-// carryOut shows a change, says what it means for the group, asks, and does it.
-func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, ch change) error {
+// carryOut shows a change, says what it means for the group, asks, and sets exactly the offsets that it has shown.
+func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, ch change) (err error) {
+	if api != nil {
+		if err = ch.planOnServer(ctx, api); cli.ProblemCode(err) == "unsupported" { // a shard is led by an older release
+			api = nil
+		}
+	}
+	if api == nil {
+		ch.plan, err = fallback.PlanReset(ctx, c, ch.of.whose(), ch.of.topic, ch.reset)
+	}
+	switch {
+	case err != nil:
+		return err
+	case len(ch.plan) == 0 && ch.reset.LikeGroup != "":
+		return fmt.Errorf("group %s has no offset in topic %s", ch.reset.LikeGroup, ch.of.topic)
+	}
 	if err := cli.Print(cmd, ch.output, ch.plan, resetGrid(ch.plan)); err != nil {
 		return err
 	}
@@ -36,10 +58,49 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, ch chang
 	if err := cli.Confirm(cmd, ch.yes, ch.what); err != nil {
 		return err
 	}
-	if err := c.ApplyReset(ctx, ch.group, ch.plan); err != nil {
+	if api != nil {
+		err = ch.applyOnServer(ctx, api)
+	} else {
+		err = c.ApplyReset(ctx, ch.of.whose(), ch.plan)
+	}
+	if err != nil {
 		return err
 	}
-	cli.Done(cmd, "%d offsets of group %s set", len(ch.plan), ch.group)
+	cli.Done(cmd, "%d offsets of group %s set", len(ch.plan), ch.of.whose())
+	return nil
+}
+
+func (ch *change) request(ctx context.Context, api *cli.UseCases, r manage.Reset, moves *manage.Moves) error {
+	r.Topic, r.Member, r.CreateGroup = ch.of.topic, ch.of.member, true
+	return api.Do(ctx, http.MethodPost, cli.Path("groups", ch.of.group, "reset"), r, moves)
+}
+
+func (ch *change) planOnServer(ctx context.Context, api *cli.UseCases) error {
+	var moves manage.Moves
+	r := ch.reset
+	r.DryRun = true
+	err := ch.request(ctx, api, r, &moves)
+	for _, m := range moves.Queues {
+		if m.From == admin.NoOffset {
+			m.Repeated = m.Lag
+		}
+		queue := admin.Queue{Topic: ch.of.topic, Broker: m.Shard, ID: m.Queue}
+		ch.plan = append(ch.plan, admin.Reset{Queue: queue, From: m.From, To: m.To, Replay: m.Repeated, Skip: m.Skipped})
+	}
+	slices.SortStableFunc(ch.plan, func(a, b admin.Reset) int { return cmp.Compare(a.Broker, b.Broker) })
+	return err
+}
+
+func (ch *change) applyOnServer(ctx context.Context, api *cli.UseCases) error {
+	for part := range slices.Chunk(ch.plan, manage.MaxResetOffsets) {
+		r := manage.Reset{Shard: ch.reset.Shard}
+		for _, q := range part {
+			r.Offsets = append(r.Offsets, manage.QueueOffset{Shard: q.Broker, Queue: q.ID, Offset: q.To})
+		}
+		if err := ch.request(ctx, api, r, new(manage.Moves)); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -59,7 +120,7 @@ func (ch *change) effect() string {
 	why := ""
 	if fresh > 0 {
 		parts = append(parts, "read "+cli.Counted(read, "message"))
-		why = fmt.Sprintf(": group %s has no offsets yet in %s", ch.group, cli.Counted(fresh, "queue"))
+		why = fmt.Sprintf(": group %s has no offsets yet in %s", ch.of.whose(), cli.Counted(fresh, "queue"))
 	}
 	if replay > 0 {
 		parts = append(parts, "replay "+cli.Counted(replay, "message"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
 func newOffsetClone() *cobra.Command {
@@ -20,7 +21,7 @@ func newOffsetClone() *cobra.Command {
 			"  metaq offset clone --from billing --group billing-2 --topic orders --yes",
 		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes, dryRun := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
+	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
 	from := cmd.Flags().String("from", "", "`GROUP` whose offsets are taken")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
@@ -33,15 +34,8 @@ func newOffsetClone() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanClone(ctx, *from, of.whose(), of.topic)
-			if err != nil {
-				return err
-			}
-			if len(plan) == 0 {
-				return fmt.Errorf("group %s has no offset in topic %s", *from, of.topic)
-			}
-			return carryOut(ctx, cmd, c, change{group: of.whose(), what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{LikeGroup: *from}, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

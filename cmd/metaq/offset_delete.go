@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -20,7 +21,7 @@ func newOffsetDelete() *cobra.Command {
 		Example: "  metaq offset delete --group billing --topic orders --yes",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, of, yes := cli.RemoteFlags(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
+	server, of, yes := cli.AdminFlags(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -29,8 +30,14 @@ func newOffsetDelete() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes, "delete the "+what); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if err := c.DeleteOffsets(ctx, of.whose(), of.topic); err != nil {
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			var err error
+			if api != nil {
+				err = api.Do(ctx, http.MethodDelete, of.path(), nil, nil)
+			} else {
+				err = c.DeleteOffsets(ctx, of.whose(), of.topic)
+			}
+			if err != nil {
 				return err
 			}
 			cli.Done(cmd, "%s deleted", what)

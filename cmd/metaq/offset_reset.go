@@ -3,13 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
 func newOffsetReset() *cobra.Command {
@@ -24,7 +24,7 @@ func newOffsetReset() *cobra.Command {
 			"  metaq offset reset --group caches --topic prices --member 10.0.0.7@DEFAULT --to 1h --yes",
 		Args: cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
+	server, output, of, yes := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
 	to := cmd.Flags().String("to", "", "`PLACE`: earliest, latest, an offset, a date, or how long ago")
 	queue := cmd.Flags().Int32("queue", -1, "only the queue of that number; -1: all")
 	broker := cmd.Flags().String("broker", "", "only on the broker of that `NAME`")
@@ -36,26 +36,20 @@ func newOffsetReset() *cobra.Command {
 		if *to == "" {
 			return cli.Usagef("--to is needed")
 		}
-		place, err := parsePlace(*to, time.Now())
+		place, err := placeText(*to, time.Now())
 		if err != nil {
 			return err
+		}
+		reset := manage.Reset{To: place, Shard: *broker}
+		if *queue >= 0 {
+			reset.Queue = queue
 		}
 		what := fmt.Sprintf("set these offsets of group %s in topic %s", of.whose(), of.topic)
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanReset(ctx, of.whose(), of.topic, place)
-			if err != nil {
-				return err
-			}
-			plan = slices.DeleteFunc(plan, func(r admin.Reset) bool {
-				return *queue >= 0 && r.ID != *queue || *broker != "" && r.Broker != *broker
-			})
-			if len(plan) == 0 {
-				return fmt.Errorf("topic %s has no such queue", of.topic)
-			}
-			return carryOut(ctx, cmd, c, change{group: of.whose(), what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
+		return server.RunOn(cmd, *broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: reset, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

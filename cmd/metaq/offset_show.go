@@ -7,6 +7,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newOffsetShow() *cobra.Command {
@@ -16,31 +18,27 @@ func newOffsetShow() *cobra.Command {
 		Example: "  metaq offset show --group billing --topic orders\n  metaq offset show --group caches --topic prices --members",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output, of := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd)
+	server, output, of := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd)
 	members := cmd.Flags().Bool("members", false, "the progress of each member instead, of a group in broadcast mode whose progress the server keeps")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			if *members {
 				ids, err := c.MembersIn(ctx, of.group, of.topic)
 				if err != nil {
 					return err
 				}
-				return showMembers(ctx, cmd, c, *output, of, ids)
+				return showMembers(ctx, cmd, c, api, *output, of, ids)
 			}
-			offsets, err := c.Offsets(ctx, of.whose(), of.topic)
+			offsets, err := readOffsets(ctx, c, api, *of)
 			if err != nil {
 				return err
 			}
 			g := cli.Grid{Header: []any{"BROKER", "QUEUE", "MIN", "COMMITTED", "MAX", "LAG"}}
 			for _, o := range offsets {
-				lag := any("-")
-				if o.Committed != admin.NoOffset {
-					lag = o.Max - o.Committed
-				}
-				g.Add(o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
+				g.Add(o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, o.lag)
 			}
 			return cli.Print(cmd, *output, offsets, g)
 		})
@@ -50,25 +48,21 @@ func newOffsetShow() *cobra.Command {
 
 // memberOffsets is where a member is.
 type memberOffsets struct {
-	Member  string              `json:"member"`
-	Offsets []admin.GroupOffset `json:"offsets"`
+	Member  string        `json:"member"`
+	Offsets []queueOffset `json:"offsets"`
 }
 
-func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, output cli.Format, of *offsetFlags, ids []string) error {
+func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, of *offsetFlags, ids []string) error {
 	all := []memberOffsets{}
 	g := cli.Grid{Header: []any{"MEMBER", "BROKER", "QUEUE", "MIN", "PROGRESS", "MAX", "LAG"}}
 	for _, id := range ids {
-		offsets, err := c.Offsets(ctx, admin.MemberOf(of.group, id), of.topic)
+		offsets, err := readOffsets(ctx, c, api, offsetFlags{of.group, of.topic, id})
 		if err != nil {
 			return err
 		}
 		all = append(all, memberOffsets{id, offsets})
 		for _, o := range offsets {
-			lag := any("-")
-			if o.Committed != admin.NoOffset {
-				lag = o.Max - o.Committed
-			}
-			g.Add(id, o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, lag)
+			g.Add(id, o.Broker, o.ID, o.Min, offsetText(o.Committed), o.Max, o.lag)
 		}
 	}
 	return cli.Print(cmd, output, all, g)
@@ -79,4 +73,37 @@ func offsetText(offset int64) any {
 		return "none"
 	}
 	return offset
+}
+
+// queueOffset is where a group is in a queue.
+type queueOffset struct {
+	admin.GroupOffset
+	lag any // a cell of the table
+}
+
+func withLag(o admin.GroupOffset, lag int64) queueOffset {
+	if o.Committed == admin.NoOffset {
+		return queueOffset{o, "-"}
+	}
+	return queueOffset{o, lag}
+}
+
+// readOffsets lists the offsets of a group or member. The server's lag counts unacknowledged pops, and leaves out what retention has deleted.
+func readOffsets(ctx context.Context, c *admin.Client, api *cli.UseCases, of offsetFlags) ([]queueOffset, error) {
+	list := []queueOffset{}
+	if api != nil {
+		queues, err := apiclient.All[manage.Progress](ctx, api, of.path()+"&limit=1000", 0)
+		for _, q := range queues {
+			queue := admin.Queue{Topic: q.Topic, Broker: q.Shard, ID: q.Queue}
+			list = append(list, withLag(admin.GroupOffset{Queue: queue, Min: q.Min, Committed: q.Offset, Max: q.Max}, q.Lag))
+		}
+		if cli.ProblemCode(err) != "group-not-found" { // a deleted group may have kept its offsets
+			return list, err
+		}
+	}
+	offsets, err := c.Offsets(ctx, of.whose(), of.topic)
+	for _, o := range offsets {
+		list = append(list, withLag(o, o.Max-o.Committed))
+	}
+	return list, err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
 func newOffsetSkip() *cobra.Command {
@@ -19,7 +20,7 @@ func newOffsetSkip() *cobra.Command {
 		Example: "  metaq offset skip --group billing --topic orders --dry-run\n  metaq offset skip --group billing --topic orders --yes",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output, of, yes, dryRun := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
+	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -28,12 +29,8 @@ func newOffsetSkip() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanReset(ctx, of.whose(), of.topic, admin.Latest())
-			if err != nil {
-				return err
-			}
-			return carryOut(ctx, cmd, c, change{group: of.whose(), what: what, plan: plan, output: *output, yes: *yes, dryRun: *dryRun})
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{To: "latest"}, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

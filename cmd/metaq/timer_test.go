@@ -54,7 +54,7 @@ func TestTimerCommands(t *testing.T) {
 	for _, line := range []string{"timer recall " + at + " --yes", "timer show 12345", "timer show " + at + " --broker other"} {
 		code, _, stderr := metaq(append(strings.Fields(line), "--server", l.server)...)
 		require.Equal(t, exitFailed, code, line)
-		require.Contains(t, stderr, "does not exist", line)
+		require.Regexp(t, "does not exist|no message waits", stderr, line)
 	}
 	for _, line := range []string{"timer recall x --yes", "timer show -1", "timer list --limit 0", "timer recall 5"} {
 		code, _, stderr := metaq(append(strings.Fields(line), "--server", l.server)...)

@@ -1,9 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,9 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -30,7 +34,7 @@ func addTopicFlags(cmd *cobra.Command) *topicFlags {
 	f := &topicFlags{cmd: cmd}
 	flags := cmd.Flags()
 	flags.StringVar(&f.broker, "broker", "", "only on the broker of that `NAME`, instead of on all")
-	flags.Int32VarP(&f.queues, "queues", "n", 8, "queues that are read and written on each broker")
+	flags.Int32VarP(&f.queues, "queues", "n", 0, "queues that are read and written on each broker; for a new topic the server's default-topic-queues, or 8 with Apache RocketMQ")
 	flags.Int32Var(&f.read, "read-queues", 0, "queues that are read, when they are not --queues")
 	flags.Int32Var(&f.write, "write-queues", 0, "queues that are written, when they are not --queues")
 	flags.StringVar(&f.perm, "perm", "rw", "what clients may do: rw, r, w or -")
@@ -44,48 +48,64 @@ func addTopicFlags(cmd *cobra.Command) *topicFlags {
 	return f
 }
 
-// apply changes what was given.
-func (f *topicFlags) apply(c *admin.TopicConfig) error {
-	flags := f.cmd.Flags()
-	if flags.Changed("queues") {
-		c.ReadQueues, c.WriteQueues = f.queues, f.queues
+// given returns the value of a flag if the command line has it, and otherwise nil.
+func given[T any](cmd *cobra.Command, flag string, value T) *T {
+	if !cmd.Flags().Changed(flag) {
+		return nil
 	}
-	if flags.Changed("read-queues") {
-		c.ReadQueues = f.read
+	return &value
+}
+
+// change is what the flags ask for.
+func (f *topicFlags) change() (ch manage.TopicChange, err error) {
+	ch = manage.TopicChange{
+		Queues: given(f.cmd, "queues", f.queues), ReadQueues: given(f.cmd, "read-queues", f.read), WriteQueues: given(f.cmd, "write-queues", f.write),
+		Ordered: given(f.cmd, "order", f.order), MultiTag: given(f.cmd, "multi-tag", f.multiTag), Shard: f.broker, Force: f.force,
 	}
-	if flags.Changed("write-queues") {
-		c.WriteQueues = f.write
+	read, write := cmp.Or(ch.ReadQueues, ch.Queues), cmp.Or(ch.WriteQueues, ch.Queues)
+	least := int32(1)
+	if f.cmd.Name() == "update" { // one of the two may be 0, to drain the topic
+		least = 0
 	}
-	if c.ReadQueues < 1 || c.WriteQueues < 1 {
-		return cli.Usagef("a topic has at least one queue to read and one to write")
+	if read != nil && *read < least || write != nil && *write < least || ch.Queues != nil && f.queues < 1 {
+		return ch, cli.Usagef("a topic has at least one queue to read and one to write")
 	}
-	if c.WriteQueues > c.ReadQueues && !f.force {
-		return cli.Usagef("%d queues are written and %d are read: what is in the others is not consumed; --force does it all the same", c.WriteQueues, c.ReadQueues)
+	if read != nil && write != nil {
+		if err := fallback.CheckUnread(*read, *write, f.force); err != nil {
+			return ch, err
+		}
 	}
-	if flags.Changed("perm") {
+	if f.cmd.Flags().Changed("perm") {
 		perm, err := parsePerm(f.perm)
 		if err != nil {
-			return err
+			return ch, err
 		}
-		c.Perm = perm
+		ch.Readable, ch.Writable = new(perm&admin.PermRead != 0), new(perm&admin.PermWrite != 0)
 	}
-	if flags.Changed("order") {
-		c.Order = f.order
-	}
-	if flags.Changed("multi-tag") {
-		c.MultiTag = f.multiTag
-	}
-	attributes, err := parseAttributes(f.attributes)
-	if err != nil {
-		return err
+	if ch.Attributes, err = parseAttributes(f.attributes); err != nil {
+		return ch, err
 	}
 	for flag, name := range dedupFlags {
-		if flags.Changed(flag) {
-			attributes[name] = flags.Lookup(flag).Value.String()
+		if f.cmd.Flags().Changed(flag) {
+			ch.Attributes[name] = f.cmd.Flags().Lookup(flag).Value.String()
 		}
 	}
-	c.Attributes = attributes
-	return nil
+	return ch, nil
+}
+
+// storeTopic has the server create or change a topic.
+func (f *topicFlags) storeTopic(ctx context.Context, api *cli.UseCases, method, path string, body any) error {
+	var result manage.TopicConfig
+	err := api.Do(ctx, method, path, body, &result)
+	flags := f.cmd.Flags()
+	oneSided := flags.Changed("read-queues") != flags.Changed("write-queues") && !flags.Changed("queues") // only the server knows the other number
+	if oneSided && !f.force && cli.ProblemCode(err) == "invalid-parameter" {
+		return cli.Usagef("%s; more queues for writing than for reading need --force", problem.Of(err).Cause)
+	}
+	if result.Note != "" {
+		cli.Done(f.cmd, "note: %s", result.Note)
+	}
+	return err
 }
 
 // dedupFlags are shorter names of attributes.
@@ -110,24 +130,23 @@ func newTopicCreate() *cobra.Command {
 		Example: "  metaq topic create orders --queues 16\n  metaq topic create payments --queues 4 --attribute message.type=FIFO\n  metaq topic create orders --dedup unique-key --dedup-time 1h",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, flags := cli.RemoteFlags(cmd), addTopicFlags(cmd)
+	server, flags := cli.AdminFlags(cmd), addTopicFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if err := message.ValidTopic(name); err != nil {
 			return cli.Usagef("%w", err)
 		}
-		config := admin.TopicConfig{Broker: flags.broker, ReadQueues: flags.queues, WriteQueues: flags.queues, Perm: admin.PermRead | admin.PermWrite}
-		if err := flags.apply(&config); err != nil {
+		change, err := flags.change()
+		if err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			switch t, err := c.Topic(ctx, name); {
-			case err == nil && (flags.broker == "" || hasBroker(t, flags.broker)):
-				return fmt.Errorf("topic %s exists already; `metaq topic update` changes it", name)
-			case err != nil && !errors.Is(err, admin.ErrNotThere):
-				return err
+		return server.RunOn(cmd, flags.broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			if api != nil {
+				err = flags.storeTopic(ctx, api, http.MethodPost, "/topics", manage.NewTopic{Name: name, TopicChange: change})
+			} else {
+				err = fallback.CreateTopic(ctx, c, name, change)
 			}
-			if err := c.PutTopic(ctx, name, config); err != nil {
+			if err != nil {
 				return err
 			}
 			return reportTopic(ctx, cmd, c, name, flags.broker, "created")
@@ -160,13 +179,4 @@ func reportTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, name,
 	}
 	cli.Done(cmd, "topic %s %s", name, done)
 	return nil
-}
-
-func hasBroker(t admin.Topic, broker string) bool {
-	for _, b := range t.Brokers {
-		if b.Broker == broker {
-			return true
-		}
-	}
-	return false
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"net/http"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -45,7 +46,7 @@ func endTxn(use, short, outcome string, commit bool) *cobra.Command {
 		Example: "  metaq txn " + use + " 1048576 --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, broker, yes := cli.RemoteFlags(cmd), brokerFlag(cmd), cli.YesFlag(cmd)
+	server, broker, yes := cli.AdminFlags(cmd), brokerFlag(cmd), cli.YesFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		position, err := parsePosition(args[0], "txn")
 		if err != nil {
@@ -54,17 +55,34 @@ func endTxn(use, short, outcome string, commit bool) *cobra.Command {
 		if err := cli.Confirm(cmd, *yes, use+" the transaction at "+args[0]); err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			t, err := c.Transaction(ctx, *broker, position)
+		return server.RunOn(cmd, *broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			shard, err := decide(ctx, c, api, *broker, position, commit)
 			if err != nil {
 				return err
 			}
-			if err := c.EndTransaction(ctx, t, commit); err != nil {
-				return err
-			}
-			cli.Done(cmd, "transaction at %d of %s %s", position, t.Broker, outcome)
+			cli.Done(cmd, "transaction at %d of %s %s", position, shard, outcome)
 			return nil
 		})
 	}
 	return cmd
+}
+
+// decide commits a transaction or rolls it back, and returns the name of its broker.
+func decide(ctx context.Context, c *admin.Client, api *cli.UseCases, broker string, position int64, commit bool) (string, error) {
+	if api != nil {
+		verb := "rollback"
+		if commit {
+			verb = "commit"
+		}
+		shard, err := api.Shard("transaction")
+		if err == nil {
+			err = api.Do(ctx, http.MethodPost, cli.Path("transactions", shard, position, verb), nil, nil)
+		}
+		return shard, err
+	}
+	t, err := c.Transaction(ctx, broker, position)
+	if err == nil {
+		err = c.EndTransaction(ctx, t, commit)
+	}
+	return t.Broker, err
 }

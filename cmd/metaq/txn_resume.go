@@ -2,11 +2,14 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/message"
 )
 
 func newTxnResume() *cobra.Command {
@@ -18,10 +21,10 @@ func newTxnResume() *cobra.Command {
 		Example: "  metaq txn resume 7F00000100002A9F0000000000003F29",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server := cli.RemoteFlags(cmd)
+	server := cli.AdminFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if err := c.ResumeTransaction(ctx, args[0]); err != nil {
+		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			if err := resume(ctx, c, api, args[0]); err != nil {
 				return err
 			}
 			cli.Done(cmd, "%s is an open transaction again", args[0])
@@ -29,4 +32,18 @@ func newTxnResume() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+func resume(ctx context.Context, c *admin.Client, api *cli.UseCases, id string) error {
+	if api == nil {
+		return c.ResumeTransaction(ctx, id)
+	}
+	if _, _, err := message.ParseOffsetID(id); err != nil {
+		return fmt.Errorf("offset id: %w", err)
+	}
+	m, err := c.ByID(ctx, "", id)
+	if err != nil {
+		return err
+	}
+	return api.Once(ctx, http.MethodPost, cli.Path("transactions", m.Broker, m.Position, "resume"))
 }

@@ -62,7 +62,7 @@ func TestTransactionCommands(t *testing.T) {
 	for _, line := range []string{"txn commit " + at + " --yes", "txn show 12345", "txn show " + at + " --broker other"} {
 		code, _, stderr := metaq(append(strings.Fields(line), "--server", l.server)...)
 		require.Equal(t, exitFailed, code, line)
-		require.Contains(t, stderr, "does not exist", line)
+		require.Regexp(t, "does not exist|no transaction is open", stderr, line)
 	}
 	for _, line := range []string{"txn commit x --yes", "txn show -1", "txn list --limit 0", "txn commit 5"} {
 		code, _, stderr := metaq(append(strings.Fields(line), "--server", l.server)...)

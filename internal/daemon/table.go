@@ -72,7 +72,7 @@ var Table = append([]Setting{
 		binding: port(func(s *Settings) *int { return &s.GRPCPort }),
 	}, {
 		Name: "http-port", Group: "Listeners", Default: "8080", Unit: portUnit,
-		Help:    "Port for HTTP: `/metrics`, `/healthz`, `/readyz`.",
+		Help:    "Port for HTTP: the API, the console, `/metrics`, `/healthz`, `/readyz`.",
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
 	}, {
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
@@ -199,7 +199,7 @@ var Table = append([]Setting{
 		binding: size(func(s *Settings) *int64 { return &s.NewGroupStartBytes }, 0, 1<<60),
 	}, {
 		Name: "default-topic-queues", Group: "Topics, groups, messages", Default: "8", RocketMQ: []string{"defaultTopicQueueNums"},
-		Help:    "Maximum number of queues of an automatically created topic (the queue count of `TBW102`).",
+		Help:    "Queues of a topic that an administrator creates without a count, and the maximum for an automatically created one (the queue count of `TBW102`).",
 		binding: integer(func(s *Settings) *int { return &s.DefaultTopicQueues }, 1, 65536),
 	}, {
 		Name: "max-message-bytes", Group: "Topics, groups, messages", Default: "4MiB", Unit: "bytes", Reloadable: true,

@@ -1,8 +1,10 @@
 package server
 
 import (
+	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
@@ -38,4 +40,9 @@ func httpConfig(s daemon.Settings) httpserver.Config {
 
 func metricsConfig(s daemon.Settings) exporter.Config {
 	return exporter.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
+}
+
+// serveClassicAPI is classic.Options.API. The door is made before the API.
+func (n *Server) serveClassicAPI(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error) {
+	return n.api.ServeClassic(ctx, by, request)
 }

@@ -284,6 +284,7 @@ func (n *Server) open(data string) (err error) {
 	}
 	door := n.doorOptions(s.Shard)
 	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
+	door.API = n.serveClassicAPI
 	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
 	door.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
 	n.door = classic.New(door)

@@ -24,7 +24,7 @@ func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []ent
 	t := a.f.Store.Offsets.Of([]byte(r.Group), []byte(r.Topic))
 	for i := range items {
 		at := t.At(items[i].Queue)
-		if at == offset.None {
+		if at == offset.None && r.Offsets == nil {
 			a.f.Store.Shard.RUnlock()
 			return nil, refusal.New(refusal.Internal, "THe consumer group <%s> not exist: it has no offset in queue %d of %s", r.Group, items[i].Queue, r.Topic)
 		}
@@ -180,6 +180,8 @@ type ResetRequest struct {
 	Offset       int64 // -1: by the time
 	Timestamp    int64 // ms; negative: the end
 	Force        bool  // forwards too, where clients do it (Config.ServerReset)
+	// Offsets replace QueueID, Offset and Timestamp. They are also set for a group that has no members or no offsets yet.
+	Offsets []entry.QueueAt
 }
 
 // ResetGroup sets a group's offsets, and makes its members follow with their next pulls.
@@ -193,6 +195,25 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 	}
 	if err := a.f.Store.MaySubscribe(r.Group, r.Topic); err != nil {
 		return nil, err
+	}
+	items, err := a.resetTargets(ctx, r, &t)
+	if err != nil {
+		return nil, err
+	}
+	byServer := a.f.Store.Config().ServerReset
+	if !byServer && (r.Offsets == nil || a.f.Clients.Size(r.Group) > 0) {
+		return a.resetByClients(ctx, r, items)
+	}
+	if err := a.reset(ctx, a.f.Pulling.Reset, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: byServer, Actor: a.caller.Actor()}); err != nil {
+		return nil, err
+	}
+	return items, nil
+}
+
+// resetTargets returns the offsets that a reset is to set.
+func (a *Admin) resetTargets(ctx context.Context, r *ResetRequest, t *entry.Topic) ([]entry.QueueAt, error) {
+	if r.Offsets != nil {
+		return r.Offsets, nil
 	}
 	first, last := int32(0), t.ReadQueues-1
 	if r.QueueID >= 0 {
@@ -220,12 +241,6 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 			at = min(max(at, w.Low), w.High)
 		}
 		items = append(items, entry.QueueAt{Queue: id, Offset: at})
-	}
-	if !a.f.Store.Config().ServerReset {
-		return a.resetByClients(ctx, r, items)
-	}
-	if err := a.reset(ctx, a.f.Pulling.Reset, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: true, Actor: a.caller.Actor()}); err != nil {
-		return nil, err
 	}
 	return items, nil
 }

@@ -39,10 +39,16 @@ type GroupChange struct {
 	FromMin        *bool             `json:"from_min,omitempty"`
 	Orderly        *bool             `json:"orderly,omitempty"`
 	Notify         *bool             `json:"notify,omitempty"`
-	RetryMax       *int32            `json:"retry_max,omitempty" minimum:"0"`
+	RetryMax       *int32            `json:"retry_max,omitempty" minimum:"-1"`
 	RetryQueues    *int32            `json:"retry_queues,omitempty" minimum:"0" maximum:"65536"`
 	TimeoutMinutes *int32            `json:"timeout_minutes,omitempty" minimum:"1"`
 	Attributes     map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one."`
+}
+
+// NewGroup is a consumer group that is to be created.
+type NewGroup struct {
+	Name string `json:"name" example:"billing"`
+	GroupChange
 }
 
 // maxAttributeBytes bounds the attributes of a group, which may have any names.
@@ -106,13 +112,17 @@ type GroupDeletion struct {
 	Topics      bool `query:"topics" doc:"Also delete its retries and dead letters."`
 }
 
+// BelongsToGroup reports whether a topic holds the retries or dead letters of a group.
+func BelongsToGroup(topic, group string) bool {
+	return topic == message.RetryTopic(group) || topic == message.DLQTopic(group) || strings.HasPrefix(topic, message.PopRetryTopicV2(group, ""))
+}
+
 var deleteGroupOp = defineChange("delete-group", func(ctx context.Context, s Shard, in named[GroupDeletion]) (done struct{}, _ error) {
 	if _, ok := s.Group(in.Name); !ok {
 		return done, noGroup(in.Name)
 	}
-	retry, dead, popped := message.RetryTopic(in.Name), message.DLQTopic(in.Name), message.PopRetryTopicV2(in.Name, "")
 	for _, t := range s.admin().TopicNames() { // first, so that the request can be repeated if one fails
-		if in.Request.Topics && (t == retry || t == dead || strings.HasPrefix(t, popped)) {
+		if in.Request.Topics && BelongsToGroup(t, in.Name) {
 			if err := s.admin().DeleteTopic(ctx, t); err != nil {
 				return done, err
 			}

@@ -25,10 +25,11 @@ type TopicConfig struct {
 	MultiTag    bool              `json:"multi_tag"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
 	Shards      []string          `json:"shards,omitempty" doc:"In the answer to a change: all shards that have the topic."`
+	Note        string            `json:"note,omitempty" doc:"In the answer to a change: why it is not on exactly the shard that was named."`
 }
 
 func topicConfig(t *entry.Topic) TopicConfig {
-	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes), nil}
+	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes), nil, ""}
 }
 
 // TopicChange says how a topic is to differ from the defaults, or from what it is.
@@ -43,6 +44,12 @@ type TopicChange struct {
 	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one."`
 	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
+}
+
+// NewTopic is a topic that is to be created.
+type NewTopic struct {
+	Name string `json:"name" example:"orders"`
+	TopicChange
 }
 
 // apply returns a changed configuration, as an admin.TopicEdit does.
@@ -66,7 +73,8 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 
 // store edits a topic on the shards that the change is for, and returns the result.
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
-	if _, err := s.admin().EditTopic(ctx, name, ch.Shard, edit); err != nil {
+	note, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
+	if err != nil {
 		return TopicConfig{}, blame(err, refusal.InvalidParameter)
 	}
 	t, _ := s.CatalogTopic(name)
@@ -75,7 +83,7 @@ func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit adm
 		changed = t.Any()
 	}
 	result := topicConfig(&changed)
-	result.Shards = slices.Sorted(maps.Keys(t.Configs(s.m.shards())))
+	result.Shards, result.Note = slices.Sorted(maps.Keys(t.Configs(s.m.shards()))), note
 	return result, nil
 }
 

@@ -153,3 +153,11 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 	t.Queues, t.Groups, t.Senders, t.Missing = cut(t.Queues, &t.QueuesOmitted), distinct(t.Groups), distinct(t.Senders), missing
 	return t, nil
 }
+
+// ShardNames lists all shards, also those without a leader.
+func (m *Service) ShardNames(c *broker.Caller) ([]string, error) {
+	if err := m.Admit(c, admission.View, admission.Shard.Any()); err != nil {
+		return nil, err
+	}
+	return m.shards(), nil
+}

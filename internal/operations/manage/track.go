@@ -15,8 +15,12 @@ import (
 
 // Consumption is what has become of a message in a group.
 type Consumption struct {
-	Group string `json:"group"`
-	State string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting"`
+	Group      string `json:"group"`
+	State      string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting"`
+	Members    int    `json:"members" doc:"That are connected."`
+	Committed  *int64 `json:"committed,omitempty" doc:"The group's offset in the message's queue. A shard that an older release leads gives only the state."`
+	Pulled     int64  `json:"pulled" doc:"The offset of the next message that members get there."`
+	Expression string `json:"expression,omitempty" doc:"What the members subscribe of the topic."`
 }
 
 var trackOp = Define("track", func(_ context.Context, s Shard, position int64) ([]Consumption, error) {
@@ -26,17 +30,35 @@ var trackOp = Define("track", func(_ context.Context, s Shard, position int64) (
 	}
 	list := []Consumption{}
 	for _, group := range s.admin().GroupsOf(string(r.Topic)) {
-		list = append(list, Consumption{group, string(s.Track(group, r))})
+		list = append(list, s.consumption(group, r))
 	}
 	return list, nil
 })
 
+// backlogAt returns the backlog of a group in the queue of a message.
+func (s Shard) backlogAt(group string, r *message.Record) admin.Backlog {
+	if all := s.admin().Backlog(group, string(r.Topic)); int(r.QueueID) < len(all) {
+		return all[r.QueueID]
+	}
+	return admin.Backlog{}
+}
+
+func (s Shard) consumption(group string, r *message.Record) Consumption {
+	b := s.backlogAt(group, r)
+	committed := int64(max(b.Offset, 0))
+	c := Consumption{Group: group, State: string(s.Track(group, r)), Members: s.Clients.Size(group), Committed: &committed, Pulled: committed}
+	if b.Client != "" {
+		c.Pulled = max(committed, int64(b.Oldest)+b.Given)
+	}
+	if wanted := s.Clients.SubscriptionOf(group, string(r.Topic)); wanted != nil {
+		c.Expression = wanted.Expression
+	}
+	return c
+}
+
 // Track says what has become of a message in a group.
 func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
-	var b admin.Backlog
-	if all := s.admin().Backlog(group, string(r.Topic)); int(r.QueueID) < len(all) {
-		b = all[r.QueueID]
-	}
+	b := s.backlogAt(group, r)
 	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
 	switch passed := r.QueueOffset < b.Offset; {
 	case len(members) > 0 && members[0].Consumer.Model == clients.Broadcasting:

@@ -21,6 +21,8 @@ type Client struct {
 	Address string
 	Token   string        // may be empty
 	Timeout time.Duration // of each request; 0: none
+	// Classic sends requests inside the classic protocol. They then have the rights of its administration, and Token is not used.
+	Classic bool
 }
 
 // Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
@@ -54,6 +56,9 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	}
 	dialer := net.Dialer{Timeout: c.Timeout / 2} // so that it fails as a dial, and the next address is tried
 	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	if c.Classic {
+		client.Transport = classicTransport{dialer.Timeout}
+	}
 	answer, err := client.Do(r)
 	if err != nil {
 		return err
@@ -72,8 +77,13 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	return json.NewDecoder(answer.Body).Decode(out)
 }
 
+// Doer makes requests as a [Client] does.
+type Doer interface {
+	Do(ctx context.Context, method, path string, in, out any) error
+}
+
 // All follows the cursors of a list until it has limit items (0: all). It fails if a shard does not answer.
-func All[T any](ctx context.Context, c *Client, path string, limit int) ([]T, error) {
+func All[T any](ctx context.Context, c Doer, path string, limit int) ([]T, error) {
 	items, separator := []T{}, "?"
 	if strings.Contains(path, "?") {
 		separator = "&"

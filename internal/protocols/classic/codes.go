@@ -100,6 +100,7 @@ func init() {
 		protocol.ReqInvokeBrokerToResetOffset:            {admission.ChangeOffsets, admission.Group, needsClient, cold(resetOffset)},
 		protocol.ReqCloneGroupOffset:                     {admission.ChangeOffsets, admission.Group, needsClient, cold(cloneOffsets)},
 		protocol.ReqDeleteOffsets:                        {admission.ChangeOffsets, admission.Group, needsClient, cold(deleteOffsets)},
+		protocol.ReqCallApi:                              {admission.View, admission.Cluster, needsClient | shared, cold(callAPI)}, // the use case asks for its own action
 		protocol.ReqResendDeadLetter:                     {admission.Redeliver, admission.Group, needsClient, cold(resendDeadLetter)},
 		protocol.ReqConsumeMessageDirectly:               {admission.Redeliver, admission.Group, needsClient, relay(consumeDirectly)},
 		protocol.ReqGetConsumerRunningInfo:               {admission.InspectClient, admission.Group, repeatable, relay(runningInfo)},

@@ -39,6 +39,8 @@ type Options struct {
 	Describe func() []protocol.Setting
 	// Set changes settings by their RocketMQ names, all or none (UPDATE_BROKER_CONFIG).
 	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
+	// API answers an HTTP request of the API with its response (CALL_API); may be nil.
+	API func(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error)
 	// Dial opens a stream to [Door.Accept] of another node. It is set if, and only if, the broker has other replicas.
 	Dial func(ctx context.Context, node uint64) (net.Conn, error)
 	// Leader is set where the node has no replica of the door's shard, and never names this node. Broker is then any other, and serves nothing.

@@ -43,3 +43,15 @@ func resendDeadLetter(ctx context.Context, r *request) *protocol.Command {
 	a.Ext.Set("topic", topic)
 	return a
 }
+
+// CALL_API (30004): a request of the HTTP API, with the rights that this connection has.
+func callAPI(ctx context.Context, r *request) *protocol.Command {
+	if r.d.opts.API == nil {
+		return r.Reply(protocol.RespRequestCodeNotSupported, "there is no HTTP API")
+	}
+	response, err := r.d.opts.API(ctx, r.caller, r.Body)
+	if err != nil {
+		return r.fail(err)
+	}
+	return r.json(response)
+}

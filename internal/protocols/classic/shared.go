@@ -11,12 +11,12 @@ import (
 
 // share has the control shard serve the shared requests, whichever shard is asked.
 func (d *Door) share(t map[int32]*codeRule) {
-	for _, rule := range t {
+	for code, rule := range t {
 		switch serve := rule.cold; {
 		case rule.flags&shared == 0:
 		case d.opts.Control != nil:
 			rule.cold = askControl
-		case d.opts.Settle != nil:
+		case d.opts.Settle != nil && code != protocol.ReqCallApi: // the API's changes wait by themselves
 			rule.cold = func(ctx context.Context, r *request) *protocol.Command {
 				defer d.opts.Settle(ctx)
 				a := serve(ctx, r)

@@ -65,6 +65,9 @@ func (a *API) knows(hostPort string) bool {
 
 // Caller finds out who makes a request that has come through the API. One who has to sign in and has not has no role.
 func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
+	if c, ok := r.Context().Value(classicCallerKey{}).(*broker.Caller); ok {
+		return c, nil
+	}
 	c := &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: remoteAddr(r)}}
 	if a.opts.Authenticate == nil {
 		c.Role = admission.RoleWithoutUsers(c.Addr)

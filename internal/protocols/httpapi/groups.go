@@ -8,12 +8,6 @@ import (
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
-// newGroup is a consumer group that is to be created.
-type newGroup struct {
-	Name string `json:"name" example:"billing"`
-	manage.GroupChange
-}
-
 func (a *API) groupRoutes(r routes) {
 	m := a.opts.Manage
 	type update struct {
@@ -29,7 +23,7 @@ func (a *API) groupRoutes(r routes) {
 		Lasting
 	}
 	route(r, "GET /groups", "list-groups", "List consumer groups and their lag", direct(m.Groups))
-	route(r, "POST /groups", "create-group", "Create a group", func(ctx context.Context, c *broker.Caller, in *struct{ Body newGroup }) (manage.GroupConfig, error) {
+	route(r, "POST /groups", "create-group", "Create a group", func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.NewGroup }) (manage.GroupConfig, error) {
 		return m.CreateGroup(ctx, c, in.Body.Name, in.Body.GroupChange)
 	}, status(http.StatusCreated))
 	route(r, "GET /groups/{group}", "get-group", "Show a group, its members and its lag", func(ctx context.Context, c *broker.Caller, in *GroupName) (manage.Group, error) {

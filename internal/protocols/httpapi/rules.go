@@ -18,6 +18,8 @@ type routeRule struct {
 	anyNode        bool // it works without a leader, so it is never forwarded
 	messaging      bool // producers and consumers call it
 	survivesClient bool // it counts even if the client has closed the connection
+	// classic: the commands may call it by the classic protocol, without a login. Set it only if that protocol can do the same with its own requests.
+	classic bool
 }
 
 // routeRules has every route, by its method and its path below Prefix.
@@ -31,36 +33,36 @@ var routeRules = map[string]routeRule{
 	"POST /topics/{topic}/extend":   {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
 
 	// Topics and messages.
-	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /topics/{topic}":                      {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /topics/{topic}/messages":             {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /topics/{topic}/events":               {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /messages/{id}":                       {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /messages/{shard}/{position}":         {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /messages/{shard}/{position}/body":    {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /messages/{shard}/{position}/groups":  {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/groups":  {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /messages/{shard}/{position}/journey": {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /traces/{id}":                         {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /timers":                              {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /timers/{shard}/{position}":           {action: admission.View, resource: admission.Topic, repeatable: true},
-	"POST /topics":                             {action: admission.Create, resource: admission.Topic},
-	"PATCH /topics/{topic}":                    {action: admission.Change, resource: admission.Topic},
-	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic},
-	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic},
+	"POST /topics":                             {action: admission.Create, resource: admission.Topic, classic: true},
+	"PATCH /topics/{topic}":                    {action: admission.Change, resource: admission.Topic, classic: true},
+	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic, classic: true},
+	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic, classic: true},
 
 	// Clients and transactions.
 	"GET /clients":                                   {action: admission.View, resource: admission.Client, repeatable: true},
 	"GET /transactions":                              {action: admission.View, resource: admission.Producer, repeatable: true},
 	"GET /transactions/{shard}/{position}":           {action: admission.View, resource: admission.Producer, repeatable: true},
-	"POST /transactions/{shard}/{position}/commit":   {action: admission.Intervene, resource: admission.Producer},
-	"POST /transactions/{shard}/{position}/rollback": {action: admission.Intervene, resource: admission.Producer},
-	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer},
+	"POST /transactions/{shard}/{position}/commit":   {action: admission.Intervene, resource: admission.Producer, classic: true},
+	"POST /transactions/{shard}/{position}/rollback": {action: admission.Intervene, resource: admission.Producer, classic: true},
+	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer, classic: true},
 
 	// Groups. Dry runs of resets and resends are admitted as View.
 	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true},
-	"GET /groups/{group}":                                  {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}":                                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}/events":                           {action: admission.View, resource: admission.Group, repeatable: true},
-	"GET /groups/{group}/offsets/{topic}":                  {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}/offsets/{topic}":                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /dead-letters":                                    {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /dead-letters/{group}":                            {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /dead-letters/{group}/reasons":                    {action: admission.View, resource: admission.Group, repeatable: true},
@@ -69,11 +71,11 @@ var routeRules = map[string]routeRule{
 	"GET /resends/{id}":                                    {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /resends/{id}/events":                             {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /groups/{group}/members/{client}":                 {action: admission.InspectClient, resource: admission.Group, repeatable: true},
-	"POST /groups":                                         {action: admission.Create, resource: admission.Group},
-	"PATCH /groups/{group}":                                {action: admission.Change, resource: admission.Group},
-	"DELETE /groups/{group}":                               {action: admission.Delete, resource: admission.Group},
-	"POST /groups/{group}/reset":                           {action: admission.ChangeOffsets, resource: admission.Group},
-	"DELETE /groups/{group}/offsets/{topic}":               {action: admission.ChangeOffsets, resource: admission.Group},
+	"POST /groups":                                         {action: admission.Create, resource: admission.Group, classic: true},
+	"PATCH /groups/{group}":                                {action: admission.Change, resource: admission.Group, classic: true},
+	"DELETE /groups/{group}":                               {action: admission.Delete, resource: admission.Group, classic: true},
+	"POST /groups/{group}/reset":                           {action: admission.ChangeOffsets, resource: admission.Group, classic: true},
+	"DELETE /groups/{group}/offsets/{topic}":               {action: admission.ChangeOffsets, resource: admission.Group, classic: true},
 	"POST /groups/{group}/members/{client}/consume":        {action: admission.Redeliver, resource: admission.Group},
 	"POST /dead-letters/{group}/{shard}/{position}/resend": {action: admission.Redeliver, resource: admission.Group},
 	"POST /dead-letters/{group}/resend":                    {action: admission.Redeliver, resource: admission.Group},
@@ -129,13 +131,14 @@ var routeRules = map[string]routeRule{
 	// The server and the cluster.
 	"GET /version":              {action: admission.Public, resource: admission.Cluster, repeatable: true},
 	"GET /openapi.json":         {action: admission.Public, resource: admission.Cluster, repeatable: true, anyNode: true},
-	"GET /settings":             {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /settings":             {action: admission.View, resource: admission.Cluster, repeatable: true, classic: true},
 	"GET /environment":          {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /audit":                {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /history/{metric}":     {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /shards":               {action: admission.View, resource: admission.Shard, repeatable: true},
+	"GET /shards/names":         {action: admission.View, resource: admission.Shard, repeatable: true, classic: true},
 	"GET /shards/events":        {action: admission.View, resource: admission.Shard, repeatable: true},
-	"PATCH /settings":           {action: admission.Configure, resource: admission.Cluster},
+	"PATCH /settings":           {action: admission.Configure, resource: admission.Cluster, classic: true},
 	"PUT /environment":          {action: admission.Configure, resource: admission.Cluster},
 	"GET /cluster":              {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"POST /cluster/move-leader": {action: admission.Operate, resource: admission.Cluster, anyNode: true},

@@ -25,6 +25,9 @@ func (a *API) serverRoutes(r routes) {
 	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.ShardInfo], error) {
 		return m.Shards(ctx, c)
 	})
+	route(r, "GET /shards/names", "name-shards", "List the names of the shards, the control shard first", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[string], error) {
+		return listed(m.ShardNames(c))
+	})
 	streamRoute(r, "GET /shards/events", "watch-shards", "Watch the shards", func(ctx context.Context, s *stream, l *Lasting) error {
 		return watch(ctx, s, *l, "shards", func(ctx context.Context) (manage.Page[manage.ShardInfo], error) { return m.Shards(ctx, s.caller) })
 	}, eventsType)

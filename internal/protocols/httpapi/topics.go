@@ -8,12 +8,6 @@ import (
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
 
-// newTopic is a topic that is to be created.
-type newTopic struct {
-	Name string `json:"name" example:"orders"`
-	manage.TopicChange
-}
-
 func (a *API) topicRoutes(r routes) {
 	m := a.opts.Manage
 	type update struct {
@@ -25,7 +19,7 @@ func (a *API) topicRoutes(r routes) {
 		Shard string `query:"shard" maxLength:"255" doc:"Only on this shard."`
 	}
 	route(r, "GET /topics", "list-topics", "List topics", direct(m.Topics))
-	route(r, "POST /topics", "create-topic", "Create a topic", func(ctx context.Context, c *broker.Caller, in *struct{ Body newTopic }) (manage.TopicConfig, error) {
+	route(r, "POST /topics", "create-topic", "Create a topic", func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.NewTopic }) (manage.TopicConfig, error) {
 		return m.CreateTopic(ctx, c, in.Body.Name, in.Body.TopicChange)
 	}, status(http.StatusCreated))
 	route(r, "GET /topics/{topic}", "get-topic", "Show a topic and its queues", func(ctx context.Context, c *broker.Caller, in *TopicName) (manage.Topic, error) {

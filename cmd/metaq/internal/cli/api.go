@@ -34,19 +34,27 @@ func APIFlags(cmd *cobra.Command) *API {
 
 // Run calls fn with a context that ends with the first SIGINT or SIGTERM.
 func (a *API) Run(cmd *cobra.Command, fn func(ctx context.Context, c *apiclient.Client) error) error {
-	token := os.Getenv(TokenVariable)
-	if a.tokenFile != "" {
-		content, err := os.ReadFile(a.tokenFile)
-		if err != nil {
-			return fmt.Errorf("--token-file: %w", err)
-		}
-		token = string(content)
+	token, err := readToken(a.tokenFile)
+	if err != nil {
+		return err
 	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := fn(ctx, &apiclient.Client{Address: a.Server, Token: strings.TrimSpace(token), Timeout: a.Timeout})
+	err = fn(ctx, &apiclient.Client{Address: a.Server, Token: token, Timeout: a.Timeout})
 	if _, ok := errors.AsType[*url.Error](err); ok {
 		return fmt.Errorf("%w; is a MetaQ server running there? --server says where, or else $METAQ_SERVER or $NAMESRV_ADDR", err)
 	}
 	return err
+}
+
+// readToken returns the token in a file or, without a file, that of the environment.
+func readToken(file string) (string, error) {
+	if file == "" {
+		return strings.TrimSpace(os.Getenv(TokenVariable)), nil
+	}
+	content, err := os.ReadFile(file)
+	if err != nil {
+		return "", fmt.Errorf("--token-file: %w", err)
+	}
+	return strings.TrimSpace(string(content)), nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func newConfig() *cobra.Command {
 			"What cannot be changed while a broker runs is refused.",
 		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config fileReservedTime=48\n  metaq cluster config fileReservedTime=unset",
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	name := cmd.Flags().String("broker", "", "only the broker of that `NAME`; the shards of a cluster can differ in permission and retention")
 	sources := cmd.Flags().Bool("sources", false, "with --output json, list name, value and source of each setting")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -49,7 +50,7 @@ func newConfig() *cobra.Command {
 				return showConfig(ctx, cmd, c, brokers, *output, *sources)
 			}
 			if *name == "" {
-				err = c.SetConfigOfAll(ctx, changes)
+				err = setOnAll(ctx, server, c, changes)
 			} else if err = c.SetConfig(ctx, brokers[0].Addr, changes); err != nil {
 				err = fmt.Errorf("broker %s: %w", *name, err)
 			}
@@ -83,4 +84,15 @@ func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, broker
 		}
 	}
 	return cli.Print(cmd, output, all, g)
+}
+
+func setOnAll(ctx context.Context, server *cli.Admin, c *admin.Client, changes map[string]string) error {
+	api, err := server.UseCases(ctx, c, "")
+	switch {
+	case err != nil:
+		return err
+	case api == nil:
+		return server.Explain(c.SetConfigOfAll(ctx, changes))
+	}
+	return api.Do(ctx, http.MethodPatch, "/settings", changes, nil)
 }

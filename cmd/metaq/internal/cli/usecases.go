@@ -1,0 +1,199 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+const (
+	failoverTimeouts = 4 // how long a request follows a change of leaders, in multiples of --timeout
+	failoverPause    = 100 * time.Millisecond
+)
+
+// Admin are the flags of a command that runs a use case of a MetaQ server, and uses client/admin for other servers.
+type Admin struct {
+	*Remote
+	tokenFile string
+	refused   bool // the server does not accept this address, and there is no token
+}
+
+// AdminFlags adds them to a command.
+func AdminFlags(cmd *cobra.Command) *Admin {
+	a := &Admin{Remote: RemoteFlags(cmd)}
+	cmd.Flags().StringVar(&a.tokenFile, "token-file", "", "`FILE` with an API token; $"+TokenVariable+" is used if the server needs a login")
+	return a
+}
+
+// RunOn is [Remote.Run] for a command about one broker, or about all if the name is empty. api is the result of [Admin.UseCases].
+func (a *Admin) RunOn(cmd *cobra.Command, broker string, fn func(ctx context.Context, c *admin.Client, api *UseCases) error) error {
+	return a.Run(cmd, func(ctx context.Context, c *admin.Client) error {
+		api, err := a.UseCases(ctx, c, broker)
+		if err == nil {
+			err = fn(ctx, c, api)
+		}
+		return a.Explain(err)
+	})
+}
+
+// Explain adds the next step to a refusal that a login would have avoided.
+func (a *Admin) Explain(err error) error {
+	if e, ok := errors.AsType[*admin.Error](err); ok && a.refused && e.Code == protocol.RespNoPermission {
+		return fmt.Errorf("%w\nfor a MetaQ server, sign in with `metaq access login`, and set $%s or --token-file", err, TokenVariable)
+	}
+	return err
+}
+
+// UseCases runs the use cases of one MetaQ server or cluster.
+type UseCases struct {
+	apiclient.Client
+	Shards  []string       // all of the server, the control shard first
+	brokers []admin.Broker // that the command is about
+	names   *admin.Client  // knows the current leaders; nil unless the brokers are replicated
+}
+
+// UseCases finds the server whose shards are the brokers that a command is about. It returns nil if there is none, or if the caller has no access
+// to it: with Apache RocketMQ, older releases, and independent brokers behind one name server.
+func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*UseCases, error) {
+	token, err := readToken(a.tokenFile)
+	if err != nil {
+		return nil, err
+	}
+	all, err := c.Brokers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	brokers := slices.DeleteFunc(slices.Clone(all), func(b admin.Broker) bool { return broker != "" && b.Name != broker })
+	if len(brokers) == 0 {
+		return nil, fmt.Errorf("broker %s %w", broker, admin.ErrNotThere)
+	}
+	u := &UseCases{Client: apiclient.Client{Address: brokers[0].Addr, Timeout: a.Timeout, Classic: true}, brokers: brokers}
+	if shards, _ := c.Shards(ctx); slices.Contains(shards, brokers[0]) { // without an answer, requests are not repeated
+		u.names = c
+	}
+	if a.tokenFile != "" {
+		u.Classic, u.Token = false, token
+	}
+	var shards struct{ Items []string }
+	err = u.Do(ctx, http.MethodGet, "/shards/names", nil, &shards)
+	if classicCode(err) == protocol.RespNoPermission {
+		if a.refused = token == ""; a.refused {
+			return nil, nil
+		}
+		u.Classic, u.Token = false, token
+		err = u.Do(ctx, http.MethodGet, "/shards/names", nil, &shards)
+	}
+	if err != nil {
+		return nil, u.unlessAbsent(err, a.tokenFile != "")
+	}
+	if slices.ContainsFunc(brokers, func(b admin.Broker) bool { return !slices.Contains(shards.Items, b.Name) }) {
+		return nil, nil
+	}
+	u.Shards = shards.Items
+	u.choose(all)
+	return u, nil
+}
+
+// choose sets the address to that of the control shard, which serves the requests. Other shards pass a request on, and may repeat it.
+func (u *UseCases) choose(brokers []admin.Broker) {
+	if len(u.Shards) == 0 { // any shard can name them, but one may be without a leader
+		u.Address = brokers[rand.N(len(brokers))].Addr
+	} else if i := slices.IndexFunc(brokers, func(b admin.Broker) bool { return b.Name == u.Shards[0] }); i >= 0 {
+		u.Address = brokers[i].Addr
+	}
+}
+
+// unlessAbsent returns the error of the first request, or nil if the error only shows that the server has no use cases for commands.
+func (u *UseCases) unlessAbsent(err error, needsToken bool) error {
+	p, answered := errors.AsType[*problem.Problem](err)
+	switch {
+	case classicCode(err) == protocol.RespRequestCodeNotSupported, answered && p.Status == http.StatusNotFound:
+		return nil
+	case answered, needsToken, u.names != nil:
+		return err
+	}
+	return nil // the broker is down or no MetaQ server; client/admin reports that if the command needs it
+}
+
+// Do is [apiclient.Client.Do], repeated while the leaders of a cluster change. It is for requests that do no harm if they are served twice.
+func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) error {
+	var first error
+	for deadline := time.Now().Add(failoverTimeouts * u.Timeout); ; {
+		err := u.Client.Do(ctx, method, path, in, out)
+		switch code := ProblemCode(err); {
+		case err == nil, first != nil && method == http.MethodDelete && (code == "topic-not-found" || code == "group-not-found" || code == "no-offset"):
+			return nil
+		case !transient(err) && first != nil && method != http.MethodGet:
+			return fmt.Errorf("%w\nan earlier attempt may have taken effect: %w", err, first)
+		case !transient(err), u.names == nil, time.Now().After(deadline), !period.Sleep(ctx, failoverPause):
+			return err
+		case first == nil && code != "not-leading":
+			first = err
+		}
+		if shards, _ := u.names.Shards(ctx); len(shards) > 0 { // without an answer, the address stays
+			u.choose(shards)
+		}
+	}
+}
+
+// Once makes a request without a body or a result, and does not repeat it.
+func (u *UseCases) Once(ctx context.Context, method, path string) error {
+	return u.Client.Do(ctx, method, path, nil, nil)
+}
+
+// transient reports whether an error can end with the election of a leader.
+func transient(err error) bool {
+	if p, ok := errors.AsType[*problem.Problem](err); ok {
+		return p.Status == http.StatusServiceUnavailable
+	}
+	if e, ok := errors.AsType[*apiclient.ClassicError](err); ok {
+		return e.Detail == protocol.DetailNoLeader || e.Detail == protocol.DetailStopping
+	}
+	return true
+}
+
+// Shard names the one broker that the command is about.
+func (u *UseCases) Shard(of string) (string, error) {
+	if len(u.brokers) > 1 {
+		return "", fmt.Errorf("there are %d brokers: name the one that has the %s", len(u.brokers), of)
+	}
+	return u.brokers[0].Name, nil
+}
+
+// ProblemCode is the stable name of an error of the API, and empty for other errors.
+func ProblemCode(err error) string {
+	if p, ok := errors.AsType[*problem.Problem](err); ok {
+		return p.Code
+	}
+	return ""
+}
+
+func classicCode(err error) int32 {
+	if e, ok := errors.AsType[*apiclient.ClassicError](err); ok {
+		return e.Code
+	}
+	return protocol.RespSuccess
+}
+
+// Path joins the escaped elements of a route's path.
+func Path(elements ...any) string {
+	var path strings.Builder
+	for _, e := range elements {
+		path.WriteString("/" + strings.ReplaceAll(url.PathEscape(fmt.Sprint(e)), ".", "%2E")) // ".." would lead to another route
+	}
+	return path.String()
+}

@@ -1,0 +1,57 @@
+package apiclient
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// maxAnswer bounds the frame that carries a response.
+const maxAnswer = 64 << 20
+
+// ClassicError says that a server has refused the classic request that carries an API request.
+type ClassicError struct {
+	Code   int32 // of the answer
+	Remark string
+	Detail string // see protocol.FieldDetail
+}
+
+func (e *ClassicError) Error() string {
+	return fmt.Sprintf("%s (%d): %s", protocol.RespName(e.Code), e.Code, e.Remark)
+}
+
+// classicTransport sends each request in a CALL_API frame, on a new connection.
+type classicTransport struct{ dialTimeout time.Duration }
+
+// RoundTrip implements http.RoundTripper.
+func (t classicTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	var request bytes.Buffer
+	if err := r.Write(&request); err != nil {
+		return nil, err
+	}
+	dialer := net.Dialer{Timeout: t.dialTimeout}
+	conn, err := remoting.Dial(r.Context(), r.URL.Host, remoting.ClientOptions{Timeout: 2 * t.dialTimeout, MaxFrame: maxAnswer, Dial: dialer.DialContext})
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		conn.Close()
+		<-conn.Done()
+	}()
+	answer, err := conn.Call(r.Context(), &protocol.Command{
+		Code: protocol.ReqCallApi, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: request.Bytes(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	if answer.Code != protocol.RespSuccess {
+		return nil, &ClassicError{answer.Code, answer.Remark, answer.Detail()}
+	}
+	return http.ReadResponse(bufio.NewReader(bytes.NewReader(answer.Body)), r)
+}
