@@ -21,6 +21,7 @@ s/^var isIdleInSynctest = .*{/& waitReasonSyncMutexLock: true, waitReasonSyncRWM
 /^func time_runtimeNow/,/^}/s/return time_now()/return 946684799, 0, nanotime()/
 
 # Addresses differ from run to run, so all those of the heap hash alike. The order of a map of pointers then follows from its history.
+# Such a map cannot split, so the run ends without memory if one has more than 896 keys.
 s/randomizeHeapBase = /&false \&\& /
 s/\(hash = memHash64[A-Za-z]*\)(\(.*\), m.seed)/\1(\2*min(\2>>36^0xc, 1), m.seed)/
 s/\(return maps.MemHash64\)(\(.*\), seed)/\1(\2*min(\2>>36^0xc, 1), seed)/

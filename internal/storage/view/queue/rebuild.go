@@ -9,6 +9,7 @@ import (
 
 // known is what the view knew of a queue before its index was made anew.
 type known struct {
+	queue                 *Queue
 	end, min, compactedTo message.QueueOffset
 	left                  int64
 }
@@ -33,10 +34,10 @@ func (v *View) Truncate(end message.Position) { v.start = min(v.start, end) }
 // Refold implements shard.QueueView.
 func (v *View) Refold() {
 	v.Lost()
-	v.known = map[*Queue]known{}
+	v.known = nil
 	for _, t := range v.topics {
 		for _, q := range t.Queues {
-			v.known[q] = known{q.end, q.Min(), q.compactedTo, q.left}
+			v.known = append(v.known, known{q, q.end, q.Min(), q.compactedTo, q.left})
 			q.end, q.persisted, q.compactedTo, q.left = 0, 0, 0, 0
 			q.min.Store(0)
 		}
@@ -45,7 +46,8 @@ func (v *View) Refold() {
 
 // Settle implements shard.QueueView.
 func (v *View) Settle(at message.Position) {
-	for q, k := range v.known {
+	for _, k := range v.known {
+		q := k.queue
 		if q.topic.gone {
 			continue
 		}

@@ -37,7 +37,7 @@ type View struct {
 
 	losses  int                 // places of the log where messages are missing, see leap
 	deleted map[string]struct{} // topics, since the first of them
-	known   map[*Queue]known    // while the index is made anew, see Refold
+	known   []known             // while the index is made anew, see Refold
 
 	mu      sync.Mutex // guards the following
 	trimmed []trimmed  // what retention gave up, to be removed by the next checkpoint
