@@ -89,6 +89,8 @@ func TestWhatIsMadeByUseHasARouteBefore(t *testing.T) {
 		on.ask(protocol.RespTopicNotExist, protocol.ReqGetTopicConfig, "topic", topic)
 		off.ask(protocol.RespTopicNotExist, protocol.ReqGetRouteinfoByTopic, "topic", topic)
 	}
+	on.ask(0, protocol.ReqGetRouteinfoByTopic, "topic", "TBW102")
+	off.ask(protocol.RespTopicNotExist, protocol.ReqGetRouteinfoByTopic, "topic", "TBW102")
 	for _, topic := range []string{"%RETRY%", "%RETRY%a.b", "%RETRY%G+T", "%RETRY%%LMQ%G", "%DLQ%new"} {
 		on.ask(protocol.RespTopicNotExist, protocol.ReqGetRouteinfoByTopic, "topic", topic)
 	}

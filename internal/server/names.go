@@ -41,7 +41,7 @@ func (n *Server) openNames(dir string) (err error) {
 		}
 	}
 	n.broker.OnTopics(n.topicsChanged)
-	n.names.SetLocal(local)
+	n.names.SetLocal(n.withoutUnusedTemplate(local))
 	return nil
 }
 

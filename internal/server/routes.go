@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
 )
 
 // How name servers show the shards: with the topics that the control shard lists for each, at the port of its leader.
@@ -58,7 +59,26 @@ func (n *Server) addRoutes(shard string) {
 	l.ToolAddress = func(c nameserver.Conn) string {
 		return endpoint(n.cluster.Endpoint(shard), n.forTools(c.Local().Addr()))
 	}
-	n.names.AddShard(l)
+	n.names.AddShard(n.withoutUnusedTemplate(l))
+}
+
+// withoutUnusedTemplate gives TBW102 no route while auto-create-topics is off. Other name servers keep the route: Apache's would not remove it.
+func (n *Server) withoutUnusedTemplate(l nameserver.Local) nameserver.Local {
+	one, all := l.Topic, l.Topics
+	unused := func(c protocol.TopicConfig) bool {
+		return c.TopicName == message.TopicAutoCreate && !n.broker.Config().AutoCreateTopics
+	}
+	l.Topic = func(name string) *protocol.TopicConfig {
+		if c := one(name); c != nil && !unused(*c) {
+			return c
+		}
+		return nil
+	}
+	l.Topics = func() ([]protocol.TopicConfig, protocol.DataVersion) {
+		configs, version := all()
+		return slices.DeleteFunc(configs, unused), version
+	}
+	return l
 }
 
 // endpoint is addresses.route for a shard on any node. One on this machine is reached as this node was.

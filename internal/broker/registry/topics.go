@@ -82,11 +82,8 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 	if like == oldTemplate && template.Perm&1 == 0 {
 		template, ok = reg.store.Topic(message.TopicAutoCreate)
 	}
-	inherits := template.Perm&1 != 0
-	if template.Name == message.TopicAutoCreate {
-		inherits = reg.store.Config().AutoCreateTopics
-	}
-	if !ok || !inherits {
+	inherits := template.Perm&1 != 0 || template.Name == message.TopicAutoCreate
+	if !ok || !inherits || !reg.store.Config().AutoCreateTopics {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", name)
 	}
 	queues := max(template.WriteQueues, 1)

@@ -261,7 +261,10 @@ func (s suite) TestATopicIsMadeEvenIfTheMessageDoesNotFitIt(t *testing.T) {
 // quirk 5 and docs/compat.md: the switch of automatic creation takes effect at once, in both directions.
 func (s suite) TestAutomaticCreationCanBeSwitched(t *testing.T) {
 	r, c := s.start(t, options{config: func(c *broker.Config) { c.AutoCreateTopics = false }})
-	requireRefused(t, c.send("New", 0, "x", "").err, refusal.TopicNotFound)
+	r.putTopic("Template", 1, 1, 7)
+	for _, name := range []string{"TBW102", "AUTO_CREATE_TOPIC_KEY", "Template", r.b.Config().Name, r.b.Config().Cluster} {
+		requireRefused(t, c.send("New", 0, "x", "", template(name)).err, refusal.TopicNotFound)
+	}
 	r.configure(func(c *broker.Config) { c.AutoCreateTopics = true })
 	c.mustSend("New", 0, "x", "")
 	r.configure(func(c *broker.Config) { c.AutoCreateTopics = false })
