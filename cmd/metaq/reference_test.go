@@ -38,7 +38,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 // ownFlags lists a command's flags, without those that the page explains once for all commands.
 func ownFlags(c *cobra.Command) (names []string) {
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if !slices.Contains([]string{"server", "timeout", "output"}, f.Name) {
+		if !slices.Contains([]string{"server", "timeout", "output", "tls", "tls-ca", "tls-insecure"}, f.Name) {
 			names = append(names, "`--"+f.Name+"`")
 		}
 	})

@@ -82,8 +82,9 @@ var brokerConf = slices.Concat(
 	not("the classic protocol has no login, and users of the HTTP API are made with metaq access", "initAuthenticationUser", "innerClientAuthenticationCredentials",
 		"authConfigPath", "authenticationProvider", "authenticationMetadataProvider", "authenticationStrategy", "authenticationWhitelist",
 		"authorizationProvider", "authorizationMetadataProvider", "authorizationStrategy", "authorizationWhitelist"),
-	unless(oneOf("disabled", "permissive"), "this version does not speak TLS, so connections would not be encrypted", "tls.server.mode"),
-	unless(isFalse, "this version does not speak TLS, so connections would not be encrypted", "tls.enable"),
+	unless(isFalse, "registrations with other name servers are not encrypted; TLS for clients is set by tls-mode", "tls.enable"),
+	unless(oneOf("none"), "client certificates are not checked", "tls.server.need.client.auth"),
+	unless(isFalse, "client certificates are not checked", "tls.server.authClient"),
 
 	// Where messages go and how long they stay.
 	unless(isEmpty, "this version has no tiered storage, so messages would be gone after retention-time", "messageStorePlugIn"),

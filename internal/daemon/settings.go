@@ -122,6 +122,7 @@ type Settings struct {
 	Profiling      bool
 
 	Monitoring
+	TLS
 
 	// Extra are RocketMQ's keys that have no row in Table: those of the name server, and deleteWhen.
 	Extra map[string]string

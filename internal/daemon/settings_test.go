@@ -153,7 +153,7 @@ func TestNamesrvConfHasItsOwnListenPort(t *testing.T) {
 func TestWhatWouldChangeAGuaranteeIsRefused(t *testing.T) {
 	for _, line := range []string{
 		"brokerRole=SLAVE", "brokerId=1", "aclEnable=true", "authenticationEnabled=true", "inSyncReplicas=2",
-		"enableDLegerCommitLog=true", "haMasterAddress=10.0.0.1:10912", "tls.server.mode=enforcing",
+		"enableDLegerCommitLog=true", "haMasterAddress=10.0.0.1:10912", "tls.enable=true", "tls.server.need.client.auth=require",
 		"messageStorePlugIn=org.apache.rocketmq.tieredstore.TieredMessageStore", "enableControllerMode=true", "enableTopicList=false",
 	} {
 		_, _, err := load(t, "broker.conf", line)

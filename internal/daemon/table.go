@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/placement"
@@ -376,7 +377,7 @@ var Table = append([]Setting{
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",
 		binding: toggle(func(s *Settings) *bool { return &s.Profiling }),
 	},
-}, monitoring...)
+}, slices.Concat(tlsSettings, monitoring)...)
 
 // byName finds rows of Table.
 var byName = func() map[string]*Setting {

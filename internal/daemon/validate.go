@@ -14,6 +14,7 @@ func (s Settings) Validate() (problems []string) {
 			"bind to 127.0.0.1, or accept that anyone who reaches the ports may do everything, with --allow-anonymous", s.Bind)
 	}
 	s.validateJoin(fail)
+	s.validateTLS(fail)
 	used := map[int]string{}
 	for _, listener := range Listeners {
 		p := s.Port(listener)

@@ -24,13 +24,14 @@ func (n *Server) openHTTP() {
 	n.openAPI()
 	log := daemon.Throttle(n.log, refusedEvery)
 	n.metrics = exporter.New(exporter.Options{
-		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
+		CertificateExpires: n.certificate.Expires,
+		Brokers:            n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
 		Version: n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
 	})
 	n.http = httpserver.New(httpserver.Options{
 		Broker: n.broker, Metrics: n.metrics, Version: n.opts.Version, Address: address, Config: httpConfig(n.opts.Settings), Log: log,
 		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
-		API: n.api.ServeHTTP, Console: n.api.HasConsole(),
+		RequireTLS: n.requiresTLS(), API: n.api.ServeHTTP, Console: n.api.HasConsole(),
 	})
 }
 

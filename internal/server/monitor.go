@@ -65,7 +65,11 @@ func (n *Server) ownAddress() string { return n.addresses.route(n.addresses.stor
 
 // externalURL is where people reach this node. Every port speaks HTTP.
 func (n *Server) externalURL() string {
-	return strings.TrimRight(cmp.Or(n.opts.Settings.ExternalURL, "http://"+n.ownAddress()), "/")
+	scheme := "http://"
+	if n.requiresTLS() {
+		scheme = "https://"
+	}
+	return strings.TrimRight(cmp.Or(n.opts.Settings.ExternalURL, scheme+n.ownAddress()), "/")
 }
 
 // runMonitor takes samples, raises alarms and pushes metrics until ctx ends.

@@ -75,7 +75,7 @@ func (n *Server) awaitCounts(ctx context.Context) map[string]*sample.Reading {
 
 // readNode reads this node. A single server goes by the name of its shard, which outlasts a change of its address.
 func (n *Server) readNode(ctx context.Context) sample.Node {
-	node, counts := sample.Node{Name: n.opts.Settings.Shard}, n.awaitCounts(ctx)
+	node, counts := sample.Node{Name: n.opts.Settings.Shard, CertificateExpires: n.certificate.Expires()}, n.awaitCounts(ctx)
 	if n.cluster != nil {
 		node.Name = n.cluster.Self().Address
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/metaqio/metaq/internal/server/legacy"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/transport/certificate"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -74,18 +75,19 @@ type Server struct {
 	replica  replica
 	host     *shards.Host // nil without a cluster
 
-	addresses *addresses
-	broker    *broker.Broker
-	door      *classic.Door
-	remote    *remoting.Server
-	names     *nameserver.Server
-	registrar *nameserver.Registrar // nil without other name servers
-	http      *httpserver.Door
-	router    *leader.Router
-	manage    *manage.Service
-	access    *access.Service
-	approval  *approval.Service
-	api       *httpapi.API
+	certificate *certificate.Source // nil: clients cannot use TLS
+	addresses   *addresses
+	broker      *broker.Broker
+	door        *classic.Door
+	remote      *remoting.Server
+	names       *nameserver.Server
+	registrar   *nameserver.Registrar // nil without other name servers
+	http        *httpserver.Door
+	router      *leader.Router
+	manage      *manage.Service
+	access      *access.Service
+	approval    *approval.Service
+	api         *httpapi.API
 	monitor
 
 	closers []func() error // of what is open, in the order in which it was opened
@@ -140,6 +142,9 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, err
 	}
 	n.closers = append(n.closers, n.listeners.Close)
+	if err := n.openCertificate(); err != nil {
+		return nil, err
+	}
 	defer n.serveStartup()()
 	folder, err := n.openData()
 	if err != nil {
@@ -260,7 +265,7 @@ func (n *Server) connectionOptions() remoting.Options {
 	return remoting.Options{
 		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.http.RefuseHTTP2, Peer: n.peers(),
 		MaxConns: s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
-		ShareThreads: n.cluster != nil,
+		ShareThreads: n.cluster != nil, TLS: n.certificate.Config(), RequireTLS: n.requiresTLS(),
 	}
 }
 

@@ -40,7 +40,7 @@ func (s *startup) acceptPeer(c net.Conn) {
 // serveStartup answers probes and other nodes until stop is called.
 func (n *Server) serveStartup() (stop func()) {
 	metrics := exporter.New(exporter.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
-	door := httpserver.NewStartup(httpserver.Options{Metrics: metrics, Ready: n.startup.why})
+	door := httpserver.NewStartup(httpserver.Options{Metrics: metrics, RequireTLS: n.requiresTLS(), Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())
 	requests, closeDoor := context.WithCancel(context.Background())

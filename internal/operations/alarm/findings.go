@@ -59,6 +59,9 @@ func oneIf(holds bool) float64 {
 	return 0
 }
 
+// certificateNotice is how long before its end a certificate raises an alarm.
+const certificateNotice = 30 * 24 * time.Hour
+
 func (fs *findings) examine(s *sample.Sample) {
 	for i := range s.Groups {
 		if g := &s.Groups[i]; !message.IsSystemGroup(g.Name) && !message.IsPredefinedGroup(g.Name) {
@@ -72,6 +75,9 @@ func (fs *findings) examine(s *sample.Sample) {
 	}
 	for node, why := range s.Down {
 		fs.check(NodeDown, node, 1).say("Node %s does not answer: %s", node, why)
+	}
+	for node, ends := range s.Certificates {
+		fs.check(Certificate, node, oneIf(ends.Sub(s.At) < certificateNotice)).say("The certificate of node %s is valid until %s", node, ends.UTC().Format(time.RFC3339))
 	}
 	for _, shard := range s.Missing {
 		fs.check(NoLeader, shard, 1).say("No leader of shard %s can be reached", shard)

@@ -31,6 +31,7 @@ const (
 	NodeDown             Kind = "node-down"
 	ReplicaBehind        Kind = "replica-behind"
 	ReplicaFailed        Kind = "replica-failed"
+	Certificate          Kind = "certificate"
 	Expiry               Kind = "expiry"
 	ReceiverFailing      Kind = "receiver-failing"
 )
@@ -96,6 +97,8 @@ var kinds = []KindInfo{
 		"Run `metaq cluster status`, and check the node's disk and network.", 0, 120, Warning},
 	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
 		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, start the node with an empty data folder.", 0, 0, Critical},
+	{Certificate, ofNode, "", "The node's TLS certificate ends within 30 days, or has ended. Clients that verify it then cannot connect.",
+		"Replace the files of `tls-cert-file` and `tls-key-file`; the node reads them without a restart.", 0, 0, Warning},
 	{Expiry, ofApplication, "", "An application, or a topic or group on trial, is about to end.",
 		"Keep it with `metaq application renew KIND NAME` or, if it has no owner, `metaq apply KIND NAME --adopt`.", 0, 0, Warning},
 	{ReceiverFailing, ofReceiver, "", "A receiver accepts no notifications; they wait in the outbox.",

@@ -421,6 +421,16 @@ func processFamilies() []family {
 			value: func(s *scrape) float64 { return seconds(s.opts.Started.UnixMilli()) },
 		},
 		{
+			heading: aboutProcess, name: "metaq_certificate_expiry_timestamp_seconds", kind: gauge,
+			help: "When the certificate of tls-cert-file ends; 0 without one.",
+			value: func(s *scrape) float64 {
+				if s.opts.CertificateExpires == nil {
+					return 0
+				}
+				return float64(max(s.opts.CertificateExpires().Unix(), 0))
+			},
+		},
+		{
 			heading: aboutProcess, name: "metaq_ready", kind: gauge, help: "1 while /readyz answers 200, else 0.",
 			value: func(s *scrape) float64 {
 				if s.opts.Ready() != nil {

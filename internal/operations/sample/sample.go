@@ -15,6 +15,8 @@ type Sample struct {
 	Totals   Totals
 	Missing  []string          // shards whose leader did not answer: their part of each number is missing
 	Down     map[string]string // nodes that did not answer, and why
+
+	Certificates map[string]time.Time // when they end, by node
 }
 
 // Totals are sums over all shards.
@@ -30,6 +32,8 @@ type Node struct {
 	Error       string // why it did not answer
 	Connections int64
 	Readings    []*Reading
+
+	CertificateExpires time.Time // zero without a certificate from a file
 }
 
 // Topic finds a topic; nil if there is none, or s is nil.
@@ -50,7 +54,7 @@ func (s *Sample) Group(name string) *Group {
 
 // Merge sums what the nodes say of the named shards. The sample before tells which replicas are behind.
 func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample {
-	s := &Sample{At: at, Missing: slices.Sorted(slices.Values(shards)), Down: map[string]string{}}
+	s := &Sample{At: at, Missing: slices.Sorted(slices.Values(shards)), Down: map[string]string{}, Certificates: map[string]time.Time{}}
 	reached := map[string]int64{}
 	for _, r := range before.Replicas {
 		reached[r.Shard] = max(reached[r.Shard], r.Applied)
@@ -58,6 +62,9 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 	for _, n := range nodes {
 		if n.Error != "" {
 			s.Down[n.Name] = n.Error
+		}
+		if !n.CertificateExpires.IsZero() {
+			s.Certificates[n.Name] = n.CertificateExpires
 		}
 		s.Totals.Connections += n.Connections
 		for _, reading := range n.Readings {

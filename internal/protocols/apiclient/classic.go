@@ -3,6 +3,7 @@ package apiclient
 import (
 	"bufio"
 	"bytes"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -27,7 +28,10 @@ func (e *ClassicError) Error() string {
 }
 
 // classicTransport sends each request in a CALL_API frame, on a new connection.
-type classicTransport struct{ dialTimeout time.Duration }
+type classicTransport struct {
+	dialTimeout time.Duration
+	tls         *tls.Config
+}
 
 // RoundTrip implements http.RoundTripper.
 func (t classicTransport) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -36,7 +40,7 @@ func (t classicTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	dialer := net.Dialer{Timeout: t.dialTimeout}
-	conn, err := remoting.Dial(r.Context(), r.URL.Host, remoting.ClientOptions{Timeout: 2 * t.dialTimeout, MaxFrame: maxAnswer, Dial: dialer.DialContext})
+	conn, err := remoting.Dial(r.Context(), r.URL.Host, remoting.ClientOptions{Timeout: 2 * t.dialTimeout, MaxFrame: maxAnswer, Dial: dialer.DialContext, TLS: t.tls})
 	if err != nil {
 		return nil, err
 	}

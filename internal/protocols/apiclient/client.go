@@ -3,6 +3,7 @@ package apiclient
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ type Client struct {
 	Address string
 	Token   string        // may be empty
 	Timeout time.Duration // of each request; 0: none
+	TLS     *tls.Config   // nil: plain text, unless Address is an https URL
 	// Classic sends requests inside the classic protocol. They then have the rights of its administration, and Token is not used.
 	Classic bool
 }
@@ -35,7 +37,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 	}
 	for address := range strings.SplitSeq(strings.Trim(c.Address, "; "), ";") {
 		if address = strings.TrimSpace(address); !strings.Contains(address, "://") {
-			address = "http://" + address
+			address = c.scheme() + address
 		}
 		err = c.do(ctx, method, strings.TrimSuffix(address, "/")+"/api/v1"+path, body, out)
 		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
@@ -45,19 +47,29 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 	return err
 }
 
+func (c *Client) scheme() string {
+	if c.TLS != nil {
+		return "https://"
+	}
+	return "http://"
+}
+
 func (c *Client) do(ctx context.Context, method, target string, body []byte, out any) error {
 	r, err := http.NewRequestWithContext(ctx, method, target, bytes.NewReader(body))
 	if err != nil {
 		return err
+	}
+	if c.TLS != nil && r.URL.Scheme != "https" {
+		return fmt.Errorf("TLS was asked for, but the address begins with %s://: leave that out", r.URL.Scheme)
 	}
 	r.Header.Set("Content-Type", "application/json")
 	if c.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.Token)
 	}
 	dialer := net.Dialer{Timeout: c.Timeout / 2} // so that it fails as a dial, and the next address is tried
-	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, TLSClientConfig: c.TLS}}
 	if c.Classic {
-		client.Transport = classicTransport{dialer.Timeout}
+		client.Transport = classicTransport{dialer.Timeout, c.TLS}
 	}
 	answer, err := client.Do(r)
 	if err != nil {

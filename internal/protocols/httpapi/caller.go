@@ -21,6 +21,9 @@ const strangeHostHeader = "Metaq-Strange-Host"
 
 // inspect notes in a request what only the first node can see.
 func (a *API) inspect(r *http.Request) {
+	if r.TLS != nil {
+		r.Header.Set("X-Forwarded-Proto", "https")
+	}
 	if !a.knows(r.Host) {
 		r.Header.Set(strangeHostHeader, "1")
 	}

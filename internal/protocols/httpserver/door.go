@@ -40,6 +40,8 @@ type Options struct {
 	Version string
 	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
 	Address string
+	// RequireTLS refuses requests in plain text.
+	RequireTLS bool
 	// API serves /api/ and, if Console is set, /console/. It may be nil.
 	API     http.HandlerFunc
 	Console bool

@@ -45,7 +45,7 @@ func (d *Door) routes() http.Handler {
 	if d.opts.Console {
 		mux.Handle(consolePath, d.opts.API)
 	}
-	return d.safely(mux)
+	return d.safely(d.requireTLS(mux))
 }
 
 // safely answers 500 when a handler panics, and logs it.

@@ -12,7 +12,7 @@ func NewStartup(o Options) *Door {
 		w.Header().Set("Retry-After", "1")
 		fail(w, http.StatusServiceUnavailable, "unavailable", o.Ready().Error())
 	})
-	d.server.Handler = d.safely(mux)
+	d.server.Handler = d.safely(d.requireTLS(mux))
 	d.server.SetKeepAlivesEnabled(false) // the next request may be for the real door
 	return d
 }

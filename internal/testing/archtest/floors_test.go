@@ -21,6 +21,7 @@ type room struct {
 // Packages on one floor never import each other, which is also why views do not know each other.
 var floors = []room{
 	{path: "message", floor: 0},
+	{path: "internal/transport/certificate", floor: 0},
 	{path: "internal/base/stats", floor: 0},
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/base/period", floor: 0},
@@ -98,7 +99,7 @@ var floors = []room{
 	{path: "client/outbox/*", floor: 6},
 	{path: "client/dedup/*", floor: 6},
 	{path: "internal/protocols/classic", floor: 6},
-	{path: "internal/protocols/httpserver", floor: 6},
+	{path: "internal/protocols/httpserver", floor: 6, step: 12},
 	{path: "internal/operations/exporter", floor: 6},
 	{path: "internal/grpcdoor", floor: 6},
 	{path: "internal/testing/conformance", floor: 6, onlyBy: "nobody"}, // tests only

@@ -81,7 +81,11 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
 	if o.TLS != nil {
-		secure := tls.Client(conn, o.TLS)
+		config := o.TLS.Clone()
+		if config.ServerName == "" { // one configuration serves all brokers
+			config.ServerName, _, _ = net.SplitHostPort(addr) // the dial has accepted it
+		}
+		secure := tls.Client(conn, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			conn.Close()
 			return nil, fmt.Errorf("encrypt connection to %s: %w", addr, err)

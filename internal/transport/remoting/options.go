@@ -21,6 +21,8 @@ type Options struct {
 
 	// TLS, when set, is how connections that begin with a TLS handshake are served; else they are closed.
 	TLS *tls.Config
+	// RequireTLS refuses connections of the classic protocol that are not encrypted.
+	RequireTLS bool
 	// HTTP, when set, gets connections that begin with an HTTP/1 method. It owns them, and has a goroutine of its own.
 	// Encrypted ones have the method ConnectionState of a tls.Conn.
 	HTTP func(net.Conn)

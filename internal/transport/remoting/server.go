@@ -280,6 +280,8 @@ func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, l
 		other = secureConn{c, inner}
 	}
 	switch kind {
+	case kindClassic:
+		srv.wg.Go(func() { srv.refusePlain(c) })
 	case kindTLS:
 		c.closed = func() {} // the session inside counts
 		srv.wg.Go(func() { srv.handshake(c, l) })
@@ -295,7 +297,7 @@ func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, l
 // newSession makes the session of conn.
 func newSession(conn net.Conn, l *listener) *Session {
 	if a, ok := conn.(*Adopted); ok {
-		return &Session{listener: l, remote: a.Remote, local: a.Local, Attachment: a.Attachment}
+		return &Session{listener: l, remote: a.Remote, local: a.Local, Attachment: a.Attachment, adopted: true}
 	}
 	return &Session{listener: l, remote: addrPort(conn.RemoteAddr()), local: addrPort(conn.LocalAddr())}
 }

@@ -42,6 +42,7 @@ type Session struct {
 	endAt    int64 // when the session is over for good: half closed, or lingering
 
 	known   bool // the first bytes are those of the classic protocol
+	adopted bool // another server has admitted the client
 	seen    bool // the worker has seen a request
 	held    bool // nothing is read or served: too much output is pending, or others have their turn first
 	paused  bool // held until Driver.Resume

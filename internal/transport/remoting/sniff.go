@@ -77,6 +77,10 @@ func sniff(b []byte) protocolKind {
 func (c *core) recognise(s *Session, b []byte) bool {
 	switch kind := sniff(b); kind {
 	case kindClassic:
+		if c.srv.opts.RequireTLS && !c.secure && !s.adopted {
+			c.io.handOver(s, kind, b)
+			return false
+		}
 		s.known = true
 		return true
 	case kindUnknown:

@@ -38,11 +38,15 @@ func (a *API) Run(cmd *cobra.Command, fn func(ctx context.Context, c *apiclient.
 	if err != nil {
 		return err
 	}
+	encrypted, err := a.tls.config()
+	if err != nil {
+		return err
+	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err = fn(ctx, &apiclient.Client{Address: a.Server, Token: token, Timeout: a.Timeout})
+	err = fn(ctx, &apiclient.Client{Address: a.Server, Token: token, Timeout: a.Timeout, TLS: encrypted})
 	if _, ok := errors.AsType[*url.Error](err); ok {
-		return fmt.Errorf("%w; is a MetaQ server running there? --server says where, or else $METAQ_SERVER or $NAMESRV_ADDR", err)
+		return a.tls.explainConnection(err, "a MetaQ server")
 	}
 	return err
 }

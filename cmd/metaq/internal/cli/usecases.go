@@ -73,6 +73,10 @@ func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*
 	if err != nil {
 		return nil, err
 	}
+	encrypted, err := a.tls.config()
+	if err != nil {
+		return nil, err
+	}
 	all, err := c.Brokers(ctx)
 	if err != nil {
 		return nil, err
@@ -81,7 +85,7 @@ func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*
 	if len(brokers) == 0 {
 		return nil, fmt.Errorf("broker %s %w", broker, admin.ErrNotThere)
 	}
-	u := &UseCases{Client: apiclient.Client{Address: brokers[0].Addr, Timeout: a.Timeout, Classic: true}, brokers: brokers}
+	u := &UseCases{Client: apiclient.Client{Address: brokers[0].Addr, Timeout: a.Timeout, Classic: true, TLS: encrypted}, brokers: brokers}
 	if shards, _ := c.Shards(ctx); slices.Contains(shards, brokers[0]) { // without an answer, requests are not repeated
 		u.names = c
 	}

@@ -1,0 +1,24 @@
+package httpserver
+
+import (
+	"net/http"
+
+	apiproblem "github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// requireTLS refuses requests in plain text, if the options say so. Probes of health are exempt, because many cannot speak TLS.
+func (d *Door) requireTLS(next http.Handler) http.Handler {
+	if !d.opts.RequireTLS {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.TLS != nil || r.URL.Path == "/healthz" || r.URL.Path == "/readyz" {
+			next.ServeHTTP(w, r)
+			return
+		}
+		p := apiproblem.New(http.StatusForbidden, "tls-required", remoting.PlainTextRefusal, "use https:// with the same port, or --tls with the metaq command")
+		p.Setting = "tls-mode"
+		apiproblem.Write(w, p)
+	})
+}

@@ -1,0 +1,70 @@
+package certificate
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"os"
+)
+
+// maxFile bounds a PEM file. The roots of an operating system take a quarter of it.
+const maxFile = 1 << 20
+
+// readPEM reads a file as editors save it, also with a byte order mark in the middle where two were joined.
+func readPEM(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > maxFile:
+		return nil, fmt.Errorf("%s has more than %d bytes: name a PEM file", name, maxFile)
+	}
+	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) { // UTF-16, as PowerShell writes it; PEM is ASCII
+		text = bytes.ReplaceAll(text[2:], []byte{0}, nil)
+	}
+	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
+	if !bytes.Contains(text, []byte("-----BEGIN ")) {
+		return nil, fmt.Errorf("%s is not in PEM format, which has a line -----BEGIN …: convert it with openssl", name)
+	}
+	return bytes.ReplaceAll(text, []byte("----------BEGIN "), []byte("-----\n-----BEGIN ")), nil // joined files of which the first has no last line break
+}
+
+// readPair reads a server's certificate and key. One that has expired is accepted: clients that do not verify keep working, and an alarm tells.
+func readPair(certFile, keyFile string) (*tls.Certificate, error) {
+	chain, err := readPEM(certFile)
+	if err != nil {
+		return nil, fmt.Errorf("tls-cert-file: %w", err)
+	}
+	key, err := readPEM(keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("tls-key-file: %w", err)
+	}
+	if bytes.Contains(key, []byte("ENCRYPTED PRIVATE KEY-----")) || bytes.Contains(key, []byte("Proc-Type: 4,ENCRYPTED")) {
+		return nil, fmt.Errorf("tls-key-file: %s has a password: remove it with `openssl pkey`, and let only the server's user read the file", keyFile)
+	}
+	pair, err := tls.X509KeyPair(chain, key)
+	if err != nil {
+		return nil, fmt.Errorf("tls-cert-file %s and tls-key-file %s are no pair, with the server's certificate first: %w", certFile, keyFile, err)
+	}
+	return &pair, nil
+}
+
+// ReadRoots reads the certificates that a client trusts.
+func ReadRoots(name string) (*x509.CertPool, error) {
+	text, err := readPEM(name)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(text) {
+		return nil, fmt.Errorf("%s has no certificate", name)
+	}
+	return roots, nil
+}
