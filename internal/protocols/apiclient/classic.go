@@ -55,7 +55,8 @@ func (t classicTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	if answer.Code != protocol.RespSuccess {
-		return nil, &ClassicError{answer.Code, answer.Remark, answer.Detail()}
+		detail, _ := answer.Ext.Get(protocol.FieldDetail)
+		return nil, &ClassicError{answer.Code, answer.Remark, string(detail)}
 	}
 	return http.ReadResponse(bufio.NewReader(bytes.NewReader(answer.Body)), r)
 }

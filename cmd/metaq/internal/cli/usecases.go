@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -145,7 +146,7 @@ func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) err
 			return fmt.Errorf("%w\nan earlier attempt may have taken effect: %w", err, first)
 		case !transient(err), u.names == nil, time.Now().After(deadline), !period.Sleep(ctx, failoverPause):
 			return err
-		case first == nil && code != "not-leading":
+		case first == nil && !notExecuted(err):
 			first = err
 		}
 		if shards, _ := u.names.Shards(ctx); len(shards) > 0 { // without an answer, the address stays
@@ -165,9 +166,16 @@ func transient(err error) bool {
 		return p.Status == http.StatusServiceUnavailable
 	}
 	if e, ok := errors.AsType[*apiclient.ClassicError](err); ok {
-		return e.Detail == protocol.DetailNoLeader || e.Detail == protocol.DetailStopping
+		return e.Code != protocol.RespRequestCodeNotSupported && e.Code != protocol.RespNoPermission // older nodes give no detail
 	}
 	return true
+}
+
+// notExecuted reports whether a transient error proves that the request has changed nothing.
+func notExecuted(err error) bool {
+	refused, classic := errors.AsType[*apiclient.ClassicError](err)
+	op, network := errors.AsType[*net.OpError](err)
+	return classic && refused.Detail == protocol.DetailNoLeader || network && op.Op == "dial" || ProblemCode(err) == "not-leading"
 }
 
 // Shard names the one broker that the command is about.
