@@ -122,6 +122,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		NodeDown:             {Down: map[string]string{"n": "refused"}},
 		ReplicaBehind:        replica(sample.Replica{Behind: 1}),
 		ReplicaFailed:        replica(sample.Replica{Failure: "input/output error", Behind: 1}),
+		Certificate:          {At: time.Unix(0, 0), Certificates: map[string]time.Time{"n": time.Unix(0, 0).AddDate(0, 0, 29), "m": time.Unix(0, 0).AddDate(0, 0, 31)}},
 		Expiry:               {},
 		ReceiverFailing:      {},
 	}

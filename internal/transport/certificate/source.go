@@ -76,7 +76,7 @@ func (s *Source) get() (_ *tls.Certificate, err error) {
 func (s *Source) reread() {
 	next, err := s.load()
 	if s.readAt = time.Now(); err != nil {
-		if s.problem != err.Error() {
+		if logged := s.problem; logged != err.Error() {
 			s.log.Warn("the certificate files cannot be used; the last certificate stays", "error", err)
 		}
 		s.problem = err.Error()
