@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -282,7 +283,7 @@ func (b *Broker) leaderDuties() []func(context.Context) error {
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.
 func (b *Broker) tidy(ctx context.Context) error {
-	tick := time.NewTicker(metrics.SamplePeriod)
+	tick := time.NewTimer(period.Round(metrics.SamplePeriod))
 	defer tick.Stop()
 	for {
 		b.Meters.Tick()
@@ -290,6 +291,7 @@ func (b *Broker) tidy(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			tick.Reset(period.Round(metrics.SamplePeriod))
 		}
 		b.Clients.ExpireClients(time.Now().Add(-b.Config().ClientExpiry))
 		b.Clients.Locks.Tidy()

@@ -26,7 +26,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	defer r.reportLoss()
 	for n := r.node; ; {
 		r.reportLoss()
-		v := n.view.Load()
+		v, progressed := n.view.Load(), r.shard.Load().Progressed()
 		own, l, busy := r.state(), n.opts.Layout(), false
 		if own.Leading && !own.hasRoom() {
 			r.leaveFullDisk(ctx, own)
@@ -50,9 +50,17 @@ func (r *Replica) Run(ctx context.Context) error {
 		case r != n.control && !n.wants(s) && r.dismissed(v):
 			return ErrMoved
 		}
-		if busy || !cutOff.IsZero() {
+		switch rest := time.Until(still.ask); {
+		case busy || !cutOff.IsZero():
 			period.Sleep(ctx, retryPause)
-		} else {
+		case rest > stillTime: // an idle follower, which has lately asked its leader
+			select {
+			case <-ctx.Done():
+			case <-v.changed:
+			case <-progressed:
+			case <-time.After(period.Round(rest)):
+			}
+		default:
 			v.awaitNews(ctx)
 		}
 		if ctx.Err() != nil {

@@ -22,6 +22,11 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
+// Round changes a wait of several seconds by up to half a second, so that it ends at a whole second.
+func Round(wait time.Duration) time.Duration {
+	return time.Until(time.Now().Add(wait).Round(time.Second))
+}
+
 // Align is a wait that is shorter than the period, and otherwise [Until].
 func Align(wait, period time.Duration) time.Duration {
 	if wait < period {

@@ -9,6 +9,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+func TestARoundedWaitEndsAtTheNearestSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		require.Equal(t, 10*time.Second, Round(10*time.Second))
+		<-time.After(300 * time.Millisecond)
+		require.Equal(t, 9700*time.Millisecond, Round(10*time.Second))
+		<-time.After(699 * time.Millisecond)
+		require.Equal(t, 10001*time.Millisecond, Round(10*time.Second))
+	})
+}
+
 func TestTimersOfAPeriodExpireTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		require.Equal(t, time.Second, Until(time.Second))

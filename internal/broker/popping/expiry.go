@@ -35,7 +35,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
 	watch := s.store.Clock.Watch()
-	for {
+	for following := (<-chan struct{})(nil); ; {
 		var done clock.Round
 		select {
 		case <-ctx.Done():
@@ -43,6 +43,12 @@ func (s *Service) Run(ctx context.Context) error {
 		case done = <-s.Due:
 		case <-s.wake:
 		case <-wait.C:
+		case <-following:
+		}
+		if following = s.store.Following(); following != nil {
+			watch = s.store.Clock.Watch() // a clock that is set back meanwhile concerns the leader
+			done.Done()
+			continue
 		}
 		err := s.hastenPops(ctx, watch)
 		if err == nil {

@@ -34,6 +34,17 @@ func (s *Store) Term() uint64 {
 	return term
 }
 
+// Following returns nil if this node leads. Otherwise the channel is closed when that may have changed, so a follower needs no timer for a leader's work.
+func (s *Store) Following() <-chan struct{} {
+	if !s.Replicated() {
+		return nil
+	}
+	if changed := s.Shard.StatusChanged(); !s.Shard.Leads() {
+		return changed
+	}
+	return nil
+}
+
 // InTerm binds all that a replica submits with the context to a term.
 func (s *Store) InTerm(ctx context.Context, term uint64) context.Context {
 	if !s.Replicated() {

@@ -80,6 +80,8 @@ func (s *Service) Run(ctx context.Context) error {
 			elected = nil
 		}
 		switch {
+		case t.term == 0 && s.store.Replicated():
+			continue // until it is elected
 		case err == nil:
 			pause = period.Align(pause, timerSleep)
 		case ctx.Err() != nil || s.store.Shard.Failure() != nil:

@@ -39,13 +39,18 @@ func (s *Service) Run(ctx context.Context) error {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
 	watch := s.store.Clock.Watch()
-	for {
+	for following := (<-chan struct{})(nil); ; {
 		var done clock.Round
 		select {
 		case <-ctx.Done():
 			return nil
 		case done = <-s.Due:
 		case <-wait.C:
+		case <-following:
+		}
+		if following = s.store.Following(); following != nil {
+			done.Done()
+			continue
 		}
 		pause := time.Second
 		if s.store.Term() != 0 {
