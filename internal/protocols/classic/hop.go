@@ -47,6 +47,7 @@ type greeting struct {
 	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
 	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
 	Revokes bool `json:"revokes,omitempty"` // the follower takes unregistrations: see hop.revoke
+	Replica bool `json:"replica,omitempty"` // with Marks: the follower's own log tells it when a mark is overdue
 
 	// Identity is the client's. Older releases neither send nor read it; the leader then knows the client by Remote alone.
 	Identity *broker.Identity `json:"identity,omitempty"`
@@ -77,7 +78,7 @@ func (d *Door) Accept(conn net.Conn, srv *remoting.Server) {
 	}
 	if g.Marks {
 		if _, err := conn.Write([]byte{helloUnderstood}); err == nil && keep() {
-			d.tellMarks(conn, g.Term)
+			d.tellMarks(conn, &g)
 		}
 		return
 	}

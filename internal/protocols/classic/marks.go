@@ -32,7 +32,7 @@ func (d *Door) keepMark(own bool) {
 		case leader.Here:
 			r.settles.Store(leader.Term)
 		case leader.ID != 0 && leader.Term != older:
-			if errors.Is(d.hearMarks(leader), errOlder) {
+			if errors.Is(d.hearMarks(leader, own), errOlder) {
 				older = leader.Term
 			}
 		}
@@ -55,7 +55,7 @@ func (d *Door) keepMark(own bool) {
 }
 
 // hearMarks takes the marks of a leader until it is silent or replaced.
-func (d *Door) hearMarks(leader broker.Leader) error {
+func (d *Door) hearMarks(leader broker.Leader, own bool) error {
 	r := d.replica
 	ctx, cancel := context.WithCancel(d.ctx)
 	defer cancel()
@@ -68,24 +68,62 @@ func (d *Door) hearMarks(leader broker.Leader) error {
 	})
 	silent := time.AfterFunc(r.hold, cancel)
 	defer silent.Stop()
-	conn, err := d.greet(ctx, leader.ID, greeting{Term: leader.Term, Marks: true})
+	conn, err := d.greet(ctx, leader.ID, greeting{Term: leader.Term, Marks: true, Replica: own})
 	if err != nil {
 		return err
 	}
 	r.settles.Store(leader.Term)
-	for mark := make([]byte, 8); ; silent.Reset(r.hold) {
+	if own {
+		silent.Stop()
+		r.running.Go(func() {
+			defer cancel()
+			r.awaitOverdueMark(ctx, d.b.Shard())
+		})
+	}
+	for mark := make([]byte, 8); ; {
 		if _, err := io.ReadFull(conn, mark); err != nil {
 			return err
 		}
 		r.mark.Store(int64(binary.BigEndian.Uint64(mark)))
+		if !own {
+			silent.Reset(r.hold)
+		}
+	}
+}
+
+// progress is the part of a shard that tells how far its log is applied.
+type progress interface {
+	Progressed() <-chan struct{}
+	Applied() message.Position
+}
+
+// awaitOverdueMark returns when the mark has stayed behind the replica's log for the hold time, or ctx ends. An idle log needs no timer.
+func (r *replica) awaitOverdueMark(ctx context.Context, log progress) {
+	for {
+		moved := log.Progressed()
+		if applied := int64(log.Applied()); applied > r.mark.Load() {
+			if !period.Sleep(ctx, r.hold) || applied > r.mark.Load() {
+				return
+			}
+			continue
+		}
+		select {
+		case <-moved:
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
 // tellMarks serves hearMarks of another node while this one leads in a term.
-func (d *Door) tellMarks(conn net.Conn, term uint64) {
+func (d *Door) tellMarks(conn net.Conn, g *greeting) {
 	defer conn.Close()
 	defer context.AfterFunc(d.ctx, func() { conn.Close() })()
-	for mark := make([]byte, 8); d.b.Leader().Term == term; {
+	keepalive := d.replica.hold / 2 // the other node gives a silent leader up after hold
+	if g.Replica {
+		keepalive = time.Minute // only to notice a closed stream
+	}
+	for mark := make([]byte, 8); d.b.Leader().Term == g.Term; {
 		moved, changed := d.b.Shard().Progressed(), d.b.Leader().Changed
 		binary.BigEndian.PutUint64(mark, uint64(d.b.Shard().Applied()))
 		conn.SetWriteDeadline(time.Now().Add(d.replica.hold))
@@ -99,7 +137,7 @@ func (d *Door) tellMarks(conn net.Conn, term uint64) {
 			case <-d.ctx.Done():
 				return
 			}
-		case <-period.After(d.replica.hold / 2): // the other node gives a silent leader up after hold
+		case <-period.After(keepalive):
 		case <-changed:
 		case <-d.ctx.Done():
 			return
