@@ -61,7 +61,6 @@ func BenchmarkEncodeControlled(b *testing.B) {
 var notAdmitted = map[string]string{
 	"Broker.Disconnect": "it reports a closed connection",
 	"Broker.Admin":      "the use case or the rule of the request code that calls it has asked",
-	"Loop.SendAgain":    "it calls Send, unless the message is stored already and a refusal would be untrue",
 }
 
 // placeholder returns an argument of an operation that is enough to reach admission.
@@ -88,8 +87,8 @@ func invoke(t *testing.T, op reflect.Value, c *Caller) error {
 		run = op.CallSlice
 	}
 	var args []reflect.Value
-	for i := range op.Type().NumIn() {
-		args = append(args, placeholder(t, op.Type().In(i), c, conn))
+	for in := range op.Type().Ins() {
+		args = append(args, placeholder(t, in, c, conn))
 	}
 	for _, result := range run(args) {
 		switch r := result.Interface().(type) {
@@ -116,8 +115,8 @@ func operations(t *testing.T, b *Broker) iter.Seq2[string, reflect.Value] {
 			v := reflect.ValueOf(receiver)
 			for i := range v.NumMethod() {
 				name, op := v.Type().Elem().Name()+"."+v.Type().Method(i).Name, v.Method(i)
-				for k := range op.Type().NumIn() {
-					if op.Type().In(k) == reflect.TypeFor[*Caller]() && notAdmitted[name] == "" {
+				for in := range op.Type().Ins() {
+					if in == reflect.TypeFor[*Caller]() && notAdmitted[name] == "" {
 						yield(name, op)
 					}
 				}

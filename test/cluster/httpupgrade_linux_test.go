@@ -116,8 +116,11 @@ func (r apiRound) extendBatch(ctx context.Context, shard string) error {
 	if err := r.ack(ctx, r.nodes[0], r.topic, got[0]); err != nil {
 		return err
 	}
-	if refused, ok := errors.AsType[*statusError](extend(&got[0], "1ms")); !ok || refused.status/100 != 4 {
-		return fmt.Errorf("an acknowledged message is extended, or the refusal is wrong: %v", refused)
+	switch refused, ok := errors.AsType[*statusError](extend(&got[0], "1ms")); {
+	case !ok:
+		return errors.New("extending an acknowledged message is not refused")
+	case refused.status/100 != 4:
+		return fmt.Errorf("extending an acknowledged message has the wrong refusal: %w", refused)
 	}
 	if err := extend(&got[1], "1ms"); err != nil {
 		return err

@@ -18,7 +18,7 @@ const PlainTextRefusal = "this server accepts only TLS (tls-mode is enforcing)"
 
 // refusePlain answers the first request of a connection that lacks the required TLS, and closes the connection.
 func (srv *Server) refusePlain(c *replayConn) {
-	defer c.Close()
+	defer func() { _ = c.Close() }()
 	defer context.AfterFunc(srv.running, func() { _ = c.Close() })()
 	srv.warn(&srv.throttles.notServed, "closing connection: it does not use TLS, and tls-mode is enforcing", "remote", c.RemoteAddr())
 	c.SetDeadline(time.Now().Add(lingerTime))

@@ -194,8 +194,6 @@ func (q *queue) clear() {
 	q.runs, q.dead, q.singles, q.order, q.out = nil, 0, nil, nil, 0
 }
 
-func (q *queue) empty() bool { return q.out == 0 && q.order == nil }
-
 // mark puts the queue into the list of what the next checkpoint writes.
 func (q *queue) mark() {
 	if !q.dirty {
