@@ -20,7 +20,7 @@ const PlainTextRefusal = "this server accepts only TLS (tls-mode is enforcing)"
 func (srv *Server) refusePlain(c *replayConn) {
 	defer func() { _ = c.Close() }()
 	defer context.AfterFunc(srv.running, func() { _ = c.Close() })()
-	srv.warn(&srv.throttles.notServed, "closing connection: it does not use TLS, and tls-mode is enforcing", "remote", c.RemoteAddr())
+	srv.warn(&srv.throttles.notServed, "closing connection: it does not use TLS, and tls-mode is enforcing", "remote", c.RemoteAddr().String())
 	c.SetDeadline(time.Now().Add(lingerTime))
 	request, err := readHeader(c)
 	if err != nil {

@@ -55,7 +55,7 @@ func (srv *Server) handshake(c *replayConn, l *listener) {
 	secure := tls.Server(c, srv.opts.TLS)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		srv.warn(&srv.throttles.handshake, "closing connection: TLS handshake", "listener", l.name,
-			"remote", c.RemoteAddr(), "error", err)
+			"remote", c.RemoteAddr().String(), "error", err)
 		srv.counters.closed[reasonIndex(ErrBroken)].Add(1)
 		_ = c.Close()
 		l.left(srv)
