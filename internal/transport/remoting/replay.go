@@ -25,6 +25,14 @@ func (c *replayConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
+// RemoteAddr is never nil. A socket that the peer has reset before it left its event loop has no address.
+func (c *replayConn) RemoteAddr() net.Addr {
+	if a := c.Conn.RemoteAddr(); a != nil {
+		return a
+	}
+	return new(net.TCPAddr)
+}
+
 // Close closes the connection, and takes it off the count of open ones.
 func (c *replayConn) Close() error {
 	c.once.Do(c.closed)
