@@ -53,6 +53,8 @@ func (s suite) TestTheTemplateIsKnownByItsOldName(t *testing.T) {
 	r.configure(func(c *broker.Config) { c.AutoCreateTopics = false })
 	requireRefused(t, c.send("B", 0, "x", "", template(old)).err, refusal.TopicNotFound)
 	r.putTopic(old, 2, 2, 7)
+	requireRefused(t, c.send("B", 0, "x", "", template(old)).err, refusal.TopicNotFound)
+	r.configure(func(c *broker.Config) { c.AutoCreateTopics = true })
 	c.mustSend("B", 0, "x", "", template(old))
 	require.Len(t, r.queues("B"), 2, "an operator's own template counts")
 }
