@@ -47,7 +47,7 @@ var faults = []fault{
 	{"rebalancing", operation | places, (*world).rebalance},
 	{"added shard", operation | places, (*world).addShard},
 	{"rolling restart", operation, (*world).roll},
-	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, func() { m.kill(emptyDisk()) }) }},
+	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, m.replaceDisk) }},
 	{"absence beyond retention", operation | kills | forgets, (*world).strand},
 	{"added node", operation | retires | places, (*world).add},
 	{"removed node", operation | retires | places, (*world).shrink},

@@ -38,7 +38,7 @@ type machine struct {
 	trap    func() // called in the middle of some write to the disk
 
 	recovered  bool      // it has been ready since its last fault
-	firstReady time.Time // since it may have lost entries, by a power cut or a disk error; zero: not yet
+	firstReady time.Time // since it may have lost entries, by a power cut, a disk error or a new disk; zero: not yet
 
 	held, frozen, slow, stalled, full, failing int // how many faults make it so
 }
@@ -140,6 +140,12 @@ func (m *machine) cutPower() {
 	m.w.logf("%s has no power", m.ip)
 	m.off, m.boots, m.firstReady = true, m.boots+1, time.Time{}
 	m.kill(m.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 45 * m.w.rng.IntN(3), RNG: m.w.rng}))
+}
+
+// replaceDisk makes the node a new member, which has no vote in a shard until a leader has added it.
+func (m *machine) replaceDisk() {
+	m.firstReady = time.Time{}
+	m.kill(emptyDisk())
 }
 
 // terminate is SIGTERM, and waits for the exit.
