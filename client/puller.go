@@ -220,7 +220,11 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.out = slices.DeleteFunc(p.out, func(s span) bool { return s.lane.void(s.batch) }) // who never commits would keep them for ever
+	p.out = slices.DeleteFunc(p.out, func(s span) bool {
+		// A lost queue may still make its last commit, which must not pass messages that the caller wants again.
+		wanted := errors.Is(err, ErrLost) && s.lane.queue == q && s.msgs[s.to-1].Offset >= offset
+		return wanted || s.lane.void(s.batch) // who never commits would keep them for ever
+	})
 	return err
 }
 
