@@ -1,13 +1,10 @@
-// The tests share one server, and run in order. All but those that say otherwise have scripts turned off.
+// The pages as the shop's clients fill them. All tests but those that say otherwise have scripts turned off.
 import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
-import { after, before, describe, test } from "node:test";
-import { gallery, snapshot } from "./gallery.js";
-import { Visitor } from "./visitor.js";
-import { eventually, listen, World } from "./world.js";
+import { after, before, test } from "node:test";
+import { eventually, gallery, listen, snapshot, story, Visitor, world } from "./rig.js";
 
-const world = new World();
 let admin: Visitor;
 let notifications = "";
 const pager = createServer(async (request, response) => {
@@ -26,18 +23,14 @@ async function linkOn(address: string, part: string): Promise<string> {
   });
 }
 
-describe("the console", () => {
+story("the console", "first", () => {
   before(async () => {
-    await world.start();
     await world.api("POST", "/receivers", { name: "pager", channel: "webhook", address: `http://127.0.0.1:${await listen(pager)}/` });
     await world.poison();
-    admin = new Visitor(await world.window({ javaScriptEnabled: false }));
+    admin = await world.admin();
   });
 
-  after(async () => {
-    await world.stop();
-    pager.close();
-  });
+  after(() => void pager.unref()); // later alarms still go to this receiver
 
   test("topics: create, change, search, sort, delete", async () => {
     await admin.open("topics");
@@ -124,7 +117,7 @@ describe("the console", () => {
   test("people: add a user, who signs in, makes a token and signs out", async () => {
     await admin.open("people");
     await admin.act("Add user", { Name: "oncall", Role: "Viewer" });
-    const oncall = new Visitor(await world.window({ javaScriptEnabled: false }));
+    const oncall = await world.admin();
     await oncall.page.context().clearCookies();
     await oncall.open("people");
     await oncall.submit("Sign in", { User: "oncall", Password: await admin.page.locator("pre").innerText() });
@@ -263,12 +256,15 @@ describe("the console", () => {
     await woken.open(link);
     await woken.awaits(/Resolved/);
   });
+});
 
-  // It comes last, because it locks the shop's clients out.
+// It locks the shop's clients out.
+story("authentication", "last", () => {
   test("from single sign-on to a send with the Java client, which ends with its application", async () => {
+    const admin = await world.admin();
     await world.api("PUT", "/access/mode", { mode: "true", force: true });
     const signOn = async (name: string): Promise<Visitor> => {
-      const person = new Visitor(await world.window({ javaScriptEnabled: false }));
+      const person = await world.admin();
       await person.page.context().clearCookies();
       await person.open("applications");
       await person.follow("Use single sign-on");

@@ -11,6 +11,9 @@ const sizes = { large, small: { width: 390, height: 844 } };
 const themes = ["light", "dark"] as const;
 /** Between them, these have each language, size and theme. */
 const audited = ["en-large-light", "zh-small-dark"];
+const allVariants = locales.flatMap((l) => Object.keys(sizes).flatMap((s) => themes.map((t) => `${l}-${s}-${t}`)));
+/** A screenshot takes longer than the checks of a page, so all variants are taken only on request. */
+const photographed = process.env.SCREENSHOTS ? allVariants : audited;
 
 async function violations(page: Page): Promise<string[]> {
   await page.evaluate(axe.source);
@@ -31,6 +34,7 @@ async function inLanguage(world: World, locale: string, pages: Record<string, st
       if (overflows) faults.push(`${name}-${locale}-${size}: scrolls sideways`);
       for (const colorScheme of themes) {
         const variant = `${locale}-${size}-${colorScheme}`;
+        if (!photographed.includes(variant)) continue;
         await page.emulateMedia({ colorScheme });
         await page.screenshot({ path: `${folder}/${name}-${variant}.jpg`, fullPage: true, caret: "initial" });
         if (audited.includes(variant)) faults.push(...(await violations(page)).map((v) => `${name}-${variant}: ${v}`));
@@ -41,18 +45,30 @@ async function inLanguage(world: World, locale: string, pages: Record<string, st
   return faults;
 }
 
-/** Photographs pages, given by name and address, in all variants, writes an index, and returns their faults. The page sign-in comes last. */
+const pictured: string[] = [];
+
+/** Photographs and checks pages, given by name and address, adds them to an index, and returns their faults. The page sign-in comes last. */
 export async function gallery(world: World, pages: Record<string, string>): Promise<string[]> {
   const faults = await Promise.all(locales.map((locale) => inLanguage(world, locale, pages)));
-  const variants = locales.flatMap((l) => Object.keys(sizes).flatMap((s) => themes.map((t) => `${l}-${s}-${t}`)));
   const picture = (file: string): string => `<a href="${file}"><img src="${file}" alt="${file}" height="300"></a>`;
-  const sections = Object.keys(pages).map((name) => `<h2>${name}</h2>${variants.map((v) => picture(`${name}-${v}.jpg`)).join("\n")}`);
+  pictured.push(...Object.keys(pages));
+  const sections = pictured.map((name) => `<h2>${name}</h2>${photographed.map((v) => picture(`${name}-${v}.jpg`)).join("\n")}`);
   writeFileSync(`${folder}/index.html`, `<!doctype html><title>The console</title>\n${sections.join("\n")}`);
-  console.log(`${sections.length * variants.length} screenshots: ${resolve(folder, "index.html")}`);
+  console.log(`${sections.length * photographed.length} screenshots: ${resolve(folder, "index.html")}`);
   return faults.flat();
 }
 
 /** Photographs one step of a story. */
 export async function snapshot(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: `${folder}/${name}.png`, fullPage: true, caret: "initial" });
+}
+
+/** Photographs the page in English and in Chinese, as NAME-en.png and NAME-zh.png. The page is loaded again. */
+export async function snapshots(page: Page, name: string): Promise<void> {
+  const address = page.url();
+  for (const language of ["zh", "en"]) {
+    await page.context().addCookies([{ name: "metaq_language", value: language, url: new URL(address).origin }]);
+    await page.goto(address);
+    await snapshot(page, `${name}-${language}`);
+  }
 }

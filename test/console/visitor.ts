@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { Locator, Page } from "playwright-core";
-import { eventually } from "./world.js";
+import { eventually } from "./cluster.js";
 
 /** Somebody who uses the console by the words on its pages. */
 export class Visitor {
