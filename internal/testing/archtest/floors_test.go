@@ -20,7 +20,10 @@ type room struct {
 // floors is the house, from the ground up: see docs/ARCHITECTURE.md.
 // Packages on one floor never import each other, which is also why views do not know each other.
 var floors = []room{
+	{path: "internal/base/textfile", floor: -1},
+
 	{path: "message", floor: 0},
+	{path: "internal/base/units", floor: 0},
 	{path: "internal/transport/certificate", floor: 0},
 	{path: "internal/base/stats", floor: 0},
 	{path: "internal/cluster/placement", floor: 0},

@@ -1,0 +1,2 @@
+// Package units parses and formats the durations and sizes that people write in flags, settings, attributes, forms and JSON.
+package units
