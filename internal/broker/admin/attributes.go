@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/lite"
@@ -24,20 +25,23 @@ type attribute struct {
 	max    int64
 	fixed  bool // can't be changed or removed
 	text   bool // checked with the others that it goes with
+
+	// stored converts a value like 2d or 1GiB to the form that is stored, which every release reads. Other values stay as they are. It may be nil.
+	stored func(string) string
 }
 
 var topicAttributes = map[string]attribute{
 	"queue.type":                      {values: []string{"SimpleCQ", "BatchCQ"}, fixed: true},
 	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}, fixed: true},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
-	"reserve.time":                    {min: -1, max: 1<<63 - 1},
-	lite.AttributeExpiration:          {min: -1, max: 43200},
+	"reserve.time":                    {min: -1, max: 1<<63 - 1, stored: storedCount(time.Hour)},
+	lite.AttributeExpiration:          {min: -1, max: 43200, stored: storedCount(time.Minute)},
 	sending.AttributeShard:            {text: true},
 	dedup.AttributeMode:               {text: true},
-	dedup.AttributeTime:               {text: true},
+	dedup.AttributeTime:               {text: true, stored: storedDuration},
 	dedup.AttributeCount:              {text: true},
-	retention.AttributeRetentionTime:  {text: true},
-	retention.AttributeRetentionBytes: {text: true},
+	retention.AttributeRetentionTime:  {text: true, stored: storedDuration},
+	retention.AttributeRetentionBytes: {text: true, stored: storedSize},
 }
 
 // unbuilt lists values that would change how messages are kept, which this version does not do.

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -47,30 +45,30 @@ func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden 
 
 // PutGroup creates or changes a group.
 func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
-	defer a.f.Meters.Stats.Timings.Since(metrics.GroupChange, time.Now())
+	return a.PutGroups(ctx, []entry.Group{g})
+}
+
+// planGroup checks the change of a group, and returns its commands. created counts the new groups that are planned already. REQUIRES: Registry.Changing.
+func (a *Admin) planGroup(g entry.Group, created int) ([]entry.Command, error) {
 	if err := message.ValidGroup(g.Name); err != nil {
-		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+		return nil, &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
 	if g.RetryQueues > maxQueues || g.RetryQueues < 0 {
-		return refusal.New(refusal.InvalidParameter, "group %s: %d retry queues, 0 to %d are possible", g.Name, g.RetryQueues, maxQueues)
+		return nil, refusal.New(refusal.InvalidParameter, "group %s: %d retry queues, 0 to %d are possible", g.Name, g.RetryQueues, maxQueues)
 	}
-	a.f.Registry.Changing.Lock()
-	defer a.f.Registry.Changing.Unlock()
-	ctx, done := a.auditGroup(ctx, g.Name)
-	defer done()
 	old, ok := a.f.Store.Group(g.Name)
 	if !ok {
-		if err := cmp.Or(a.admitNew(admission.Group, g.Name), a.f.Registry.CheckGroups(g.Name, 0)); err != nil {
-			return err
+		if err := cmp.Or(a.admitNew(admission.Group, g.Name), a.f.Registry.CheckGroups(g.Name, created)); err != nil {
+			return nil, err
 		}
 	}
 	attributes, err := changeGroupAttributes(old.Attributes, g.Attributes)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	g.Attributes, g.Forbidden = attributes, old.Forbidden // what is forbidden has an order of its own: ForbidTopic
 	if ok && old.Equal(&g) {
-		return nil
+		return nil, nil
 	}
 	commands := []entry.Command{&entry.PutGroup{Group: g, Actor: a.caller.Actor()}}
 	retry, ok := a.f.Store.CatalogTopic(message.RetryTopic(g.Name)) // grows with the group (C067)
@@ -80,7 +78,7 @@ func (a *Admin) PutGroup(ctx context.Context, g entry.Group) error {
 	if fresh, has := registry.RetryTopic(&g); has && !ok { // so that its first member finds the route
 		commands = append(commands, &entry.PutTopic{Topic: fresh})
 	}
-	return a.f.Store.Do(ctx, commands...)
+	return commands, nil
 }
 
 // withWriteQueues returns a topic that has at least n write queues on each of its shards.

@@ -33,14 +33,8 @@ func (a *Admin) PutTopicOn(ctx context.Context, t entry.Topic, only string) (not
 // on exactly the shard that was named.
 func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit) (note string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
-	if err := message.ValidTopic(name); err != nil {
-		return "", &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
-	}
-	if message.IsSystemTopic(name) || a.isOwnTopic(name) {
-		return "", refusal.New(refusal.InvalidParameter, "The topic[%s] is conflict with system topic.", name)
-	}
-	if message.IsLight(name) {
-		return "", refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", name, message.LightPrefix)
+	if err := a.checkTopicName(name); err != nil {
+		return "", err
 	}
 	if only, err = a.named(only); err != nil {
 		return "", err
@@ -49,30 +43,64 @@ func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditTopic(ctx, name)
 	defer done()
-	var old *entry.Topic
-	if t, ok := a.f.Store.CatalogTopic(name); ok {
-		old = &t
+	change, note, err := a.planTopic(ctx, name, a.topicRow(name), only, edit)
+	if err != nil || change == nil {
+		return note, err
 	}
+	return note, a.storeTopics(ctx, change)
+}
+
+func (a *Admin) checkTopicName(name string) error {
+	if err := message.ValidTopic(name); err != nil {
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+	}
+	if message.IsSystemTopic(name) || a.isOwnTopic(name) {
+		return refusal.New(refusal.InvalidParameter, "The topic[%s] is conflict with system topic.", name)
+	}
+	if message.IsLight(name) {
+		return refusal.New(refusal.InvalidParameter, "topic %s: names that begin with %s are those of light queues, which are there when they are needed", name, message.LightPrefix)
+	}
+	return nil
+}
+
+// topicRow returns the catalog's row of a topic, or nil.
+func (a *Admin) topicRow(name string) *entry.Topic {
+	if t, ok := a.f.Store.CatalogTopic(name); ok {
+		return &t
+	}
+	return nil
+}
+
+// topicChange is a checked change of a topic that is not stored yet.
+type topicChange struct {
+	old, row *entry.Topic // old is nil for a new topic
+	edited   *entry.Topic // a configuration that was changed
+}
+
+// planTopic checks an edit. The change is nil if the topic stays as it is. REQUIRES: Registry.Changing.
+func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, note string, err error) {
 	switch {
 	case only != "":
 		return a.editOnShard(ctx, name, old, only, edit)
 	case old != nil && old.Shards != nil:
-		return "", a.editShards(ctx, name, old, "", edit)
+		change, err = a.editShards(ctx, name, old, "", edit)
+	default:
+		change, err = a.editUniform(ctx, name, old, true, edit)
 	}
-	return "", a.editUniform(ctx, name, old, true, edit)
+	return change, "", err
 }
 
-// editUniform changes a topic that has one configuration for the cluster. keepOrder puts a new ordered topic with one queue on a single shard.
+// editUniform plans the change of a topic that has one configuration for the cluster. keepOrder puts a new ordered topic with one queue on a single shard.
 // REQUIRES: Registry.Changing.
-func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, keepOrder bool, edit TopicEdit) error {
+func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, keepOrder bool, edit TopicEdit) (*topicChange, error) {
 	t, err := a.edited(name, old, old != nil, edit)
 	if err != nil || t == nil {
-		return err
+		return nil, err
 	}
 	if err := a.placeTopic(t, old, keepOrder); err != nil {
-		return err
+		return nil, err
 	}
-	return a.storeTopic(ctx, old, t, t)
+	return a.changeOf(ctx, old, t, t)
 }
 
 // edited applies an edit to the configuration of a shard, which is nil if there is none, and checks the result. exists says that some shard has the topic.
@@ -81,7 +109,7 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 	if err != nil || t == nil {
 		return nil, err
 	}
-	t.Name, t.Shards = name, nil
+	t.Name, t.Shards, t.Attributes = name, nil, inStoredForm(t.Attributes)
 	if t.Perm < 0 || t.Perm > 7 {
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s: permission %d, 0 to 7 are possible", name, t.Perm)
 	}
@@ -103,27 +131,37 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && before[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", name)
 	}
-	return t, cmp.Or(a.checkDedup(t), a.f.Retention.CheckTopic(t))
+	return t, cmp.Or(a.checkDedup(t, 0), a.f.Retention.CheckTopic(t))
 }
 
-// storeTopic replaces the row of a topic, which is nil for a new one. edited is a configuration that was changed.
-func (a *Admin) storeTopic(ctx context.Context, old, row, edited *entry.Topic) error {
+// changeOf returns the change from one row to another, or nil if they are equal. It fails if some node could not read the new row.
+func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*topicChange, error) {
 	if old != nil && old.Equal(row) {
-		return nil
+		return nil, nil
 	}
 	if row.Shards != nil {
 		if err := a.f.Store.RequireFormat(ctx, entry.FormatShardTopics); err != nil {
-			return err
+			return nil, err
 		}
 	}
+	return &topicChange{old, row, edited}, nil
+}
+
+// storeTopics writes changes of topics together.
+func (a *Admin) storeTopics(ctx context.Context, changes ...*topicChange) error {
 	var commands []entry.Command
-	if old != nil && old.Absent() && row.Compacted() { // the queue index decides on compaction when it first sees a topic
-		commands = a.clearing(row.Name)
+	for _, c := range changes {
+		if c.old != nil && c.old.Absent() && c.row.Compacted() { // the queue index decides on compaction when it first sees a topic
+			commands = append(commands, a.clearing(c.row.Name)...)
+		}
+		commands = append(commands, &entry.PutTopic{Topic: *c.row, Actor: a.caller.Actor()})
 	}
-	if err := a.f.Store.Do(ctx, append(commands, &entry.PutTopic{Topic: *row, Actor: a.caller.Actor()})...); err != nil {
+	if err := a.storeTogether(ctx, commands); err != nil {
 		return err
 	}
-	a.warnUnread(edited, row)
+	for _, c := range changes {
+		a.warnUnread(c.edited, c.row)
+	}
 	return nil
 }
 
@@ -214,8 +252,8 @@ func (a *Admin) deletions(name string) []entry.Command {
 	return commands
 }
 
-// checkDedup checks the attributes by which a topic's messages are stored once.
-func (a *Admin) checkDedup(t *entry.Topic) error {
+// checkDedup checks the attributes by which a topic's messages are stored once. planned is what changes that are not stored yet add to all windows.
+func (a *Admin) checkDedup(t *entry.Topic, planned int) error {
 	s, err := dedup.ParseSettings(t.Attributes)
 	if err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
@@ -232,7 +270,7 @@ func (a *Admin) checkDedup(t *entry.Topic) error {
 	if w := a.f.Windows.Of([]byte(t.Name)); w != nil {
 		sum -= w.Limit()
 	}
-	sum += a.windowsElsewhere(t.Name)
+	sum += a.windowsElsewhere(t.Name) + planned
 	if limit := a.f.Store.Config().MaxDedup; sum+s.Count > limit {
 		return refusal.New(refusal.InvalidParameter, "the windows of all topics would have %d messages with the %d of topic %s (attribute %s), the limit is %d (max-dedup-messages)",
 			sum+s.Count, s.Count, t.Name, dedup.AttributeCount, limit)
@@ -247,13 +285,7 @@ func (a *Admin) windowsElsewhere(except string) (sum int) {
 		if t.Shards == nil || name == except || a.f.Windows.Of([]byte(name)) != nil {
 			continue
 		}
-		largest := 0
-		for _, config := range t.Shards {
-			if s, err := dedup.ParseSettings(config.Attributes); err == nil && s.On {
-				largest = max(largest, s.Count)
-			}
-		}
-		sum += largest
+		sum += largestWindow(&t.Topic)
 	}
 	return sum
 }

@@ -38,8 +38,8 @@ func (a *Admin) named(only string) (string, error) {
 	return only, nil
 }
 
-// editShards changes a topic on one shard, or on each if only is empty. old is nil for a new topic. REQUIRES: Registry.Changing.
-func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) error {
+// editShards plans the change of a topic on one shard, or on each if only is empty. old is nil for a new topic. REQUIRES: Registry.Changing.
+func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (*topicChange, error) {
 	shards, configs := a.f.Registry.Shards(), map[string]entry.Topic{}
 	if old != nil {
 		configs = old.Configs(shards)
@@ -58,14 +58,14 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 			err = a.f.Registry.CheckRemoved(name, on)
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if t != nil {
 			configs[on], edited = *t, t
 		}
 	}
 	if edited == nil {
-		return nil
+		return nil, nil
 	}
 	if old == nil && HomeOf(edited) == "" && deduplicates(edited) {
 		setHome(edited, only)
@@ -77,32 +77,37 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 			placed = nil
 		}
 		if err := a.checkHome(edited, placed); err != nil {
-			return err
+			return nil, err
 		}
 		row = *edited
 	}
 	if old != nil && len(configs) > 1 && deduplicates(edited) {
 		a.warnSeparateWindows(name)
 	}
-	return a.storeTopic(ctx, old, &row, edited)
+	return a.changeOf(ctx, old, &row, edited)
 }
 
 // editOnShard is editShards for a request that names a shard. REQUIRES: Registry.Changing.
-func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (note string, err error) {
+func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, note string, err error) {
 	switch {
 	case old == nil || HomeOf(old) == "":
-		err = a.editShards(ctx, name, old, only, edit)
+		change, err = a.editShards(ctx, name, old, only, edit)
 	case HomeOf(old) == only:
-		err = a.editUniform(ctx, name, old, false, edit)
+		change, err = a.editUniform(ctx, name, old, false, edit)
 	}
 	if errors.Is(err, shard.ErrOlderMember) {
-		return NoteOlderMember, a.editUniform(ctx, name, old, false, edit)
+		change, err = a.editUniform(ctx, name, old, false, edit)
+		return change, NoteOlderMember, err
+	}
+	t := old
+	if change != nil {
+		t = change.row
 	}
 	// Tools send a request for the whole cluster to each broker, so this is no error.
-	if t, _ := a.f.Store.CatalogTopic(name); err == nil && cmp.Or(HomeOf(&t), only) != only {
-		note = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(&t))
+	if err == nil && t != nil && cmp.Or(HomeOf(t), only) != only {
+		note = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(t))
 	}
-	return note, err
+	return change, note, err
 }
 
 // DeleteTopicOn removes a topic with its messages and offsets from one shard, or from all if only is empty.

@@ -33,12 +33,12 @@ const minKeeping = time.Second
 func parseKeeping(attributes map[string]string) (k topicLimits, err error) {
 	if text, ok := attributes[AttributeRetentionTime]; ok {
 		if k.time, err = time.ParseDuration(text); err != nil || k.time < minKeeping {
-			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h", AttributeRetentionTime, text, minKeeping)
+			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h or 2d", AttributeRetentionTime, text, minKeeping)
 		}
 	}
 	if text, ok := attributes[AttributeRetentionBytes]; ok {
 		if k.bytes, err = strconv.ParseInt(text, 10, 64); err != nil || k.bytes < 1 {
-			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a number of bytes, at least 1", AttributeRetentionBytes, text)
+			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a number of bytes, at least 1, or a size like 1GiB", AttributeRetentionBytes, text)
 		}
 	}
 	return k, nil

@@ -68,10 +68,12 @@ func putGroups(ctx context.Context, r *request, groups []protocol.SubscriptionGr
 	if err := admitNames(r, admission.Group, groups, func(g protocol.SubscriptionGroupConfig) string { return g.GroupName }); err != nil {
 		return r.fail(err)
 	}
+	entries := make([]entry.Group, len(groups))
 	for i := range groups {
-		if err := r.admin().PutGroup(ctx, groupEntry(&groups[i])); err != nil {
-			return r.fail(err)
-		}
+		entries[i] = groupEntry(&groups[i])
+	}
+	if err := r.admin().PutGroups(ctx, entries); err != nil {
+		return r.fail(err)
 	}
 	return r.ok()
 }

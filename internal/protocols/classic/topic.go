@@ -1,7 +1,6 @@
 package classic
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -126,19 +125,14 @@ func updateTopicList(ctx context.Context, r *request) *protocol.Command {
 	if err := admitNames(r, admission.Topic, body.TopicConfigList, func(c protocol.TopicConfig) string { return c.TopicName }); err != nil {
 		return r.fail(err)
 	}
-	var first string
-	for i := range body.TopicConfigList {
-		c := &body.TopicConfigList[i]
-		note, err := r.admin().PutTopicOn(ctx, entry.Topic{
+	topics := make([]entry.Topic, len(body.TopicConfigList))
+	for i, c := range body.TopicConfigList {
+		topics[i] = entry.Topic{
 			Name: c.TopicName, ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Perm: c.Perm,
 			MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag, Order: c.Order, Attributes: c.Attributes,
-		}, r.namedShard())
-		if err != nil {
-			return r.fail(err)
 		}
-		first = cmp.Or(first, note)
 	}
-	return r.noted(first, nil)
+	return r.noted(r.admin().PutTopicsOn(ctx, topics, r.namedShard()))
 }
 
 // GET_SYSTEM_TOPIC_LIST_FROM_BROKER (305)
