@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +34,7 @@ func addGroupFlags(cmd *cobra.Command) *groupFlags {
 	flags.BoolVar(&f.config.NotifyChanges, "notify", d.NotifyChanges, "members are told when others come and go")
 	flags.Int32Var(&f.config.RetryMaxTimes, "retry-max", d.RetryMaxTimes, "how often a message is retried before it goes to the dead letters")
 	flags.Int32Var(&f.config.RetryQueues, "retry-queues", d.RetryQueues, "queues of the retry topic")
-	flags.Int32Var(&f.config.TimeoutMinutes, "consume-timeout", d.TimeoutMinutes, "minutes after which a message counts as not consumed")
+	cli.DurationInVar(flags, &f.config.TimeoutMinutes, "consume-timeout", d.TimeoutMinutes, time.Minute, "minutes, or a time like 2h, after which a message counts as not consumed")
 	flags.StringArrayVar(&f.attributes, "attribute", nil, "`NAME=VALUE`, for example broadcast.progress=server; an empty value removes it; may be given more than once")
 	return f
 }

@@ -43,9 +43,9 @@ func addTopicFlags(cmd *cobra.Command) *topicFlags {
 	flags.BoolVar(&f.order, "order", false, "for ordered messages: a broker that goes away does not move them to other queues; with one queue, a cluster keeps the topic on one shard")
 	flags.BoolVar(&f.multiTag, "multi-tag", false, "messages have several tags")
 	flags.BoolVar(&f.force, "force", false, "also when more queues are written than read: what is in the others is not consumed")
-	flags.StringArrayVar(&f.attributes, "attribute", nil, "`NAME=VALUE`, for example retention.time=24h; an empty value removes it; may be given more than once")
+	flags.StringArrayVar(&f.attributes, "attribute", nil, "`NAME=VALUE`, for example retention.time=2d or retention.bytes=1GiB; an empty value removes it; may be given more than once")
 	flags.String("dedup", "off", "whether a message is stored once however often it is sent, and by which key: off, unique-key or `key:PROPERTY`")
-	flags.Duration("dedup-time", 10*time.Minute, "how long a message is remembered for that")
+	cli.DurationVar(flags, new(time.Duration), "dedup-time", 10*time.Minute, "how long a message is remembered for that")
 	flags.Int("dedup-count", 1_000_000, "how many messages are remembered for that, at the most")
 	return f
 }

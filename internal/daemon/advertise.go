@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // Names of the listeners.
@@ -146,14 +148,12 @@ func (l DelayLevels) String() string {
 
 func delayLevels(field func(*Settings) *DelayLevels) binding {
 	return bind("delays", field, func(v string) (levels DelayLevels, err error) {
-		unit := map[byte]time.Duration{'s': time.Second, 'm': time.Minute, 'h': time.Hour, 'd': 24 * time.Hour}
 		for _, part := range listItems(v) {
-			n, err := strconv.Atoi(part[:len(part)-1])
-			u, ok := unit[part[len(part)-1]]
-			if err != nil || !ok || n < 1 || n > 1_000_000 {
+			d, err := units.ParseDuration(part)
+			if err != nil || d <= 0 || d%time.Second != 0 {
 				return nil, fmt.Errorf("%q is not a delay: a number with s, m, h or d", part)
 			}
-			levels = append(levels, time.Duration(n)*u)
+			levels = append(levels, d)
 		}
 		if len(levels) == 0 {
 			return nil, fmt.Errorf("has no level; expected are delays such as 1s 5s 10m")

@@ -12,8 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // ClusterFormat is the format of a data folder that belongs to a cluster.
@@ -65,6 +68,7 @@ func WriteCluster(disk vfs.FS, folder string, v any) error {
 }
 
 // ReadSecret returns the cluster secret in a file or, if none is named, the given one, which may be empty. No error shows it.
+// The bytes are not decoded as text: the secret may be binary, and every release must derive the same keys from the same file.
 func ReadSecret(file, given string) (string, error) {
 	if file != "" {
 		f, err := os.Open(file)
@@ -83,6 +87,21 @@ func ReadSecret(file, given string) (string, error) {
 		return "", fmt.Errorf("the cluster secret has %d bytes, not %d to %d: make one with `metaq cluster secret`", len(given), minSecret, maxSecret)
 	}
 	return given, nil
+}
+
+// SecretWarning says how an editor has changed a cluster secret, or returns "".
+func SecretWarning(secret string) string {
+	const advice = ", so the secret differs from the same text in another file or in METAQ_CLUSTER_SECRET: give every node and command a copy of this file"
+	decoded, err := textfile.Decode([]byte(secret))
+	switch {
+	case err != nil || decoded == secret || !utf8.ValidString(decoded):
+		return ""
+	case strings.ContainsRune(secret, 0):
+		return "the file is UTF-16" + advice
+	case strings.Contains(secret, "\ufeff"):
+		return "the file has a byte order mark" + advice
+	}
+	return "the file has several lines that end with CR" + advice
 }
 
 // hidden is text that is never shown.

@@ -57,3 +57,19 @@ func TestTheClusterSecretIsReadAndNeverShown(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, secret, got)
 }
+
+func TestAClusterSecretKeepsItsBytes(t *testing.T) {
+	const text = "sixteen or more letters"
+	file := filepath.Join(t.TempDir(), "secret")
+	for content, warning := range map[string]string{
+		text: "", "two lines\n" + text: "", "\x9c\r\x00" + text: "", "\ufeff" + text: "byte order mark", "two lines\r\n" + text: "end with CR",
+		"\xff\xfe" + strings.Repeat("s\x00", 16): "UTF-16",
+	} {
+		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
+		got, err := ReadSecret(file, "")
+		require.NoError(t, err)
+		require.Equal(t, content, got)
+		require.Contains(t, SecretWarning(got), warning)
+		require.Equal(t, warning == "", SecretWarning(got) == "")
+	}
+}

@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // ReadDocument reads a YAML or JSON file into a struct of strings, integers, slices and structs. Keys are the fields' JSON names, in any case and
@@ -100,7 +102,7 @@ func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 	default:
 		digits := wholeNumber.FindStringSubmatch(strings.TrimSpace(n.Value))
 		if digits == nil {
-			return wrong(fmt.Sprintf("is %q: write a whole number without a unit or separators, like 10000", n.Value))
+			return wrong(fmt.Sprintf("is %q: write a whole number without separators, like 10000", n.Value))
 		}
 		number, err := strconv.ParseInt(strings.ReplaceAll(digits[1], "_", ""), 10, v.Type().Bits())
 		if err != nil {
@@ -128,9 +130,22 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 			return fmt.Errorf("line %d: %s is set in line %d already", key.Line, key.Value, first)
 		}
 		lines[i] = key.Line
-		if err := decodeNode(entry[1], key.Value, v.Field(i)); err != nil {
+		if err := decodeNode(inFieldUnit(anchored(entry[1]), names[i]), key.Value, v.Field(i)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// inFieldUnit converts a value like 30d or 1MiB to the unit in the name of its field. Any other node is returned as it is.
+func inFieldUnit(n *yaml.Node, field string) *yaml.Node {
+	parse := units.FieldParser(field)
+	if parse == nil || n.Kind != yaml.ScalarNode || n.Tag != "!!str" || !units.HasUnit(n.Value) {
+		return n
+	}
+	count, err := parse(n.Value)
+	if err != nil {
+		return n
+	}
+	return &yaml.Node{Kind: yaml.ScalarNode, Line: n.Line, Value: strconv.FormatInt(count, 10)}
 }

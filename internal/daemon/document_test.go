@@ -30,7 +30,7 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 	const plain = "term_days: 1000\nrules:\n  - hint: no\n"
 	for _, content := range []string{
 		plain, "\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), inUTF16(binary.LittleEndian, plain), "```yaml\n" + plain + "```\n", "---\n" + plain + "---\n",
-		strings.ReplaceAll(plain, " ", "\u00a0"), "Term-Days: 1_000 # caf\xe9\nrules: [{hint: no}]", "{\n\t\"termDays\": \"1000\",\n\t\"rules\": [{\"hint\": \"no\"},]\n}",
+		strings.ReplaceAll(plain, " ", "\u00a0"), "termDays: 24000h\nrules: [{hint: no}]", "Term-Days: 1_000 # caf\xe9\nrules: [{hint: no}]", "{\n\t\"termDays\": \"1000\",\n\t\"rules\": [{\"hint\": \"no\"},]\n}",
 	} {
 		d, err := readSample(t, content)
 		require.NoError(t, err, content)
@@ -41,7 +41,7 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 	require.Equal(t, `😀 ä/\/`, d.Rules[0].Hint)
 	for content, want := range map[string]string{
 		"# nothing": "is empty", plain + "---\n" + plain: "line 4: a second document", plain + "term-days: 2": "line 4: term-days is set in line 1",
-		"term_days: 1.000": "whole number", "term_days: 010": "whole number", "term_days:": "has no value", "rules:": "[] for none",
+		"term_days: 1.000": "whole number", "term_days: 010": "whole number", "term_days: 36h": "whole number", "term_days:": "has no value", "rules:": "[] for none",
 		"rules:\n- hnit: x": `line 2: "hnit" is not known here; possible are hint`, "rules:\n- hint: [a-z]": "in quotes", "rules:\n- hint: caf\xe9": "not UTF-8",
 		"rules:\n\t- hint: x": "tab",
 	} {

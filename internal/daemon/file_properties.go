@@ -55,7 +55,7 @@ func parseProperties(content string) (pairs []pair, err error) {
 			return nil, fmt.Errorf(`line %d: parse properties: %q is not key=value, with every backslash written as \\`, number, line)
 		}
 		for key, value := range parsed.Map() {
-			p := pair{key: key, literal: strings.TrimSpace(value), line: number} // RocketMQ trims too
+			p := pair{key: key, literal: strings.TrimSpace(value), line: number, inProperties: true} // RocketMQ trims too
 			p.value = strings.TrimSpace(bareValue(p, strings.Contains(line, `\#`)))
 			pairs = append(pairs, p)
 		}

@@ -3,6 +3,8 @@ package daemon
 import (
 	"fmt"
 	"math/bits"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 const (
@@ -31,11 +33,11 @@ func (l *loader) fit(s *Settings) {
 	}
 	if _, set := l.given["max-message-bytes"]; !set {
 		s.MaxMessageBytes = int(largestMessage(s.RingBytes))
-		l.notes = append(l.notes, fmt.Sprintf("max-message-bytes: %s, for ring-bytes is %s; set it to have the ring grow with it", FormatSize(int64(s.MaxMessageBytes)), FormatSize(s.RingBytes)))
+		l.notes = append(l.notes, fmt.Sprintf("max-message-bytes: %s, for ring-bytes is %s; set it to have the ring grow with it", units.FormatSize(int64(s.MaxMessageBytes)), units.FormatSize(s.RingBytes)))
 		return
 	}
 	ring := powerOfTwo(ringShare * (int64(s.MaxMessageBytes) + MessageRoom))
 	l.notes = append(l.notes, fmt.Sprintf("ring-bytes: %s instead of %s, for max-message-bytes is %s; %s would go with the smaller ring",
-		FormatSize(ring), FormatSize(s.RingBytes), FormatSize(int64(s.MaxMessageBytes)), FormatSize(largestMessage(s.RingBytes))))
+		units.FormatSize(ring), units.FormatSize(s.RingBytes), units.FormatSize(int64(s.MaxMessageBytes)), units.FormatSize(largestMessage(s.RingBytes))))
 	s.RingBytes = ring
 }

@@ -6,9 +6,10 @@ import (
 	"net"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // A verdict says what becomes of a RocketMQ key.
@@ -44,13 +45,12 @@ func toConverted(key, setting string, convert func(string) (string, error)) fore
 // toWithUnit maps a bare number onto a duration. A value that names its unit stays as it is.
 func toWithUnit(key, setting string, unit time.Duration) foreign {
 	return toConverted(key, setting, func(v string) (string, error) {
-		n, err := strconv.ParseInt(v, 10, 64)
+		n, err := units.ParseDurationIn(v, unit)
 		if err == nil && n >= 0 && n <= int64(1<<62/unit) {
-			return formatDuration(time.Duration(n) * unit), nil
+			return units.FormatDuration(time.Duration(n) * unit), nil
 		}
-		if _, err := parseDuration(v); err != nil {
-			names := map[time.Duration]string{time.Millisecond: "milliseconds", time.Second: "seconds", time.Hour: "hours"}
-			return "", fmt.Errorf("%q is not a whole number of %s, or a number with ms, s, m, h or d", v, names[unit])
+		if _, noDuration := units.ParseDuration(v); noDuration != nil {
+			return "", cmp.Or(err, noDuration)
 		}
 		return v, nil
 	})

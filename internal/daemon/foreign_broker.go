@@ -75,7 +75,7 @@ var brokerConf = slices.Concat(
 	},
 
 	// Replication.
-	unless(oneOf("ASYNC_MASTER", "SYNC_MASTER"), "there are no slave brokers", "brokerRole"),
+	unless(oneOf("ASYNC_MASTER", "SYNC_MASTER"), "there are no slave brokers", brokerRole),
 	unless(isZero, "there are no slave brokers", "brokerId"),
 	unless(isOne, becauseReplicas, "totalReplicas", "inSyncReplicas", "minInSyncReplicas"),
 	unless(isEmpty, becauseReplicas, "haMasterAddress", "controllerAddr", "dLegerPeers", "dLegerGroup", "dLegerSelfId"),
@@ -99,7 +99,7 @@ var brokerConf = slices.Concat(
 	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
 	not("Apache's files are not read; messages and settings are brought over through the protocol", "readOnlyCommitLogStorePaths"),
 	not(becauseAnyHour, deleteWhen, "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
-		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "redeleteHangedFileInterval", "cleanResourceInterval"),
+		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "destroyMapedFileInterval", "redeleteHangedFileInterval", "cleanResourceInterval"),
 	not("all files are in the data folder", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",
 		"storePathEpochFile", "brokerConfigPath", "rocketmqHome", "storeType"),
 	not("one log holds everything; offsets are entries of it and are durable at once", "flushConsumerOffsetInterval", "flushConsumerOffsetHistoryInterval"),

@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 const (
@@ -214,48 +215,15 @@ func choice[T ~string](field func(*Settings) *T, allowed ...T) binding {
 
 func duration(field func(*Settings) *time.Duration, low, high time.Duration) binding {
 	return bind("duration", field, func(v string) (time.Duration, error) {
-		d, err := parseDuration(v)
+		d, err := units.ParseDuration(v)
 		switch {
 		case err != nil:
 			return 0, err
 		case d < low || d > high:
-			return 0, fmt.Errorf("%s is not between %s and %s", v, formatDuration(low), formatDuration(high))
+			return 0, fmt.Errorf("%s is not between %s and %s", v, units.FormatDuration(low), units.FormatDuration(high))
 		}
 		return d, nil
-	}, formatDuration).between(formatDuration(low), formatDuration(high))
-}
-
-// spelledUnit matches a number with a unit as people write it. A capital M alone could be months, and is left out.
-var spelledUnit = regexp.MustCompile(`^([\d.]+)\s*(?:(m)|(?i:(ms)|(s)(?:ecs?|econds?)?|(m)in(?:ute)?s?|(h)(?:rs?|ours?)?|(d)(?:ays?)?))$`)
-
-// parseDuration is time.ParseDuration with days, and with units in words: 7d, 48 hours.
-func parseDuration(v string) (time.Duration, error) {
-	short := v
-	if m := spelledUnit.FindStringSubmatch(v); m != nil {
-		short = strings.ToLower(strings.Join(m[1:], ""))
-	}
-	if days, ok := strings.CutSuffix(short, "d"); ok {
-		if n, err := strconv.Atoi(days); err == nil && n >= 0 && n <= 36500 {
-			return time.Duration(n) * 24 * time.Hour, nil
-		}
-	}
-	d, err := time.ParseDuration(short)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration: a number with ms, s, m or h, or a whole number with d", v)
-	}
-	return d, nil
-}
-
-// formatDuration writes 1m0s as 1m and 72h0m0s as 72h.
-func formatDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
+	}, units.FormatDuration).between(units.FormatDuration(low), units.FormatDuration(high))
 }
 
 func level() binding {

@@ -84,6 +84,9 @@ func (l *loader) live(p pair, now Settings) (name, value string, ok bool) {
 		return name, Unset, true
 	case p.key == "authorizationEnabled" && strings.EqualFold(p.value, "false") && now.Authentication != AuthenticationRequired:
 		return "", "", false // so it reads already, and rules must not be off when authentication is required later
+	case lacksSecondCopy(p, now):
+		l.problem(p.key, "%s", noSecondCopy)
+		return "", "", false
 	case name != "" && p.value == "" && now.value(name) != "":
 		l.problem(p.key, "is empty; the value %q returns to the configuration", Unset)
 		return "", "", false

@@ -35,6 +35,7 @@ type loader struct {
 	values   *koanf.Koanf
 	given    map[string]pair // by setting: the pair that won
 	switches map[string]pair // see noteAccessSwitch
+	role     pair            // the last brokerRole
 	warnings []string
 	notes    []string
 	problems []string
@@ -62,6 +63,9 @@ func Load(src Sources) (Settings, Report, error) {
 	s := l.settings()
 	s.derive()
 	l.fit(&s)
+	if lacksSecondCopy(l.role, s) {
+		l.warnings = append(l.warnings, l.role.place()+": "+noSecondCopy)
+	}
 	for _, broken := range s.Validate() {
 		l.problems = append(l.problems, l.reword(broken))
 	}
@@ -171,6 +175,8 @@ func (l *loader) resolve(p pair, namesrv bool) (setting, converted string, ok bo
 	}
 	f, known := lookupForeign(p.key, namesrv)
 	switch {
+	case !known && isIgnorable(p):
+		l.warnings = append(l.warnings, p.place()+": is ignored, because it is no setting of MetaQ or Apache RocketMQ; docs/configuration.md lists the keys")
 	case !known:
 		advice := "docs/settings.md lists them all"
 		if near := Nearest(p.key); near != "" {
@@ -189,6 +195,9 @@ func (l *loader) resolve(p pair, namesrv bool) (setting, converted string, ok bo
 	case f.verdict == guarded:
 		if !f.accept.has(p.value) {
 			l.refuse(p, fmt.Errorf("%s=%s is refused, because %s; expected is %s", p.key, p.value, f.reason, f.accept))
+		}
+		if p.key == brokerRole {
+			l.role = p
 		}
 	default:
 		converted, err := f.convert(p.value)

@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // FormatVersion is the newest version of the data folder that this program knows. A new folder has format 1, until something is written to it that
@@ -65,7 +67,10 @@ func readNode(fsys vfs.FS, dir string) (Node, error) {
 	}
 	var n Node
 	// An editor may have put a byte order mark before it, or something behind.
-	err = json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff")))).Decode(&n)
+	content, err := textfile.Decode(b)
+	if err == nil {
+		err = json.NewDecoder(strings.NewReader(content)).Decode(&n)
+	}
 	switch {
 	case len(bytes.TrimSpace(b)) == 0:
 		return Node{}, fmt.Errorf("node file %s is empty: %s", path, repairNode(path, ""))

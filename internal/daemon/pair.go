@@ -19,6 +19,8 @@ type pair struct {
 	line    int
 	literal string // the value with its quotes and its comment, as Java reads it
 	flaw    error  // why the value cannot be meant; no problem if it is not needed, or if a later source replaces it
+
+	inProperties bool // the file has RocketMQ's format
 }
 
 // place begins a message about the pair.

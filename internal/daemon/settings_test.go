@@ -363,23 +363,6 @@ func TestAdvertisedAddresses(t *testing.T) {
 	require.Equal(t, "[2001:db8::2]:1", got)
 }
 
-func TestSizes(t *testing.T) {
-	for text, want := range map[string]int64{
-		"0": 0, "4194304": 4 << 20, "4MiB": 4 << 20, "4 mib": 4 << 20, "4m": 4 << 20, "4Mi": 4 << 20, "4_194_304": 4 << 20, "1.5GiB": 3 << 29, "10GB": 1e10, "7b": 7,
-		"9223372036854775807": 1<<63 - 1,
-	} {
-		got, err := ParseSize(text)
-		require.NoError(t, err, text)
-		require.Equal(t, want, got, text)
-	}
-	for _, text := range []string{"", "-1", "x", "1XB", "NaN", "1e30", "KiB", "9223372036854775808"} {
-		_, err := ParseSize(text)
-		require.Error(t, err, text)
-	}
-	require.Equal(t, "4MiB", FormatSize(4<<20))
-	require.Equal(t, "1025", FormatSize(1025))
-}
-
 func FuzzLoadFile(f *testing.F) {
 	f.Add("bind: 127.0.0.1\nadvertise: {broker: h}\n", true)
 	f.Add("brokerName = x\nmessageDelayLevel=1s\n", false)

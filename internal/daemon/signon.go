@@ -6,10 +6,11 @@ import (
 	"maps"
 	"net/netip"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // SignOn is the settings of single sign-on.
@@ -111,13 +112,9 @@ func (s Settings) ReadClientSecret() (string, error) {
 	if s.OIDCClientSecretFile == "" {
 		return "", nil
 	}
-	content, err := os.ReadFile(s.OIDCClientSecretFile)
+	secret, err := textfile.ReadSecret(s.OIDCClientSecretFile)
 	if err != nil {
 		return "", fmt.Errorf("oidc-client-secret-file: %w", err)
-	}
-	secret, err := decodeText(content)
-	if secret = strings.TrimSpace(secret); err != nil || secret == "" || strings.ContainsAny(secret, "\r\n") {
-		return "", fmt.Errorf("oidc-client-secret-file: %s must have one line of text, with the secret alone", s.OIDCClientSecretFile)
 	}
 	return secret, nil
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // Validate returns a line for each rule between settings that s breaks; single values were checked when they were read.
@@ -32,25 +34,25 @@ func (s Settings) Validate() (problems []string) {
 		fail("broker-port: all ports are off, so nobody could connect")
 	}
 	largest := int64(s.MaxMessageBytes)
-	switch need := FormatSize(powerOfTwo(ringShare * (largest + MessageRoom))); {
+	switch need := units.FormatSize(powerOfTwo(ringShare * (largest + MessageRoom))); {
 	case s.RingBytes < 4*largest:
 		fail("ring-bytes: %s is less than four times max-message-bytes (%s), so a large message could not be written: ring-bytes=%s has room for it, or set a smaller max-message-bytes",
-			FormatSize(s.RingBytes), FormatSize(largest), need)
+			units.FormatSize(s.RingBytes), units.FormatSize(largest), need)
 	case largestMessage(s.RingBytes) < largest:
 		fail("max-message-bytes: %s does not fit into ring-bytes (%s), which has room for %s: larger ones need ring-bytes=%s, which takes a restart",
-			FormatSize(largest), FormatSize(s.RingBytes), FormatSize(largestMessage(s.RingBytes)), need)
+			units.FormatSize(largest), units.FormatSize(s.RingBytes), units.FormatSize(largestMessage(s.RingBytes)), need)
 	}
 	if s.SegmentBytes < 2*largest {
 		fail("segment-bytes: %s is less than twice max-message-bytes (%s), so a large message would not fit into a file: segment-bytes=%s has room for it, or set a smaller max-message-bytes",
-			FormatSize(s.SegmentBytes), FormatSize(largest), FormatSize(powerOfTwo(2*largest)))
+			units.FormatSize(s.SegmentBytes), units.FormatSize(largest), units.FormatSize(powerOfTwo(2*largest)))
 	}
 	if int64(s.MaxPullBytes) > s.MaxAnswerBytes {
 		fail("max-pull-bytes: %s for one answer is more than max-answer-bytes (%s) for all of them together: set a smaller one, or a larger max-answer-bytes",
-			FormatSize(int64(s.MaxPullBytes)), FormatSize(s.MaxAnswerBytes))
+			units.FormatSize(int64(s.MaxPullBytes)), units.FormatSize(s.MaxAnswerBytes))
 	}
 	if s.RetentionBytes > 0 && s.RetentionBytes < 2*s.SegmentBytes {
 		fail("retention-bytes: %s is less than two segments (%s each), and only whole segments are dropped",
-			FormatSize(s.RetentionBytes), FormatSize(s.SegmentBytes))
+			units.FormatSize(s.RetentionBytes), units.FormatSize(s.SegmentBytes))
 	}
 	if s.DiskMaxUse < 100 && s.DiskStopUse < s.DiskMaxUse {
 		fail("disk-stop-use: %d is below disk-max-use (%d), so sends would be refused before old segments are dropped", s.DiskStopUse, s.DiskMaxUse)

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -109,6 +110,9 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if warning := daemon.SecretWarning(secret); warning != "" {
+		n.log.Warn("cluster-secret-file", "warning", warning)
+	}
 	files, err := n.opts.Disk.List(filepath.Join(folder, s.Shard))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("look for data: %w", err)
@@ -130,7 +134,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Disk:       func() *cluster.Disk { return n.diskOf(folder) },
 		Audit:      func(ctx context.Context, c cluster.Command) error { return n.manage.AuditCommand(ctx, c) },
 		Shared: cluster.Shared{
-			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": daemon.FormatSize(s.RingBytes),
+			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
 		},
 		Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
 	}), nil

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
@@ -29,11 +29,11 @@ func (n *Server) openAlarms() error {
 	s := n.opts.Settings
 	o := notify.Options{Allow: s.AlarmAllow, MailServer: s.AlarmMailServer, MailFrom: s.AlarmMailFrom, Dial: n.opts.Dial}
 	if s.AlarmMailPasswordFile != "" {
-		password, err := os.ReadFile(s.AlarmMailPasswordFile)
+		password, err := textfile.ReadPassword(s.AlarmMailPasswordFile)
 		if err != nil {
 			return fmt.Errorf("alarm-mail-password-file: %w", err)
 		}
-		o.MailPassword = strings.TrimRight(string(password), "\r\n")
+		o.MailPassword = password
 	}
 	sender, err := notify.New(o)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -27,7 +28,7 @@ func checkMachine(f *findings, s daemon.Settings) {
 	if limit, err := daemon.LimitMemory(); err != nil {
 		f.add(Warn, "memory", err.Error(), "set GOMEMLIMIT yourself")
 	} else if limit > 0 {
-		f.ok("memory", fmt.Sprintf("the container's limit leaves %s for the heap", daemon.FormatSize(limit>>20<<20)))
+		f.ok("memory", fmt.Sprintf("the container's limit leaves %s for the heap", units.FormatSize(limit>>20<<20)))
 	}
 }
 

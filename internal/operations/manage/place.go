@@ -2,8 +2,9 @@ package manage
 
 import (
 	"strconv"
-	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // place is a place in queues.
@@ -30,12 +31,8 @@ func (m *Service) parsePlace(field, text string) (place, error) {
 	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
 		return place{atTime, max(t.UnixMilli(), 1)}, nil
 	}
-	hours, unit := text, int64(1)
-	if days, ok := strings.CutSuffix(text, "d"); ok && strings.Trim(days, "0123456789") == "" {
-		hours, unit = days+"h", 24
-	}
-	if age, err := time.ParseDuration(hours); err == nil && age >= 0 {
-		return place{atTime, max(m.catalog.Admin(nil).Now()-age.Milliseconds()*unit, 1)}, nil
+	if t, err := units.ParseAge(text, time.UnixMilli(m.catalog.Admin(nil).Now()).UTC()); err == nil {
+		return place{atTime, max(t.UnixMilli(), 1)}, nil
 	}
 	return place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d", field, text)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/manage"
 )
@@ -34,8 +35,8 @@ type span struct{ value time.Duration }
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (s *span) UnmarshalText(text []byte) (err error) {
-	if s.value, err = time.ParseDuration(string(text)); err != nil {
-		return errors.New("expected a duration like 500ms, 30s or 2h")
+	if s.value, err = units.ParseDuration(string(text)); err != nil {
+		return errors.New("expected a duration like 500ms, 30s, 2h or 2d")
 	}
 	return nil
 }

@@ -10,9 +10,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // fileName is the file below Options.Dir; docs/formats/nameserver.md describes it. What was written last is in its copy as well: nobody else has it.
@@ -157,9 +160,13 @@ func readState(fs vfs.FS, path string) (*savedState, error) {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
 	saved := &savedState{}
-	if err := json.Unmarshal(bytes.TrimPrefix(b, []byte("\xef\xbb\xbf")), saved); err != nil { // editors put this mark in front
+	text, err := textfile.Decode(b)
+	if err == nil {
+		err = json.Unmarshal([]byte(text), saved)
+	}
+	if err != nil {
 		if at, ok := errors.AsType[*json.SyntaxError](err); ok {
-			err = fmt.Errorf("line %d: %w", 1+bytes.Count(b[:min(int(at.Offset), len(b))], []byte("\n")), err)
+			err = fmt.Errorf("line %d: %w", 1+strings.Count(text[:min(int(at.Offset), len(text))], "\n"), err)
 		}
 		return nil, fmt.Errorf("read %s: %w: %w", path, ErrFile, err)
 	}

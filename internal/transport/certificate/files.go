@@ -5,32 +5,17 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
-	"io"
-	"os"
-)
 
-// maxFile bounds a PEM file. The roots of an operating system take a quarter of it.
-const maxFile = 1 << 20
+	"github.com/metaqio/metaq/internal/base/textfile"
+)
 
 // readPEM reads a file as editors save it, also with a byte order mark in the middle where two were joined.
 func readPEM(name string) ([]byte, error) {
-	f, err := os.Open(name)
+	content, err := textfile.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile+1))
-	switch {
-	case err != nil:
-		return nil, err
-	case len(text) > maxFile:
-		return nil, fmt.Errorf("%s has more than %d bytes: name a PEM file", name, maxFile)
-	}
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) { // UTF-16, as PowerShell writes it; PEM is ASCII
-		text = bytes.ReplaceAll(text[2:], []byte{0}, nil)
-	}
-	text = bytes.ReplaceAll(text, []byte("\ufeff"), nil)
-	text = normalizeLines(text)
+	text := normalizeLines(bytes.ReplaceAll([]byte(content), []byte("\ufeff"), nil))
 	if !bytes.Contains(text, []byte("-----BEGIN ")) {
 		return nil, fmt.Errorf("%s is not in PEM format, which has a line -----BEGIN …: convert it with openssl", name)
 	}

@@ -8,11 +8,13 @@ import (
 	"net/http"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 func newPassword() *cobra.Command {
@@ -50,7 +52,7 @@ type prompter struct {
 }
 
 func newPrompter(cmd *cobra.Command) *prompter {
-	p := &prompter{cmd: cmd, lines: bufio.NewScanner(cmd.InOrStdin())}
+	p := &prompter{cmd: cmd, lines: bufio.NewScanner(textfile.NewReader(cmd.InOrStdin()))}
 	if f, ok := cmd.InOrStdin().(*os.File); ok {
 		p.fd = int(f.Fd())
 		p.state, _ = term.GetState(p.fd)
@@ -63,6 +65,12 @@ func (p *prompter) ask(ctx context.Context, what string) (string, error) {
 	go func() { typed <- p.read(what) }() // a read cannot be interrupted; it ends with the process
 	select {
 	case password := <-typed:
+		if err := p.lines.Err(); err != nil {
+			return "", fmt.Errorf("read the %s: %w", what, err)
+		}
+		if !utf8.ValidString(password) { // JSON would replace the bytes
+			return "", fmt.Errorf("the %s is not UTF-8: save it in that encoding", what)
+		}
 		if password == "" {
 			return "", cli.Usagef("the %s is missing: type it, or give it as a line of standard input", what)
 		}
@@ -79,7 +87,7 @@ func (p *prompter) ask(ctx context.Context, what string) (string, error) {
 func (p *prompter) read(what string) string {
 	if p.state == nil {
 		p.lines.Scan()
-		return strings.TrimPrefix(p.lines.Text(), "\ufeff")
+		return p.lines.Text()
 	}
 	fmt.Fprintf(p.cmd.ErrOrStderr(), "%s: ", what)
 	defer fmt.Fprintln(p.cmd.ErrOrStderr())

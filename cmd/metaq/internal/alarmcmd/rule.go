@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
@@ -23,18 +24,26 @@ func newRule() *cobra.Command {
 }
 
 func threshold(r alarm.Rule) string {
-	for _, k := range alarm.Kinds() {
-		if k.Kind == r.Kind && k.Unit != "" {
-			return strconv.FormatFloat(r.Threshold, 'f', -1, 64) + " " + k.Unit
-		}
+	if unit := unitOf(r.Kind); unit != "" {
+		return strconv.FormatFloat(r.Threshold, 'f', -1, 64) + " " + unit
 	}
 	return "-"
+}
+
+func unitOf(kind alarm.Kind) string {
+	for _, k := range alarm.Kinds() {
+		if k.Kind == kind {
+			return k.Unit
+		}
+	}
+	return ""
 }
 
 func newRuleSet() *cobra.Command {
 	cmd := leaf("set KIND", "Add or change a rule; what is not given stays", "rule set lag --subject billing --above 1000 --for 10m", 1)
 	flags, subject := cmd.Flags(), subjectFlag(cmd)
-	above, wait := flags.Float64("above", 0, "threshold, in the unit that rule list shows"), flags.Duration("for", 0, "how long it must be exceeded")
+	above, wait := flags.String("above", "", "`THRESHOLD` in the unit that rule list shows; for seconds and bytes also like 10m or 1GiB"), new(time.Duration)
+	cli.DurationVar(flags, wait, "for", 0, "how long it must be exceeded")
 	severity, disabled := flags.String("severity", "", "warning or critical"), flags.Bool("disabled", false, "never fire")
 	return remote(cmd, func(ctx context.Context, c *apiclient.Client, args []string) error {
 		rules, err := apiclient.All[alarm.Rule](ctx, c, "/alarm-rules", 0)
@@ -49,7 +58,9 @@ func newRuleSet() *cobra.Command {
 		}
 		r.Subject, r.Default = *subject, false
 		if flags.Changed("above") {
-			r.Threshold = *above
+			if r.Threshold, err = units.ParseQuantity(*above, unitOf(r.Kind)); err != nil {
+				return cli.Usagef("--above: %w", err)
+			}
 		}
 		if flags.Changed("for") {
 			r.ForSeconds = int(wait.Seconds())

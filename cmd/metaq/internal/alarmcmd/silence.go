@@ -27,7 +27,8 @@ func newSilence() *cobra.Command {
 func newSilenceCreate() *cobra.Command {
 	cmd := leaf("create", "Silence all alarms, or those of a kind or subject", "silence create --subject billing --for 2h --reason deployment", 0)
 	kind, subject, format := cmd.Flags().String("kind", "", "only alarms of this `KIND`"), subjectFlag(cmd), cli.OutputFlag(cmd)
-	length, reason := cmd.Flags().Duration("for", time.Hour, "how long"), cmd.Flags().String("reason", "", "`TEXT` for your colleagues")
+	length, reason := new(time.Duration), cmd.Flags().String("reason", "", "`TEXT` for your colleagues")
+	cli.DurationVar(cmd.Flags(), length, "for", time.Hour, "how long")
 	return remote(cmd, func(ctx context.Context, c *apiclient.Client, _ []string) error {
 		q := alarm.Silence{Kind: alarm.Kind(*kind), Subject: *subject, Until: time.Now().Add(*length), Reason: *reason}
 		if err := c.Do(ctx, http.MethodPost, "/silences", q, &q); err != nil {

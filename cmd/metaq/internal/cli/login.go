@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // The environment variables that say where a command connects, and as whom.
@@ -68,16 +70,9 @@ func (f *loginFlags) read() (l Login, err error) {
 
 // readSecret reads a file with one line. An empty file is an error, because the command would run without a login.
 func readSecret(flag, file string) (string, error) {
-	content, err := os.ReadFile(file)
+	secret, err := textfile.ReadSecret(file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
 	}
-	text := string(content)
-	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") { // UTF-16, as PowerShell writes it; generated secrets are ASCII
-		text = strings.ReplaceAll(text[2:], "\x00", "")
-	}
-	if text = strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")); text == "" || strings.ContainsAny(text, "\r\n") {
-		return "", fmt.Errorf("%s: %s must have one line, with the secret alone", flag, file)
-	}
-	return text, nil
+	return secret, nil
 }

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/units"
 )
 
 // Thousands writes a number with commas.
@@ -57,13 +59,8 @@ func ParseMoment(text string, now time.Time) (ms int64, err error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 1e11 {
 		return n, nil
 	}
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		if n, err := strconv.Atoi(days); err == nil && n >= 0 {
-			return now.AddDate(0, 0, -n).UnixMilli(), nil
-		}
-	}
-	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
-		return now.Add(-d).UnixMilli(), nil
+	if t, err := units.ParseAge(text, now); err == nil {
+		return t.UnixMilli(), nil
 	}
 	return 0, Usagef("time %q: it is a date like 2026-11-30T12:00, how long ago like 90m, or milliseconds since 1970", text)
 }
