@@ -63,7 +63,7 @@ func requireChangesForOneShard(t *testing.T, all []*member) {
 	for _, key := range []string{"", "1", "2", "3"} {
 		var sent messaging.Sent
 		until(t, func() error {
-			return api.Do(t.Context(), "POST", "/topics/Part/messages", messaging.Outgoing{Body: "x", OrderKey: key}, &sent)
+			return api.Do(t.Context(), "POST", "/topics/Part/messages", messaging.Outgoing{Body: new("x"), OrderKey: key}, &sent)
 		})
 		require.Equal(t, "broker-c", sent.Shard)
 	}

@@ -64,6 +64,9 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 	}
 	maxBytes, list, ids := s.catalog.Config().MaxMessageBytes, make([]encoded, len(messages)), make([]string, len(messages))
 	for i, o := range messages {
+		if o.Body == nil && o.BodyBase64 == nil { // in a compacted topic an empty message deletes its key
+			return nil, invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
+		}
 		o.ID = cmp.Or(o.ID, o.Properties[message.PropertyUniqueKey], message.NewUniqueKey())
 		if list[i], err = o.encode(maxBytes); err != nil {
 			return nil, refusal.New(refusal.Of(err).Reason, "messages[%d]: %v", i, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -17,8 +18,8 @@ import (
 
 // Outgoing is a message that is to be sent.
 type Outgoing struct {
-	Body        string            `json:"body,omitempty"`
-	BodyBase64  []byte            `json:"body_base64,omitempty" doc:"Instead of body."`
+	Body        *string           `json:"body,omitempty" doc:"Required, unless there is body_base64. It may be empty."`
+	BodyBase64  []byte            `json:"body_base64,omitzero" doc:"Instead of body."`
 	ID          string            `json:"id,omitempty" doc:"The unique key, for a topic that drops duplicates."`
 	Tag         string            `json:"tag,omitempty"`
 	Keys        []string          `json:"keys,omitempty" doc:"By which it can be found; they have no spaces."`
@@ -51,10 +52,11 @@ func (o *Outgoing) properties() (all []byte, err error) {
 	switch {
 	case o.DelayMillis < 0 || delay != "" && due != "":
 		return nil, invalid("a message has either a delay, which is not negative, or a time of delivery")
-	case slices.ContainsFunc(o.Keys, func(key string) bool { return strings.Contains(key, " ") }):
-		return nil, invalid("a key has no spaces")
 	case o.Properties[message.PropertyHalf] != "":
 		return nil, refusal.New(refusal.Unsupported, "transactions (%s) need a client that the server can ask about them", message.PropertyHalf)
+	}
+	if err := search.CheckKeys(o.Keys...); err != nil {
+		return nil, err
 	}
 	pairs := [][2]string{
 		{message.PropertyUniqueKey, o.ID}, {message.PropertyTags, o.Tag}, {message.PropertyKeys, strings.Join(o.Keys, " ")},
@@ -94,11 +96,12 @@ type encoded struct {
 // encode checks and encodes a message.
 func (o *Outgoing) encode(maxBytes int) (e encoded, err error) {
 	e = encoded{to: gateway.Queue{Shard: o.Shard, ID: queueOrAny(o.Queue)}, body: o.BodyBase64}
-	if o.Body != "" {
-		e.body = []byte(o.Body)
+	hasText := o.Body != nil && *o.Body != ""
+	if hasText {
+		e.body = []byte(*o.Body)
 	}
 	switch {
-	case o.Body != "" && len(o.BodyBase64) > 0:
+	case hasText && len(o.BodyBase64) > 0:
 		return e, invalid("a message has either body or body_base64")
 	case len(e.body) > maxBytes:
 		return e, refusal.New(refusal.MessageIllegal, "the body has %d bytes, the limit is %d (max-message-bytes)", len(e.body), maxBytes)

@@ -114,7 +114,7 @@ func preview(m *manage.Message) ui.Cell {
 func (v *view) send() (*action, error) {
 	topic := v.param("topic")
 	out := messaging.Outgoing{
-		Body: strings.ReplaceAll(v.r.Form.Get("body"), "\r\n", "\n"), // browsers send every line break so
+		Body: new(strings.ReplaceAll(v.r.Form.Get("body"), "\r\n", "\n")), // browsers send every line break so
 		Tag:  v.param("tag"), Keys: strings.Fields(v.param("keys")), OrderKey: v.param("order-key"), Properties: v.pairs("properties", nil),
 		DelayMillis: 1000 * v.whole("delay"),
 	}

@@ -41,7 +41,7 @@ func (a *API) build() *http.ServeMux {
 		},
 		Formats: map[string]huma.Format{"application/json": format, "json": format}, Transformers: []huma.Transformer{reword},
 		RejectUnknownQueryParameters: true, // a mistyped dry_run must not do the real thing
-	}, adapter{mux, a})
+	}, adapter{mux, a, schemas})
 	a.register(routes{api, a})
 	description := sync.OnceValues(api.OpenAPI().MarshalJSON)
 	mux.HandleFunc("GET "+Prefix+descriptionPath, func(w http.ResponseWriter, r *http.Request) {

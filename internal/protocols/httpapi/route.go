@@ -82,7 +82,8 @@ func (a *API) explain(ctx context.Context, err error) error {
 // adapter puts huma's operations on a mux, behind authentication and the limits of bodies.
 type adapter struct {
 	*http.ServeMux
-	a *API
+	a       *API
+	schemas huma.Registry
 }
 
 // Handle implements [huma.Adapter].
@@ -98,6 +99,9 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 		}
 		body, held, err := d.a.readBody(r, op, c)
 		defer d.a.reading.Add(-held)
+		if err == nil {
+			body, err = normalizeJSON(body, op, d.schemas)
+		}
 		if err != nil {
 			problem.Write(w, err)
 			return
