@@ -39,6 +39,7 @@ type Alarm struct {
 	Threshold float64 `json:"threshold"`
 	Unit      string  `json:"unit,omitempty"`
 	Summary   string  `json:"summary"`
+	Finding   Text    `json:"-"` // Summary for translation; empty if an older release raised the alarm
 	Meaning   string  `json:"meaning,omitempty"`
 	Next      string  `json:"next,omitempty" doc:"What to do"`
 	Link      string  `json:"link,omitempty" doc:"Its page in the console"`
@@ -68,6 +69,7 @@ type tracked struct {
 	Event    int64     `json:"event,omitempty"` // the newest finding.event that it has fired for
 	Told     []string  `json:"told,omitempty"`  // receivers that know that it fires; never changed in place
 	ToldAt   time.Time `json:"told_at,omitzero"`
+	Text     Text      `json:"text,omitzero"` // stores Alarm.Finding, which the API leaves out
 
 	misses int       // samples since the condition last held
 	held   time.Time // when that was

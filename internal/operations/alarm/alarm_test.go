@@ -142,6 +142,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		require.Equal(t, k.Kind, found[0].rule.Kind)
 		require.Regexp(t, `^[^\r\n]{20,601}$`, found[0].summary)
 		require.NotContains(t, found[0].summary, "%!")
+		require.NotEmpty(t, found[0].text.Format, k.Kind)
 	}
 }
 

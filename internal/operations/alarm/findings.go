@@ -1,8 +1,6 @@
 package alarm
 
 import (
-	"cmp"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -20,6 +18,7 @@ type finding struct {
 	rule                  Rule
 	value                 float64
 	summary, topic, owner string
+	text                  Text // the summary, for translation
 	// event is when a dead letter was stored, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
 	event int64
 	old   bool
@@ -43,13 +42,6 @@ func (fs *findings) check(kind Kind, subject string, value float64) *finding {
 	}
 	fs.found[k] = &finding{rule: rule, value: value}
 	return fs.found[k]
-}
-
-// say sets the summary, unless f is nil.
-func (f *finding) say(format string, args ...any) {
-	if f != nil {
-		f.summary = notify.Line(fmt.Sprintf(format, args...), maxSummary)
-	}
 }
 
 func oneIf(holds bool) float64 {
@@ -146,14 +138,13 @@ func (fs *findings) group(g *sample.Group) {
 		check(UnequalSubscriptions, "", 1).say("In group %s, %s", g.Name, strings.Join(g.Conflicts, "; "))
 	}
 	if j := g.Jump; j != nil {
-		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", g.Name, j.Topic, j.Messages, j.Cause)
+		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", g.Name, j.Topic, j.Messages, Text{Format: j.Cause})
 	}
 	if d := g.LastDead; d != nil && d.Age < keepResolved {
 		if f := check(DeadLetters, d.Topic, float64(d.Burst)); f != nil {
-			const unknown = "unknown"
 			f.event, f.old = d.Stored, d.Age > sample.Recent
 			f.say("Group %s has dead letters (%d new, %d in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
-				g.DeadLetters, cmp.Or(d.Reason, unknown), cmp.Or(d.Topic, unknown), cmp.Or(d.Attempts, unknown), cmp.Or(d.Client, unknown))
+				g.DeadLetters, orUnknown(d.Reason), orUnknown(d.Topic), orUnknown(d.Attempts), orUnknown(d.Client))
 		}
 	}
 }
@@ -176,9 +167,12 @@ func (fs *findings) node(r *sample.Replica) {
 		return
 	}
 	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
-	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("On node %s, %s", r.Node, r.DiskFull)
-	fs.check(SlowSync, r.Node, r.Sync.Seconds()).
-		say("On node %s, %s", r.Node, cmp.Or(r.Hangs, fmt.Sprintf("1 %% of the syncs take %v or longer", r.Sync.Round(time.Millisecond))))
+	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
+	if f := fs.check(SlowSync, r.Node, r.Sync.Seconds()); r.Hangs != "" {
+		f.say("The disk of node %s hangs: %s", r.Node, r.Hangs)
+	} else {
+		f.say("On node %s, 1 %% of the syncs take %v or longer", r.Node, r.Sync.Round(time.Millisecond))
+	}
 	fs.check(Damage, r.Node, oneIf(r.DamagedBytes+r.Unreadable > 0)).
 		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
 	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)
@@ -196,10 +190,10 @@ func (fs *findings) expiring(e Expiring) {
 	switch when := e.Expires.UTC().Format(time.RFC3339); {
 	case f == nil:
 	case e.Owner == "":
-		f.say("Nobody has adopted %s %s, which expires at %s", e.Kind, e.Name, when)
+		f.say("Nobody has adopted %s %s, which expires at %s", applicationKind(e.Kind), e.Name, when)
 	default:
 		f.owner = e.Owner
-		f.say("The application of %s for %s %s ends at %s", e.Owner, e.Kind, e.Name, when)
+		f.say("The application of %s for %s %s ends at %s", e.Owner, applicationKind(e.Kind), e.Name, when)
 	}
 }
 
@@ -214,9 +208,9 @@ func (fs *findings) subscription(s Subscription) {
 	if f == nil {
 		return
 	}
-	state := "is approved"
+	state := newText("is approved")
 	if s.Pending {
-		state = "has applied"
+		state = newText("has applied")
 	}
 	f.topic, f.owner = s.Topic, fs.owner("topic", s.Topic)
 	f.say("%s %s to consume topic %s as group %s. Purpose: %s", s.Owner, state, s.Topic, s.Group, s.Purpose)

@@ -76,13 +76,15 @@ func (s *Service) current() *watch {
 // Filter chooses alarms; empty fields choose all.
 type Filter struct {
 	State, Kind, Subject, Owner string
+	Silenced                    string // "true" or "false"
 	After                       string // a cursor from List
 	Limit                       int    // 100 if zero, 1,000 at most
 }
 
-func (f *Filter) matches(a *Alarm) bool {
+func (f *Filter) matches(a *Alarm, quiet []Silence) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
-	return is(f.State, string(a.State)) && is(f.Kind, string(a.Kind)) && is(f.Owner, a.Owner) && matches(f.Subject, a.Subject)
+	return is(f.State, string(a.State)) && is(f.Kind, string(a.Kind)) && is(f.Owner, a.Owner) && matches(f.Subject, a.Subject) &&
+		(f.Silenced == "" || f.Silenced == strconv.FormatBool(!silencedUntil(quiet, a).IsZero()))
 }
 
 var states = []State{Firing, Pending, Resolved}
@@ -98,19 +100,22 @@ func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, t
 	if err := Kind(f.Kind).check(); f.Kind != "" && err != nil {
 		return nil, "", 0, err
 	}
+	if f.Silenced != "" && f.Silenced != "true" && f.Silenced != "false" {
+		return nil, "", 0, refusal.New(refusal.InvalidParameter, "silenced is %.40q: use true or false", f.Silenced)
+	}
 	type place struct {
 		cursor string
-		alarm  *Alarm
+		alarm  *tracked
 	}
 	var places []place
-	describe, w := s.describer(), s.current()
+	describe, quiet, w := s.describer(), s.activeSilences(), s.current()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, a := range w.alarms {
-		if f.matches(&a.Alarm) {
+		if f.matches(&a.Alarm, quiet) {
 			total++
 			if cursor := strconv.Itoa(slices.Index(states, a.State)) + a.Severity + "," + a.Subject + "," + string(a.Kind); cursor > f.After {
-				places = append(places, place{cursor, &a.Alarm})
+				places = append(places, place{cursor, a})
 			}
 		}
 	}
@@ -119,16 +124,17 @@ func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, t
 		places, next = places[:limit], places[limit-1].cursor
 	}
 	for _, p := range places {
-		list = append(list, describe(*p.alarm))
+		list = append(list, describe(p.alarm))
 	}
 	return list, next, total, nil
 }
 
 // describer gives the function that adds to an alarm what is not stored with it.
-func (s *Service) describer() func(Alarm) Alarm {
+func (s *Service) describer() func(*tracked) Alarm {
 	link, quiet := s.link(), s.activeSilences()
-	return func(a Alarm) Alarm {
-		info := a.Kind.info()
+	return func(t *tracked) Alarm {
+		a, info := t.Alarm, t.Kind.info()
+		a.Finding = t.Text
 		a.Unit, a.Meaning, a.Next, a.Link, a.SilencedUntil = info.Unit, info.Meaning, info.Next, link+"/"+a.ID, silencedUntil(quiet, &a)
 		return a
 	}
@@ -144,7 +150,7 @@ func (s *Service) Get(c *broker.Caller, id string) (Alarm, error) {
 	defer w.mu.Unlock()
 	for _, a := range w.alarms {
 		if a.ID == id {
-			return describe(a.Alarm), nil
+			return describe(a), nil
 		}
 	}
 	return Alarm{}, &refusal.Error{

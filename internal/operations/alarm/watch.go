@@ -168,7 +168,7 @@ func (w *watch) raise(k key, f *finding, now time.Time) {
 		a.Alarm = Alarm{ID: k.id(), Kind: k.kind, SubjectKind: k.kind.info().SubjectKind, Subject: k.subject, State: Pending, Since: now}
 	}
 	a.Value, a.Summary, a.Topic, a.Owner, a.misses = f.value, f.summary, f.topic, f.owner, 0
-	a.Threshold, a.Severity, a.held = f.rule.Threshold, f.rule.Severity, now
+	a.Threshold, a.Severity, a.held, a.Text = f.rule.Threshold, f.rule.Severity, now, f.text
 	if a.State == Pending && now.Sub(a.Since) >= time.Duration(f.rule.ForSeconds)*time.Second {
 		a.State, a.FiredAt, a.ToldAt, a.Revision = Firing, now, now, w.change()
 		w.log().Warn("an alarm fires", "event", "alarm-firing", "alarm", a.ID, "summary", a.Summary, "do", k.kind.info().Next)

@@ -28,7 +28,7 @@ func alarmTone(a *alarm.Alarm) ui.Tone {
 	switch {
 	case a.State == alarm.Resolved:
 		return ui.Good
-	case a.State == alarm.Pending:
+	case a.State == alarm.Pending || !a.SilencedUntil.IsZero():
 		return ui.Neutral
 	case a.Severity == alarm.Critical:
 		return ui.Bad
@@ -51,6 +51,14 @@ func (v *view) meaning(a *alarm.Alarm) string {
 
 func (v *view) remedy(a *alarm.Alarm) string {
 	return v.lookup("alarm/"+string(a.Kind)+"/next", a.Next)
+}
+
+// finding is the alarm's summary in the reader's language. Error messages that it quotes stay in English.
+func (v *view) finding(a *alarm.Alarm) string {
+	if v.language == english || a.Finding.Format == "" {
+		return a.Summary
+	}
+	return a.Finding.In(func(format string) string { return v.lookup(format, format) })
 }
 
 // quantity writes the value or the threshold of an alarm.
@@ -86,26 +94,49 @@ func (v *view) alarmKindField() ui.Field {
 
 func (v *view) alarms() (*ui.Page, error) {
 	list, next, total, err := v.Alarms.List(v.caller, alarm.Filter{
-		State: v.param("state"), Kind: v.param("kind"), Subject: v.param("subject"), Owner: v.param("owner"), After: v.param("cursor"), Limit: pageRows,
+		State: v.param("state"), Kind: v.param("kind"), Subject: v.param("subject"), Owner: v.param("owner"), Silenced: v.param("silenced"),
+		After: v.param("cursor"), Limit: pageRows,
 	})
 	if err != nil {
 		return nil, err
 	}
 	t := v.table("Alarm", "State", "Value", "Since", "Owner", "Taken by")
 	t.Empty = v.empty("There are no alarms. The rules say when one fires; this command checks that it would reach you.", "metaq alarm test RECEIVER",
-		"state", "kind", "subject", "owner")
+		"state", "kind", "subject", "owner", "silenced")
 	for i := range list {
 		a := &list[i]
 		t.Add(text(v.alarmTitle(a)).To(at("alarms", a.ID)), v.alarmState(a), text(v.quantity(a.Value, a.Unit)), v.when(a.Since), text(a.Owner), text(a.TakenBy))
 	}
 	form := v.filters(v.anyOf("State", "state", alarmStates, "firing", "pending", "resolved"), v.alarmKindField(), v.field("Subject", "subject", ""),
-		v.field("Owner", "owner", ""))
+		v.field("Owner", "owner", ""), v.choice("Silenced", "silenced", "", v.option("All", ""), v.option("Yes", "true"), v.option("No", "false")))
 	return v.alarmsPage().Add(panel(form, v.continued(t, next, total))), nil
+}
+
+// firingAlarms are the worst firing alarms that are not silenced, how many of those there are, and how many are silenced.
+type firingAlarms struct {
+	worst           []alarm.Alarm
+	total, silenced int
+}
+
+func (v *view) firingAlarms() (f firingAlarms, err error) {
+	if f.worst, _, f.total, err = v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Silenced: "false", Limit: fewRows}); err != nil {
+		return f, err
+	}
+	_, _, f.silenced, err = v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Silenced: "true", Limit: 1})
+	return f, err
+}
+
+func (v *view) firingCard(f firingAlarms) ui.Block {
+	card := v.card("Firing alarms", v.alarmSteps(f.worst))
+	if f.silenced > 0 {
+		card.With(ui.Link{Text: v.T("%s silenced", count(f.silenced)), URL: with(at("alarms"), "state", string(alarm.Firing), "silenced", "true")})
+	}
+	return card.With(v.link("All alarms", at("alarms")))
 }
 
 func (v *view) alarmSteps(list []alarm.Alarm) ui.Block {
 	if len(list) == 0 {
-		return v.empty("No alarm is firing.", "")
+		return v.empty("No alarm needs attention.", "")
 	}
 	var steps ui.Steps
 	for i := range list {
@@ -143,7 +174,7 @@ func (v *view) alarm() (*ui.Page, error) {
 	}
 	return p.Add(ui.Columns{
 		v.card("Details", ui.Facts{
-			v.fact("State", v.alarmState(&a)), v.fact("Finding", prose(a.Summary)), v.fact("Threshold", text(v.quantity(a.Threshold, a.Unit))),
+			v.fact("State", v.alarmState(&a)), v.fact("Finding", prose(v.finding(&a))), v.fact("Threshold", text(v.quantity(a.Threshold, a.Unit))),
 			v.fact("Since", text(stamp(a.Since))), v.fact("Owner", text(a.Owner)), v.fact("Taken by", text(a.TakenBy)),
 		}),
 		v.recentChanges("Recent changes", "", ""),

@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 )
 
@@ -60,8 +61,8 @@ func phrasesIn(nodes []ast.Node) map[string]bool {
 	return found
 }
 
-func TestEveryPhraseIsTranslated(t *testing.T) {
-	names, err := filepath.Glob("*.go")
+func phrasesOfPackage(t *testing.T, folder string) map[string]bool {
+	names, err := filepath.Glob(folder + "/*.go")
 	require.NoError(t, err)
 	var nodes []ast.Node
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
@@ -69,7 +70,15 @@ func TestEveryPhraseIsTranslated(t *testing.T) {
 		require.NoError(t, err)
 		nodes = slices.AppendSeq(nodes, ast.Preorder(file))
 	}
-	needed := phrasesIn(nodes)
+	return phrasesIn(nodes)
+}
+
+func TestEveryPhraseIsTranslated(t *testing.T) {
+	needed := phrasesOfPackage(t, ".")
+	maps.Copy(needed, phrasesOfPackage(t, "../../operations/alarm"))
+	for _, cause := range []string{metrics.JumpDeleted, metrics.JumpBeyond, metrics.JumpBack, metrics.JumpAhead} {
+		needed[cause] = true
+	}
 	for _, k := range alarm.Kinds() {
 		require.Contains(t, alarmKinds, string(k.Kind))
 		needed["alarm/"+string(k.Kind)+"/meaning"], needed["alarm/"+string(k.Kind)+"/next"] = true, true
@@ -109,8 +118,13 @@ func TestTranslationsShowAllArguments(t *testing.T) {
 	for key := range chineseTexts() {
 		var args []any
 		for i, verb := range verbs.FindAllString(key, -1) {
-			if args = append(args, 7000+i); verb != "%d" {
-				args[i] = strconv.Itoa(7000 + i)
+			switch verb[len(verb)-1] {
+			case 'd':
+				args = append(args, 7000+i)
+			case 'f':
+				args = append(args, float64(7000+i))
+			default:
+				args = append(args, strconv.Itoa(7000+i))
 			}
 		}
 		got := chinese.T(phrase(key), args...)

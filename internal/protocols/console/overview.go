@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -13,7 +12,7 @@ import (
 )
 
 func (v *view) overview() (*ui.Page, error) {
-	firing, _, total, err := v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Limit: fewRows})
+	firing, err := v.firingAlarms()
 	if err != nil {
 		return nil, err
 	}
@@ -30,19 +29,19 @@ func (v *view) overview() (*ui.Page, error) {
 		tiles[i].URL = root + address
 	}
 	p := &ui.Page{Title: v.T("Overview"), Refresh: refresh}
-	return p.Add(v.health(firing, total), tiles,
+	return p.Add(v.health(firing), tiles,
 		ui.Columns{
 			v.card("Groups furthest behind", v.furthestBehind()).With(v.link("All groups", with(at("groups"), "sort", "age"))),
 			v.card("Busiest topics", v.busiest()).With(v.link("All topics", with(at("topics"), "sort", "in"))),
 		},
 		ui.Columns{
-			v.card("Firing alarms", v.alarmSteps(firing)).With(v.link("All alarms", at("alarms"))),
+			v.firingCard(firing),
 			v.recentChanges("Recent changes", "", ""),
 		}), nil
 }
 
 // health says in one sentence what is worst.
-func (v *view) health(firing []alarm.Alarm, total int) ui.Notice {
+func (v *view) health(firing firingAlarms) ui.Notice {
 	nodes := []ui.Link{v.link("Look at the nodes", at("nodes"))}
 	full := slices.IndexFunc(v.sample.Replicas, func(r sample.Replica) bool { return r.DiskFull != "" })
 	switch {
@@ -53,11 +52,16 @@ func (v *view) health(firing []alarm.Alarm, total int) ui.Notice {
 		return ui.Notice{Tone: ui.Bad, Title: v.T("These nodes did not answer: %s", down), Actions: nodes}
 	case full >= 0:
 		return ui.Notice{Tone: ui.Bad, Title: v.T("A disk takes no more messages."), Text: v.sample.Replicas[full].DiskFull, Actions: nodes}
-	case len(firing) > 0:
-		worst := &firing[0]
+	case firing.total > 0:
+		worst := &firing.worst[0]
 		return ui.Notice{
-			Tone: alarmTone(worst), Title: v.counted(int64(total), "%s alarm needs attention.", "%s alarms need attention."),
+			Tone: alarmTone(worst), Title: v.counted(int64(firing.total), "%s alarm needs attention.", "%s alarms need attention."),
 			Text: v.alarmTitle(worst), Actions: []ui.Link{v.link("See cause and remedy", at("alarms", worst.ID))},
+		}
+	case firing.silenced > 0:
+		return ui.Notice{
+			Tone: ui.Neutral, Title: v.T("No alarm needs attention."),
+			Text: v.counted(int64(firing.silenced), "%s alarm is firing, but silenced.", "%s alarms are firing, but silenced."),
 		}
 	case v.sample.At.IsZero():
 		return ui.Notice{Tone: ui.Neutral, Title: v.T("The first measurement is under way.")}

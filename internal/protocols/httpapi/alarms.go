@@ -20,10 +20,11 @@ type receiverName struct {
 // AlarmQuery chooses alarms.
 type AlarmQuery struct {
 	manage.Paging
-	State   string `query:"state" enum:"pending,firing,resolved"`
-	Kind    string `query:"kind"`
-	Subject string `query:"subject" doc:"A name, or a prefix that ends with *."`
-	Owner   string `query:"owner"`
+	State    string `query:"state" enum:"pending,firing,resolved"`
+	Kind     string `query:"kind"`
+	Subject  string `query:"subject" doc:"A name, or a prefix that ends with *."`
+	Owner    string `query:"owner"`
+	Silenced string `query:"silenced" enum:"true,false" doc:"Only alarms that a silence covers, or only the others."`
 }
 
 // inPages serves a list that is sorted by key.
@@ -40,7 +41,9 @@ func (a *API) alarmRoutes(r routes) {
 		return
 	}
 	list := func(_ context.Context, c *broker.Caller, q *AlarmQuery) (p manage.Page[alarm.Alarm], err error) {
-		p.Items, p.Next, p.Total, err = s.List(c, alarm.Filter{State: q.State, Kind: q.Kind, Subject: q.Subject, Owner: q.Owner, After: q.Cursor, Limit: q.Limit})
+		p.Items, p.Next, p.Total, err = s.List(c, alarm.Filter{
+			State: q.State, Kind: q.Kind, Subject: q.Subject, Owner: q.Owner, Silenced: q.Silenced, After: q.Cursor, Limit: q.Limit,
+		})
 		return p, err
 	}
 	route(r, "GET /alarms", "list-alarms", "List alarms, firing ones first", list)

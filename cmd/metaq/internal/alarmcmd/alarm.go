@@ -36,11 +36,13 @@ func moment(t time.Time) string {
 func newList() *cobra.Command {
 	cmd := leaf("list", "List alarms, firing ones first", "list --state firing", 0)
 	filters := map[string]*string{
-		"state":   cmd.Flags().String("state", "", "only alarms in this `STATE`: pending, firing or resolved"),
-		"kind":    cmd.Flags().String("kind", "", "only alarms of this `KIND`"),
-		"subject": subjectFlag(cmd),
-		"owner":   cmd.Flags().String("owner", "", "only the alarms of this `USER`"),
+		"state":    cmd.Flags().String("state", "", "only alarms in this `STATE`: pending, firing or resolved"),
+		"kind":     cmd.Flags().String("kind", "", "only alarms of this `KIND`"),
+		"subject":  subjectFlag(cmd),
+		"owner":    cmd.Flags().String("owner", "", "only the alarms of this `USER`"),
+		"silenced": cmd.Flags().String("silenced", "", "only silenced alarms; with --silenced=false, only the others"),
 	}
+	cmd.Flags().Lookup("silenced").NoOptDefVal = "true"
 	return list(cmd, "/alarms", filters, []any{"ID", "STATE", "SEVERITY", "SINCE", "TAKEN BY", "SUMMARY"}, func(a alarm.Alarm) []any {
 		if !a.SilencedUntil.IsZero() {
 			a.State += ", silenced"
