@@ -174,9 +174,6 @@ func TestSmallTexts(t *testing.T) {
 	for ordinal, want := range map[int32]string{513: "5.5.0", 479: "5.3.3", 399: "4.9.3", 253: "4.2.0", 232: "4.1.0-SNAPSHOT", 37: "37"} {
 		require.Equal(t, want, clients.VersionName(ordinal))
 	}
-	for us, want := range map[float64]string{1: "1 µs", 999.4: "999 µs", 1500: "1.50 ms", 12345: "12.3 ms", 2.5e6: "2.50 s"} {
-		require.Equal(t, want, micros(us))
-	}
 	for n, want := range map[float64]string{0: "0", 999: "999", 1000: "1,000", 1234567.8: "1,234,568", -1000: "-1,000"} {
 		require.Equal(t, want, cli.Thousands(n))
 	}

@@ -4,8 +4,8 @@
 // has the exit codes (0 done, 1 it failed, 2 wrong usage), root.go the list of commands. Package internal/cli has what all of them
 // share; a group of commands can be a package beside it.
 //
-// topic*.go, group*.go, message*.go, offset*.go, timer*.go and txn*.go talk to a server (package admin), bench*.go
-// load one (package bench), doctor.go and log*.go read the disk of a server (package doctor) and outbox*.go that of an application.
+// topic*.go, group*.go, message*.go, offset*.go, timer*.go and txn*.go talk to a server (package admin),
+// doctor.go and log*.go read the disk of a server (package doctor) and outbox*.go that of an application.
 //
 // server.go turns the command line into settings and the process's shell (internal/daemon); package server puts a node together and runs it.
 //

@@ -163,9 +163,13 @@ func TestBenchAgainstAServer(t *testing.T) {
 	l.json("bench e2e --rate 500 --duration 200ms", &e)
 	require.Equal(t, int64(100), e.Consume.Total)
 
-	var rows []suiteRow
+	var rows []struct {
+		Run      string
+		Messages int64
+		Problems []string
+	}
 	l.json("bench suite --duration 100ms", &rows)
-	require.Len(t, rows, len(suiteLoads))
+	require.Len(t, rows, 8)
 	for _, r := range rows {
 		require.Positive(t, r.Messages, r.Run)
 		require.Empty(t, r.Problems, r.Run)

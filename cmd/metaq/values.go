@@ -1,12 +1,8 @@
 package main
 
 import (
-	"strconv"
-	"time"
-
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
 )
 
 // permText names a permission as flags do.
@@ -36,21 +32,5 @@ func parsePerm(text string) (int32, error) {
 	return 0, cli.Usagef("permission %q: it is rw, r, w or -", text)
 }
 
-// placeText reads a place in queues (earliest, latest, an offset, or a time), and writes it as the API takes it.
-func placeText(text string, now time.Time) (string, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); text == "earliest" || text == "latest" || err == nil && n >= 0 && n < 1e11 {
-		return text, nil
-	}
-	ms, err := cli.ParseMoment(text, now)
-	if err != nil {
-		return "", cli.Usagef("place %q: it is earliest, latest, an offset, a date like 2026-11-30T12:00, or how long ago like 90m", text)
-	}
-	const lastMoment = 253402300799999 // of the year 9999, where RFC 3339 ends
-	return time.UnixMilli(min(max(ms, 0), lastMoment)).UTC().Format(time.RFC3339Nano), nil
-}
-
-// parsePlace is placeText for client/admin.
-func parsePlace(text string, now time.Time) (admin.Place, error) {
-	text, err := placeText(text, now)
-	return fallback.Place(text), err
-}
+// The readers of places in queues.
+var placeText, parsePlace = cli.PlaceText, cli.ParsePlace

@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -49,7 +49,7 @@ func (f *produceFlags) options(cmd *cobra.Command, of *benchFlags) (bench.Produc
 	return o, nil
 }
 
-func newBenchProduce() *cobra.Command {
+func newProduce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce",
 		Short: "Send at full speed or at a fixed rate",

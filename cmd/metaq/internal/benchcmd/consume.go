@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/bench"
 )
 
-func newBenchConsume() *cobra.Command {
+func newConsume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume",
 		Short: "Pull or pop messages and check them",
@@ -43,7 +43,7 @@ func newBenchConsume() *cobra.Command {
 		if o.Encoding, err = common.header(); err != nil {
 			return err
 		}
-		place, err := parsePlace(*from, time.Now())
+		place, err := cli.ParsePlace(*from, time.Now())
 		if err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -14,7 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-func newBench() *cobra.Command {
+// New returns `metaq bench`.
+func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use:     "bench",
 		GroupID: cli.GroupCheck,
@@ -25,7 +26,7 @@ func newBench() *cobra.Command {
 		Example: "  metaq bench suite\n  metaq bench produce --connections 4 --in-flight 1024 --duration 10s\n" +
 			"  metaq bench e2e --rate 1000 --duration 30s --output json\n  metaq bench produce --protocol grpc --in-flight 64",
 	})
-	cmd.AddCommand(newBenchSuite(), newBenchProduce(), newBenchConsume(), newBenchE2E(), newBenchEcho())
+	cmd.AddCommand(newSuite(), newProduce(), newConsume(), newE2E(), newEcho())
 	return cmd
 }
 

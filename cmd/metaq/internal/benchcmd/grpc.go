@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"cmp"
@@ -81,7 +81,7 @@ func createGroupAt(ctx context.Context, c *admin.Client, group, topic string, at
 	return c.ApplyReset(ctx, group, plan)
 }
 
-func newBenchEcho() *cobra.Command {
+func newEcho() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "echo",
 		Short: "Answer gRPC sends without storing them, as a baseline",

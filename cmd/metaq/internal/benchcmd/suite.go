@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -61,7 +61,7 @@ var suiteLoads = []suiteLoad{
 	{"end to end, 1000/s", (*suite).endToEnd},
 }
 
-func newBenchSuite() *cobra.Command {
+func newSuite() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "suite",
 		Short: "Run a short series of loads and print a table",

@@ -1,4 +1,4 @@
-package main
+package benchcmd
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/bench"
 )
 
-func newBenchE2E() *cobra.Command {
+func newE2E() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "e2e",
 		Short: "Measure end-to-end latency at a fixed rate",

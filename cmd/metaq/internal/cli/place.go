@@ -1,0 +1,41 @@
+package cli
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/metaqio/metaq/client/admin"
+)
+
+// PlaceText reads a place in queues (earliest, latest, an offset, or a time), and writes it as the API takes it.
+func PlaceText(text string, now time.Time) (string, error) {
+	if n, err := strconv.ParseInt(text, 10, 64); text == "earliest" || text == "latest" || err == nil && n >= 0 && n < 1e11 {
+		return text, nil
+	}
+	ms, err := ParseMoment(text, now)
+	if err != nil {
+		return "", Usagef("place %q: it is earliest, latest, an offset, a date like 2026-11-30T12:00, or how long ago like 90m", text)
+	}
+	const lastMoment = 253402300799999 // of the year 9999, where RFC 3339 ends
+	return time.UnixMilli(min(max(ms, 0), lastMoment)).UTC().Format(time.RFC3339Nano), nil
+}
+
+// ParsePlace is PlaceText for client/admin.
+func ParsePlace(text string, now time.Time) (admin.Place, error) {
+	text, err := PlaceText(text, now)
+	return Place(text), err
+}
+
+// Place converts a place in the API's form: earliest, latest, an offset, or an RFC 3339 time.
+func Place(text string) admin.Place {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return admin.AtOffset(n)
+	}
+	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
+		return admin.AtTime(t.UnixMilli())
+	}
+	if text == "latest" {
+		return admin.Latest()
+	}
+	return admin.Earliest()
+}
