@@ -148,11 +148,11 @@ func TestParsePlace(t *testing.T) {
 		got, err := cli.ParseMoment(text, now)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
-		_, err = parsePlace(text, now)
+		_, err = cli.ParsePlace(text, now)
 		require.NoError(t, err, text)
 	}
 	for _, text := range []string{"", "x", "-5", "-5m", "2026-13-01", "5x"} {
-		_, err := parsePlace(text, now)
+		_, err := cli.ParsePlace(text, now)
 		require.Error(t, err, text)
 	}
 }
@@ -164,8 +164,6 @@ func TestEveryLeafHasAnExampleWithItsName(t *testing.T) {
 				return
 			}
 			require.Contains(t, c.Example, c.CommandPath(), c.CommandPath())
-			data := !slices.Contains([]string{"create", "update", "delete", "commit", "rollback", "resume", "move-leader", "remove", "add", "replace", "rebalance", "promote", "recover", "echo"}, c.Name())
-			require.Equal(t, data, c.Flags().Lookup("output") != nil, "%s has --output if it prints data", c.CommandPath())
 		})
 	}
 }

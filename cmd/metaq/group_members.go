@@ -52,9 +52,9 @@ func newGroupMembers() *cobra.Command {
 				return err
 			}
 			for _, conflict := range m.Conflicts {
-				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", conflict)
+				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", cli.Escape(conflict))
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", m.Type, m.Model, m.From)
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", cli.Escape(m.Type), cli.Escape(m.Model), cli.Escape(m.From))
 			return err
 		})
 	}

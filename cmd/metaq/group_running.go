@@ -60,7 +60,7 @@ func newGroupRunning() *cobra.Command {
 			}
 			for _, r := range list {
 				if r.Stacks != "" {
-					if _, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n%s\n", r.ClientID, r.Stacks); err != nil {
+					if _, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n%s\n", cli.Escape(r.ClientID), cli.EscapeLines(r.Stacks)); err != nil {
 						return err
 					}
 				}

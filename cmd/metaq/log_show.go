@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/operations/doctor"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
@@ -147,12 +147,7 @@ type shownItem struct {
 
 func (s *shownFrame) print(w io.Writer, output cli.Format) error {
 	if output == cli.FormatJSON {
-		b, err := json.Marshal(s)
-		if err != nil {
-			return err
-		}
-		_, err = w.Write(append(b, '\n'))
-		return err
+		return cli.WriteJSONLine(w, s)
 	}
 	if s.Shard != "" {
 		fmt.Fprint(w, s.Shard, " ")
@@ -171,7 +166,7 @@ func (s *shownFrame) print(w io.Writer, output cli.Format) error {
 		}
 	}
 	if s.Damage != "" {
-		_, err := fmt.Fprintf(w, "  unreadable: %s\n", s.Damage)
+		_, err := fmt.Fprintf(w, "  unreadable: %s\n", cli.Escape(s.Damage))
 		return err
 	}
 	return nil
@@ -179,11 +174,11 @@ func (s *shownFrame) print(w io.Writer, output cli.Format) error {
 
 func (i *shownItem) print(w io.Writer) error {
 	if i.Record == nil {
-		fields, err := json.Marshal(i.Fields)
+		fields, err := jsonout.Marshal(i.Fields)
 		if err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(w, "  %s %s\n", i.Command, fields)
+		_, err = fmt.Fprintf(w, "  %s %s\n", i.Command, cli.Escape(string(fields)))
 		return err
 	}
 	m := &i.Record.Message
@@ -191,7 +186,8 @@ func (i *shownItem) print(w io.Writer) error {
 	if m.Tag != "" {
 		tag = " tag " + m.Tag
 	}
-	_, err := fmt.Fprintf(w, "  record %d %s/%d@%d%s %d bytes: %s\n", m.Position, m.Topic, m.Queue.ID, m.Offset, tag, len(m.Body), bodyText(m, 60))
+	line := fmt.Sprintf("  record %d %s/%d@%d%s %d bytes: %s", m.Position, m.Topic, m.Queue.ID, m.Offset, tag, len(m.Body), bodyText(m, 60))
+	_, err := fmt.Fprintln(w, cli.Escape(line))
 	return err
 }
 

@@ -152,13 +152,13 @@ func printVerified(cmd *cobra.Command, output cli.Format, logs []verifiedLog) er
 	if output == cli.FormatTable {
 		for _, l := range logs {
 			for _, p := range l.Problems {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s at position %d: %s\n", p.File, p.Position, p.Why)
+				fmt.Fprintf(cmd.OutOrStdout(), "%s at position %d: %s\n", p.File, p.Position, cli.Escape(p.Why))
 			}
 			if more := l.Count - len(l.Problems); more > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "%d more problems in %s\n", more, l.Dir)
 			}
 			if l.lost != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "lost in %s: %s; everything else is there. To take the damage out: metaq log repair %s\n", l.Dir, l.lost, l.Dir)
+				fmt.Fprintf(cmd.OutOrStdout(), "lost in %s: %s; everything else is there. To take the damage out: metaq log repair %s\n", l.Dir, cli.Escape(l.lost), l.Dir)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	}
 	if _, quiet := errors.AsType[*cli.ReportedError](err); !quiet {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
-			fmt.Fprintf(stderr, "metaq: %s\n", line)
+			fmt.Fprintf(stderr, "metaq: %s\n", cli.EscapeLines(line))
 		}
 	}
 	if _, usage := errors.AsType[*cli.UsageError](err); usage {

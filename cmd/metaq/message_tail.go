@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,15 +35,17 @@ func newMessageTail() *cobra.Command {
 	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	flags := cmd.Flags()
 	topic := flags.StringP("topic", "t", "", "`TOPIC`")
-	queue := flags.Int32P("queue", "q", -1, "only the queue of that number; -1: all")
+	only := cli.QueueFlags(cmd)
 	from := flags.String("from", "latest", "`PLACE` to begin with: earliest, latest, an offset, a date, or how long ago")
 	tag := flags.String("tag", "*", "only with a tag; several are joined by ||")
 	count := flags.IntP("count", "c", 0, "end after so many messages; 0: never")
+	raw := flags.Bool("raw", false, "print only bodies, byte for byte as their producers gave them")
+	terminator := flags.String("terminator", "\n", "with --raw, `TEXT` to print after each body")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *topic == "" {
 			return cli.Usagef("--topic is needed")
 		}
-		place, err := parsePlace(*from, time.Now())
+		place, err := cli.ParsePlace(*from, time.Now())
 		if err != nil {
 			return err
 		}
@@ -52,14 +54,11 @@ func newMessageTail() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			queues := r.ReadQueues()
-			if *queue >= 0 {
-				queues = onlyQueue(queues, *queue)
+			queues, err := only.Select(*topic, r.ReadQueues(), "read")
+			if err != nil {
+				return err
 			}
-			if len(queues) == 0 {
-				return fmt.Errorf("topic %s has no such queue that may be read", *topic)
-			}
-			t := &tail{cmd: cmd, c: c, tag: *tag, output: *output, left: *count, endless: *count == 0}
+			t := &tail{cmd: cmd, c: c, tag: *tag, output: *output, raw: *raw, terminator: *terminator, left: *count, endless: *count == 0}
 			return t.follow(ctx, queues, place)
 		})
 	}
@@ -72,6 +71,9 @@ type tail struct {
 	c      *admin.Client
 	tag    string
 	output cli.Format
+
+	raw        bool
+	terminator string
 
 	mu      sync.Mutex
 	left    int // messages still to be printed
@@ -152,19 +154,20 @@ func (t *tail) print(messages []admin.Message) {
 
 func (t *tail) line(m *admin.Message) error {
 	w := t.cmd.OutOrStdout()
-	if t.output == cli.FormatJSON {
-		b, err := json.Marshal(shownMessage{*m})
-		if err != nil {
-			return err
+	switch {
+	case t.raw:
+		if m.Packed != "" {
+			cli.Done(t.cmd, "warning: message %s is printed as it is stored: its compression (%s) cannot be undone", m.OffsetID, m.Packed)
 		}
-		_, err = w.Write(append(b, '\n'))
-		return err
+		return cli.WriteRaw(w, slices.Concat(m.Body, []byte(t.terminator)))
+	case t.output == cli.FormatJSON:
+		return cli.WriteJSONLine(w, shownMessage{*m})
 	}
 	tag := ""
 	if m.Tag != "" {
-		tag = " " + cli.Colour(w, text.FgCyan, m.Tag)
+		tag = " " + string(cli.Colour(w, text.FgCyan, m.Tag))
 	}
 	_, err := fmt.Fprintf(w, "%s %s/%d@%d%s %s\n",
-		cli.Colour(w, text.Faint, time.UnixMilli(m.Stored).Format("15:04:05.000")), m.Broker, m.Queue.ID, m.Offset, tag, bodyText(m, 4000))
+		cli.Colour(w, text.Faint, time.UnixMilli(m.Stored).Format("15:04:05.000")), cli.Escape(m.Broker), m.Queue.ID, m.Offset, tag, cli.Escape(bodyText(m, 4000)))
 	return err
 }

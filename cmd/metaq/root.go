@@ -31,7 +31,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return cli.Usagef("%w%s; see %s --help", err, flagHint(cmd, err), cmd.CommandPath())
 	})
-	root.CompletionOptions.HiddenDefaultCmd = true
+	addVersionFlag(root)
 	root.AddGroup(
 		&cobra.Group{ID: cli.GroupServe, Title: "Serve:"}, &cobra.Group{ID: cli.GroupAdmin, Title: "Administrate a server:"},
 		&cobra.Group{ID: cli.GroupCheck, Title: "Look and check:"},
@@ -45,6 +45,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		accesscmd.NewAudit(),
 		benchcmd.New(),
 		clustercmd.New(),
+		newCompletion(),
 		accesscmd.NewContext(),
 		newDoctor(),
 		approvalcmd.NewEnvironment(),
@@ -62,6 +63,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newVersion(),
 	)
 	root.SetHelpCommandGroupID(cli.GroupCheck)
+	applyConventions(root)
 	return root
 }
 

@@ -16,10 +16,13 @@ func newTopicStats() *cobra.Command {
 		Example: "  metaq topic stats orders",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output, only := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), cli.QueueFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			stats, err := c.TopicStats(ctx, args[0])
+			if err == nil {
+				stats, err = cli.InQueues(only, stats, func(s admin.QueueStats) admin.Queue { return s.Queue })
+			}
 			if err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,25 +21,27 @@ func newTxnList() *cobra.Command {
 	}
 	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	group := cmd.Flags().StringP("group", "g", "", "only those of that `GROUP` of producers")
+	broker := cmd.Flags().StringP("broker", "b", "", "only those of the broker of that `NAME`")
 	limit := cmd.Flags().IntP("limit", "l", 100, "so many of each broker")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *limit < 1 {
 			return cli.Usagef("--limit must be 1 or more")
 		}
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
+			if err := cli.CheckBroker(ctx, c, *broker); err != nil {
+				return err
+			}
 			list, open, err := c.Transactions(ctx, *group, *limit)
 			if err != nil {
 				return err
 			}
+			list = slices.DeleteFunc(list, func(t admin.Transaction) bool { return *broker != "" && t.Broker != *broker })
 			if len(list) == 0 && *output == cli.FormatTable {
 				cli.Done(cmd, "no open transactions")
 				return nil
 			}
-			if len(list) < open && *group == "" {
+			if len(list) < open && *group == "" && *broker == "" {
 				cli.Done(cmd, "%d of %d open transactions", len(list), open)
-			}
-			if list == nil {
-				list = []admin.Transaction{}
 			}
 			return cli.Print(cmd, *output, list, txnGrid(list, time.Now()))
 		})

@@ -41,13 +41,27 @@ func newVersion() *cobra.Command {
 	output := cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *output == cli.FormatTable {
-			_, err := fmt.Fprintf(cmd.OutOrStdout(), "metaq %s (data format %d, %s, %s/%s)\n",
-				version, daemon.FormatVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return err
+			return printVersion(cmd)
 		}
 		return cli.Print(cmd, *output, map[string]any{
 			"version": version, "format": daemon.FormatVersion, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH,
 		}, cli.Grid{})
 	}
 	return cmd
+}
+
+func printVersion(cmd *cobra.Command) error {
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "metaq %s (data format %d, %s, %s/%s)\n", version, daemon.FormatVersion, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return err
+}
+
+// addVersionFlag makes `metaq --version` the same as `metaq version`.
+func addVersionFlag(root *cobra.Command) {
+	wanted, run := root.Flags().Bool("version", false, "print the version"), root.RunE
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if *wanted && len(args) == 0 {
+			return printVersion(cmd)
+		}
+		return run(cmd, args)
+	}
 }

@@ -1,10 +1,11 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/jsonout"
 )
 
 // writeTime is how long a client may take for each part of an answer.
@@ -34,7 +35,7 @@ func Events(w http.ResponseWriter) *EventStream {
 
 // Send sends v as JSON, at once. id, unless empty, is what a client that reconnects says in Last-Event-ID. Neither it nor event has a line break.
 func (s *EventStream) Send(event, id string, v any) error {
-	data, err := json.Marshal(v)
+	data, err := jsonout.Marshal(v)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
@@ -26,7 +27,7 @@ func (a *API) build() *http.ServeMux {
 	schemas := huma.NewMapRegistry("#/components/schemas/", schemaNamer())
 	schemas.RegisterTypeAlias(reflect.TypeFor[huma.ErrorModel](), reflect.TypeFor[problem.Problem]())
 	format := huma.Format{Marshal: func(w io.Writer, v any) error {
-		data, err := json.Marshal(v)
+		data, err := jsonout.Marshal(v)
 		_, _ = w.Write(append(data, '\n')) // huma would panic because the client is gone
 		return err
 	}, Unmarshal: json.Unmarshal}

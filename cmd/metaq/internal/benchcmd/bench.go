@@ -40,6 +40,8 @@ type benchFlags struct {
 	encoding string
 	warmUp   time.Duration
 	duration time.Duration
+
+	grpcServers cli.Addresses // the parsed endpoint
 }
 
 func addBenchFlags(cmd *cobra.Command) *benchFlags {
@@ -48,7 +50,7 @@ func addBenchFlags(cmd *cobra.Command) *benchFlags {
 	flags.StringVarP(&f.topic, "topic", "t", "metaq-bench", "`TOPIC`")
 	flags.Int32VarP(&f.queues, "queues", "n", 0, "only the first N queues on each broker; 0: all")
 	flags.StringVar(&f.protocol, "protocol", bench.ProtocolClassic, "of the load: classic or grpc; topics and groups are always prepared through --server")
-	flags.StringVar(&f.endpoint, "endpoint", "", "with gRPC: `ADDRESS` of the server or proxy, if it is not that of --server; several are separated by ;")
+	flags.StringVar(&f.endpoint, "endpoint", "", "with gRPC: `ADDRESS` of the server or proxy, if it is not that of --server; several are separated by , or ;")
 	flags.StringVar(&f.encoding, "header", "json", "encoding of headers: json or binary")
 	flags.DurationVar(&f.warmUp, "warm-up", 0, "time before the measuring begins")
 	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "time that is measured")

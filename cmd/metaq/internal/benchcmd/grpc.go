@@ -1,14 +1,12 @@
 package benchcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -26,6 +24,9 @@ var classicOnly = [][2]string{
 	{"commit", "gRPC consumers acknowledge each message"},
 }
 
+// grpcPort is the port of an --endpoint that has none.
+const grpcPort = "8081"
+
 var grpcOnly = []string{"endpoint", "ack-batch", "acks-in-flight"}
 
 func (f *benchFlags) usesGRPC() bool { return f.protocol == bench.ProtocolGRPC }
@@ -38,6 +39,12 @@ func (f *benchFlags) checkProtocol(cmd *cobra.Command, _ []string) error {
 	for _, flag := range classicOnly {
 		if f.usesGRPC() && cmd.Flags().Changed(flag[0]) {
 			return cli.Usagef("--%s goes with --protocol classic: %s", flag[0], flag[1])
+		}
+	}
+	if f.endpoint != "" {
+		var err error
+		if f.grpcServers, err = cli.ParseAddresses(f.endpoint, grpcPort); err != nil {
+			return err
 		}
 	}
 	for _, flag := range grpcOnly {
@@ -53,7 +60,10 @@ func (f *benchFlags) endpoints() []string {
 	if !f.usesGRPC() {
 		return nil
 	}
-	return strings.FieldsFunc(cmp.Or(strings.Trim(f.endpoint, ";"), f.server.Server), func(r rune) bool { return r == ';' })
+	if f.grpcServers != nil {
+		return f.grpcServers.HostPorts()
+	}
+	return f.server.Addresses().HostPorts()
 }
 
 // explain adds the usual cause to the error of a gRPC load that could not start.

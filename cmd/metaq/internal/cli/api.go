@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -19,14 +20,12 @@ type API struct{ *Remote }
 
 // APIFlags adds them to a command.
 func APIFlags(cmd *cobra.Command) *API {
-	a := &API{RemoteFlags(cmd)}
-	cmd.Flags().Lookup("server").Usage = "`ADDRESS` of any port of a MetaQ server; several are separated by ;. Also from $METAQ_SERVER, $NAMESRV_ADDR or the saved login"
-	return a
+	return &API{addRemote(cmd, "any port of a MetaQ server", 5*time.Second, "for connecting and for each request")}
 }
 
 // NodeFlags is APIFlags for a command that operates a cluster, and may wait for long.
 func NodeFlags(cmd *cobra.Command, timeout time.Duration) *API {
-	return &API{addRemote(cmd, os.Getenv(ServerVariable), "`ADDRESS` of any node; several are separated by ;", timeout, "for the whole command")}
+	return &API{addRemote(cmd, "any node", timeout, "for the whole command")}
 }
 
 // Run calls fn with a context that ends with the first SIGINT or SIGTERM.
@@ -49,7 +48,7 @@ func (a *API) RunIn(cmd *cobra.Command, in Context, fn func(ctx context.Context,
 func (a *API) RunResolved(cmd *cobra.Command, fn func(ctx context.Context, c *apiclient.Client) error) error {
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	err := fn(ctx, new(a.client(a.Server, false)))
+	err := fn(ctx, new(a.client(strings.Join(a.addresses.texts(Address.URL), ";"), false)))
 	if _, ok := errors.AsType[*url.Error](err); ok {
 		return a.trust.explainConnection(err, "a MetaQ server")
 	}

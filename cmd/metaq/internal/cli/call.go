@@ -20,9 +20,9 @@ type Call struct {
 func Calling(cmd *cobra.Command, args cobra.PositionalArgs, run func(context.Context, Call) error) *cobra.Command {
 	api, format := APIFlags(cmd), OutputFlag(cmd)
 	cmd.Args = Args(args)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	cmd.RunE = withReport(format, func(cmd *cobra.Command, args []string) error {
 		return api.Run(cmd, func(ctx context.Context, c *apiclient.Client) error { return run(ctx, Call{c, cmd, args, *format}) })
-	}
+	})
 	return cmd
 }
 

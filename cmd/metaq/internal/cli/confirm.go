@@ -3,12 +3,9 @@ package cli
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/metaqio/metaq/internal/daemon"
 )
 
 // YesFlag gives a command that destroys something --yes.
@@ -22,7 +19,7 @@ func Confirm(cmd *cobra.Command, yes bool, what string) error {
 		return err
 	}
 	in := cmd.InOrStdin()
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", what)
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", Escape(what))
 	answer, _ := bufio.NewReader(in).ReadString('\n') // an end without an answer is a no
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
@@ -33,8 +30,7 @@ func Confirm(cmd *cobra.Command, yes bool, what string) error {
 
 // CanConfirm tells early that Confirm could not ask.
 func CanConfirm(cmd *cobra.Command, yes bool, what string) error {
-	in, ok := cmd.InOrStdin().(*os.File)
-	if !yes && (!ok || !daemon.IsTerminal(in)) {
+	if !yes && !IsTerminal(cmd.InOrStdin()) {
 		return Usagef("%s: add --yes", what)
 	}
 	return nil

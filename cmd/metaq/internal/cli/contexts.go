@@ -123,9 +123,13 @@ func (c *Contexts) Require(name string) error {
 
 // forServer names the context that was saved for all given addresses, or returns "". The current one is preferred.
 func (c *Contexts) forServer(server string) (string, error) {
+	given, err := ParseAddresses(server, DefaultPort)
+	if err != nil {
+		return "", err
+	}
 	matches := slices.DeleteFunc(c.Names(), func(name string) bool {
-		saved := Addresses(c.ByName[name].Server)
-		return slices.ContainsFunc(Addresses(server), func(a string) bool { return !slices.Contains(saved, a) })
+		saved, err := ParseAddresses(c.ByName[name].Server, DefaultPort)
+		return err != nil || !saved.contains(given)
 	})
 	switch {
 	case slices.Contains(matches, c.Current):
@@ -134,9 +138,4 @@ func (c *Contexts) forServer(server string) (string, error) {
 		return "", Usagef("the contexts %s are all for %s: choose one with --context", strings.Join(matches, ", "), server)
 	}
 	return strings.Join(matches, ""), nil
-}
-
-// Addresses splits the value of --server.
-func Addresses(server string) []string {
-	return strings.FieldsFunc(server, func(r rune) bool { return r == ';' || r == ',' || r == ' ' })
 }

@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"reflect"
+	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
 	"github.com/spf13/cobra"
 
-	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/base/jsonout"
 )
 
 // A Format is the value of --output.
@@ -52,17 +54,14 @@ type Grid struct {
 // Add appends a row.
 func (g *Grid) Add(cells ...any) { g.Rows = append(g.Rows, cells) }
 
-// Print writes a command's result to stdout: value as indented JSON, or the grid as a table.
+// Print writes a command's result to stdout: value as indented JSON, or the grid as a table. Control characters are escaped in both.
 func Print(cmd *cobra.Command, f Format, value any, g Grid) error {
 	w := cmd.OutOrStdout()
+	if r := reportOf(cmd); r != nil {
+		r.printed = true
+	}
 	if f == FormatJSON {
-		enc := json.NewEncoder(w)
-		enc.SetIndent("", "  ")
-		enc.SetEscapeHTML(false)
-		if err := enc.Encode(value); err != nil {
-			return fmt.Errorf("print result: %w", err)
-		}
-		return nil
+		return writeJSON(w, value, "  ")
 	}
 	t := table.NewWriter()
 	t.SetOutputMirror(w)
@@ -75,22 +74,51 @@ func Print(cmd *cobra.Command, f Format, value any, g Grid) error {
 	t.SuppressTrailingSpaces()
 	t.AppendHeader(g.Header)
 	for _, row := range g.Rows {
-		t.AppendRow(row)
+		t.AppendRow(escapeCells(row))
 	}
 	t.Render()
 	return nil
 }
 
-// Colour paints words on a terminal and leaves them alone elsewhere, and where NO_COLOR is set.
-func Colour(w io.Writer, c text.Color, word string) string {
-	f, ok := w.(*os.File)
-	if _, no := os.LookupEnv("NO_COLOR"); no || !ok || !daemon.IsTerminal(f) {
-		return word
+// escapeCells leaves numbers as they are, because the table aligns them by their type.
+func escapeCells(row []any) table.Row {
+	cells := make(table.Row, len(row))
+	for i, cell := range row {
+		v := reflect.ValueOf(cell)
+		if _, coloured := cell.(Coloured); !coloured && !v.CanInt() && !v.CanUint() && !v.CanFloat() {
+			cell = Escape(fmt.Sprint(cell))
+		}
+		cells[i] = cell
 	}
-	return text.Colors{c}.EscapeSeq() + word + text.Reset.EscapeSeq()
+	return cells
 }
 
-// Done says on stderr what a command that prints no data has done.
-func Done(cmd *cobra.Command, format string, args ...any) {
-	fmt.Fprintf(cmd.ErrOrStderr(), format+"\n", args...)
+// WriteJSONLine writes one value of a stream as a line of JSON.
+func WriteJSONLine(w io.Writer, value any) error { return writeJSON(w, value, "") }
+
+func writeJSON(w io.Writer, value any, indent string) error {
+	var out strings.Builder
+	enc := json.NewEncoder(&out)
+	enc.SetIndent("", indent)
+	enc.SetEscapeHTML(false)
+	err := enc.Encode(jsonout.Normalize(value))
+	if err == nil {
+		_, err = io.WriteString(w, escapeJSON(out.String()))
+	}
+	if err != nil {
+		return fmt.Errorf("print result: %w", err)
+	}
+	return nil
+}
+
+// Coloured is escaped text with the escape sequences of a colour. A table prints it as it is.
+type Coloured string
+
+// Colour escapes a word, and paints it on a terminal unless NO_COLOR is set.
+func Colour(w io.Writer, c text.Color, word string) Coloured {
+	word = Escape(word)
+	if _, no := os.LookupEnv("NO_COLOR"); no || !IsTerminal(w) {
+		return Coloured(word)
+	}
+	return Coloured(text.Colors{c}.EscapeSeq() + word + text.Reset.EscapeSeq())
 }

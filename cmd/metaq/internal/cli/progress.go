@@ -3,12 +3,9 @@ package cli
 import (
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/metaqio/metaq/internal/daemon"
 )
 
 // A StatusLine is a line on a terminal that is written over and over. Elsewhere it writes nothing.
@@ -20,7 +17,7 @@ type StatusLine struct {
 // NewStatusLine writes to a command's stderr.
 func NewStatusLine(cmd *cobra.Command) *StatusLine {
 	w := cmd.ErrOrStderr()
-	if f, ok := w.(*os.File); ok && daemon.IsTerminal(f) {
+	if IsTerminal(w) {
 		return &StatusLine{w: w}
 	}
 	return &StatusLine{}
@@ -32,7 +29,7 @@ func (l *StatusLine) Live() bool { return l.w != nil }
 // Set replaces the line.
 func (l *StatusLine) Set(format string, args ...any) {
 	if l.Live() {
-		fmt.Fprintf(l.w, "\r\x1b[K"+format, args...)
+		fmt.Fprint(l.w, "\r\x1b[K"+Escape(fmt.Sprintf(format, args...)))
 		l.shown = true
 	}
 }

@@ -18,9 +18,10 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-const defaultServer = "127.0.0.1:9876"
+const defaultServer = "127.0.0.1:" + DefaultPort
 
 // Remote are the flags of every command that talks to a server.
 type Remote struct {
@@ -32,6 +33,7 @@ type Remote struct {
 	loginFlags          loginFlags
 
 	// Set by Resolve.
+	addresses   Addresses
 	trust       Trust
 	tls         *tls.Config
 	login       Login
@@ -40,19 +42,30 @@ type Remote struct {
 
 // RemoteFlags gives a command --server, --timeout, and the flags of TLS and credentials.
 func RemoteFlags(cmd *cobra.Command) *Remote {
-	return addRemote(cmd, cmp.Or(os.Getenv(ServerVariable), os.Getenv("NAMESRV_ADDR")),
-		"`ADDRESS` of a name server or broker, ours or RocketMQ's; several are separated by ;. Also from $METAQ_SERVER, $NAMESRV_ADDR or the saved login",
-		5*time.Second, "for connecting and for each request")
+	return addRemote(cmd, "a name server or broker, ours or RocketMQ's", 5*time.Second, "for connecting and for each request")
 }
 
-func addRemote(cmd *cobra.Command, server, serverHelp string, timeout time.Duration, timeoutHelp string) *Remote {
-	r := &Remote{serverOfEnvironment: server}
-	cmd.Flags().StringVarP(&r.Server, "server", "s", cmp.Or(server, defaultServer), serverHelp)
+// serverValue is the value of --server. Completion finds the other flags of a command through it.
+type serverValue struct{ remote *Remote }
+
+// String, Set and Type implement pflag.Value.
+func (v serverValue) String() string        { return v.remote.Server }
+func (v serverValue) Set(text string) error { v.remote.Server = text; return nil }
+func (v serverValue) Type() string          { return "string" }
+
+func addRemote(cmd *cobra.Command, server string, timeout time.Duration, timeoutHelp string) *Remote {
+	r := &Remote{serverOfEnvironment: cmp.Or(os.Getenv(ServerVariable), os.Getenv("NAMESRV_ADDR"))}
+	r.Server = cmp.Or(r.serverOfEnvironment, defaultServer)
+	cmd.Flags().VarP(serverValue{r}, "server", "s",
+		"`ADDRESS` of "+server+": HOST[:PORT] or a URL; several are separated by , or ;. Also from $"+ServerVariable+", $NAMESRV_ADDR or the saved login")
 	cmd.Flags().DurationVar(&r.Timeout, "timeout", timeout, timeoutHelp)
 	r.tlsFlags.add(cmd)
 	r.loginFlags.add(cmd)
 	return r
 }
+
+// Addresses are the servers of a command that runs.
+func (r *Remote) Addresses() Addresses { return r.addresses }
 
 // Login is the credential of a command that runs.
 func (r *Remote) Login() Login { return r.login }
@@ -92,6 +105,9 @@ func (r *Remote) Select(cmd *cobra.Command, saved *Contexts) (name string, c Con
 		}
 	}
 	c = saved.ByName[name]
+	if own, _ := ParseAddresses(c.Server, DefaultPort); own.has("https") { // the credential must not travel in plain text to another form of the address
+		c.TLS = true
+	}
 	c.Server = cmp.Or(server, c.Server, defaultServer)
 	c.Trust, err = r.tlsFlags.apply(c.Trust)
 	return name, c, err
@@ -131,6 +147,13 @@ func (r *Remote) Resolve(cmd *cobra.Command) error {
 }
 
 func (r *Remote) use(c Context) (err error) {
+	if r.addresses, err = ParseAddresses(c.Server, DefaultPort); err != nil {
+		return err
+	}
+	if c.TLS && r.addresses.has("http") {
+		return errors.New("TLS was asked for, but the address begins with http://: leave that out")
+	}
+	c.TLS = c.TLS || r.addresses.has("https")
 	r.Server, r.trust, r.login = c.Server, c.Trust, c.Login
 	r.tls, err = c.config()
 	return err
@@ -150,7 +173,7 @@ func (r *Remote) Run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.C
 	}
 	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	c, err := admin.Connect(ctx, r.Server, admin.Options{
+	c, err := admin.Connect(ctx, strings.Join(r.addresses.HostPorts(), ";"), admin.Options{
 		Timeout: r.Timeout, TLS: r.tls, Token: r.login.Token, AccessKey: r.login.AccessKey, SecretKey: r.login.SecretKey, EnforceKey: true,
 		Note: func(text string) { Done(cmd, "note: %s", text) },
 	})
@@ -159,6 +182,9 @@ func (r *Remote) Run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.C
 	}
 	if err = r.checkTokenSupport(ctx, cmd, c); err == nil {
 		err = r.explainRefusal(fn(ctx, c))
+	}
+	if errors.Is(err, remoting.ErrClosed) && r.addresses[0].Scheme != "" {
+		err = fmt.Errorf("%w\nthis command uses the classic protocol, which an HTTP proxy does not pass on: name a port of the server itself", err)
 	}
 	return errors.Join(err, c.Close())
 }

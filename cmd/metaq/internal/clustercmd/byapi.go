@@ -2,22 +2,52 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 // apiOperator operates a cluster through the HTTP API, with the rights of a user.
 type apiOperator struct {
-	api   *apiclient.Client
-	shard string
+	api     *apiclient.Client
+	address string
+	shard   string
 }
 
 func (o apiOperator) Status(ctx context.Context) (s cluster.Status, err error) {
 	if err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s); err == nil && len(s.Nodes) == 0 {
-		err = errors.New(s.Summary)
+		return o.singleStatus(ctx, s.Summary)
+	}
+	return s, err
+}
+
+// statusIfSingle is Status for a server that has failed to answer the protocol of clusters with peerErr. It returns peerErr if the server is a node.
+func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s cluster.Status, err error) {
+	err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s)
+	switch {
+	case cli.ProblemCode(err) != "":
+		return s, fmt.Errorf("%w\na single server tells its status by its HTTP API, which answers: %w", peerErr, err)
+	case err != nil, len(s.Nodes) > 0:
+		return s, peerErr
+	}
+	return o.singleStatus(ctx, s.Summary)
+}
+
+// singleStatus describes a server without --join as a cluster of one node, so that scripts read both alike.
+func (o apiOperator) singleStatus(ctx context.Context, summary string) (cluster.Status, error) {
+	var server struct{ Version string }
+	if err := o.api.Do(ctx, http.MethodGet, "/version", nil, &server); err != nil {
+		return cluster.Status{}, err
+	}
+	shards, err := apiclient.All[manage.ShardInfo](ctx, o.api, "/shards", 0)
+	s := cluster.Status{Leader: o.address, Summary: summary}
+	for _, shard := range shards {
+		s.Nodes = []cluster.NodeStatus{{Member: cluster.Member{Address: o.address}, Role: "leader", Up: true, Version: server.Version, Problem: shard.Problem}}
+		s.Shards = append(s.Shards, cluster.ShardStatus{Name: shard.Name, Leader: o.address, Nodes: s.Nodes})
 	}
 	return s, err
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -58,36 +57,33 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operato
 	if err != nil {
 		return err
 	}
-	if f.HasLogin() && (secret == "" || f.LoginByFlag()) {
-		return f.RunResolved(cmd, func(ctx context.Context, api *apiclient.Client) error {
-			return f.atFirstNode(ctx, fn, func(address string) operator {
-				api.Address = address
-				return apiOperator{api, f.shard}
-			})
-		})
-	}
-	if f.HasLogin() {
+	byLogin := f.HasLogin() && (secret == "" || f.LoginByFlag())
+	if f.HasLogin() && !byLogin {
 		cli.Done(cmd, "note: this command uses the cluster secret, not the login")
 	}
-	return f.atFirstNode(cmd.Context(), fn, func(address string) operator {
-		return cluster.Operator{Address: address, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.Done(cmd, "%s", step) }}
-	})
-}
-
-func (f *operatorFlags) atFirstNode(ctx context.Context, fn func(context.Context, operator, cluster.Status) error, at func(address string) operator) error {
-	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
-	defer cancel()
-	var errs []error
-	for address := range strings.SplitSeq(strings.ReplaceAll(f.Server, ",", ";"), ";") {
-		address = strings.TrimSpace(address)
-		o := at(address)
-		status, err := o.Status(ctx)
-		if err == nil {
-			return fn(ctx, o, status)
+	return f.RunResolved(cmd, func(ctx context.Context, api *apiclient.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+		defer cancel()
+		var errs []error
+		for _, address := range f.Addresses() {
+			api.Address = address.URL()
+			byAPI := apiOperator{api, address.HostPort, f.shard}
+			var o operator = byAPI
+			if !byLogin {
+				o = cluster.Operator{Address: address.HostPort, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.DoneLines(cmd, step) }}
+			}
+			status, err := o.Status(ctx)
+			if !byLogin && cluster.MayBeSingle(err) {
+				o = byAPI
+				status, err = byAPI.statusIfSingle(ctx, err)
+			}
+			if err == nil {
+				return fn(ctx, o, status)
+			}
+			errs = append(errs, fmt.Errorf("server %s: %w", address.HostPort, err))
 		}
-		errs = append(errs, fmt.Errorf("server %s: %w", address, err))
-	}
-	return errors.Join(errs...)
+		return errors.Join(errs...)
+	})
 }
 
 // change is run for a change, with its outcome on standard error.
@@ -95,7 +91,7 @@ func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, oper
 	return f.run(cmd, func(ctx context.Context, o operator, _ cluster.Status) error {
 		outcome, err := fn(ctx, o)
 		if err == nil {
-			cli.Done(cmd, "%s", outcome)
+			cli.DoneLines(cmd, outcome)
 		}
 		return err
 	})

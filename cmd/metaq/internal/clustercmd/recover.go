@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -41,7 +40,7 @@ func newRecover() *cobra.Command {
 				if err != nil || *dryRun {
 					return statement, err
 				}
-				cli.Done(cmd, "%s", statement)
+				cli.DoneLines(cmd, statement)
 			}
 			if err := cli.Confirm(cmd, *yes, "give up the other replicas of "+node.shard+" for good"); err != nil {
 				return "", err
@@ -62,7 +61,7 @@ func recoverNode(cmd *cobra.Command, folder, secretFile string, yes, dryRun bool
 		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	fmt.Fprint(cmd.OutOrStdout(), r.Statement)
+	cli.PrintStatement(cmd, r.Statement)
 	if err := r.Check(cmd.Context(), secret); err != nil {
 		return err
 	}

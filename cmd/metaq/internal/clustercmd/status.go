@@ -16,7 +16,7 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status",
 		Short:   "Show who leads, who is behind, and what failure is survived",
-		Long:    "Shows the nodes that were started with --join, as one of them sees them. The exit code is 1 when a shard has no leader.",
+		Long:    "Shows the nodes of a cluster as one of them sees them, or a single server. The exit code is 1 when a shard has no leader.",
 		Example: "  metaq cluster status\n  metaq cluster status --output json | jq .survives",
 		Args:    cli.Args(cobra.NoArgs),
 	}

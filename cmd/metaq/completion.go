@@ -1,0 +1,142 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/operations/approval"
+)
+
+var shells = []string{"bash", "zsh", "fish", "powershell"}
+
+func newCompletion() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "completion SHELL",
+		GroupID: cli.GroupCheck,
+		Short:   "Print the script that completes commands, topics and groups in bash, zsh, fish or powershell",
+		Long: "Prints a script with which a shell completes commands, flags and keywords, and the names of topics, groups and brokers.\n" +
+			"Names come from the server that the command would use. bash needs the package bash-completion.",
+		Example: "  metaq completion bash > ~/.local/share/bash-completion/completions/metaq\n" +
+			"  metaq completion zsh > \"${fpath[1]}/_metaq\"\n  metaq completion fish > ~/.config/fish/completions/metaq.fish",
+		Args: cli.Args(cobra.MaximumNArgs(1)),
+	}
+	plain := cmd.Flags().Bool("no-descriptions", false, "complete without descriptions")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		switch root, w := cmd.Root(), cmd.OutOrStdout(); {
+		case len(args) == 0:
+			return cmd.Help()
+		case args[0] == "bash":
+			return root.GenBashCompletionV2(w, !*plain)
+		case args[0] == "fish":
+			return root.GenFishCompletion(w, !*plain)
+		case args[0] == "zsh" && *plain:
+			return root.GenZshCompletionNoDesc(w)
+		case args[0] == "zsh":
+			return root.GenZshCompletion(w)
+		case args[0] == "powershell" && *plain:
+			return root.GenPowerShellCompletion(w)
+		case args[0] == "powershell":
+			return root.GenPowerShellCompletionWithDesc(w)
+		}
+		return cli.Usagef("shell %q: it is one of %s", args[0], strings.Join(shells, ", "))
+	}
+	return cmd
+}
+
+// addCompletion completes the arguments and flags of a command by their placeholders in its help, such as TOPIC.
+func addCompletion(cmd *cobra.Command) {
+	cmd.ValidArgsFunction = completeArgument
+	if cmd.Flags().Lookup("set") != nil { // many settings of a server are paths
+		return
+	}
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if placeholder, _ := pflag.UnquoteUsage(f); f.NoOptDefVal == "" && !isPath(placeholder) {
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, flagValues(f.Name, placeholder).Complete) // it fails if the command has its own
+		}
+	})
+}
+
+func completeArgument(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	placeholders := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(cmd.Use))[1:]
+	if len(args) >= len(placeholders) {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	placeholder := placeholders[len(args)]
+	switch {
+	case isPath(placeholder):
+		return nil, cobra.ShellCompDirectiveDefault
+	case placeholder == "TOPIC" || placeholder == "GROUP":
+		if cmd.Name() == "create" { // the name is a new one
+			placeholder = ""
+		}
+	case placeholder == "NAME" && cmd.Parent().Name() == "context":
+		placeholder = "CONTEXT"
+	case placeholder == "NAME" && slices.Index(placeholders, "KIND") == len(args)-1 && len(args) > 0:
+		placeholder = strings.ToUpper(args[len(args)-1]) // "topic" or "group"
+	}
+	return placeholderValues(placeholder).Complete(cmd, args, typed)
+}
+
+func isPath(placeholder string) bool { return placeholder == "FILE" || placeholder == "DIR" }
+
+func flagValues(name, placeholder string) cli.Lister {
+	switch name {
+	case "output":
+		return cli.Keywords(string(cli.FormatTable), string(cli.FormatJSON))
+	case "topic", "group", "broker", "context":
+		return placeholderValues(strings.ToUpper(name))
+	case "shard":
+		return cli.ListBrokers
+	case "perm":
+		return cli.Keywords("rw", "r", "w")
+	case "type":
+		return cli.Keywords(sending.TopicTypes...)
+	case "severity":
+		return cli.Keywords("warning", "critical")
+	case "kind":
+		return listKinds
+	}
+	return placeholderValues(placeholder)
+}
+
+func placeholderValues(placeholder string) cli.Lister {
+	switch placeholder {
+	case "TOPIC":
+		return cli.ListTopics
+	case "GROUP":
+		return cli.ListGroups
+	case "BROKER":
+		return cli.ListBrokers
+	case "CONTEXT":
+		return cli.ListContexts
+	case "KIND":
+		return listKinds
+	case "PLACE":
+		return cli.Keywords("earliest", "latest")
+	case "MODE":
+		return cli.Keywords(string(approval.Open), string(approval.Trial), string(approval.Controlled))
+	case "SHELL":
+		return cli.Keywords(shells...)
+	}
+	return cli.Keywords()
+}
+
+// listKinds lists the kinds of alarms for `metaq alarm`, and otherwise those of applications.
+func listKinds(cmd *cobra.Command, _ string) (kinds []string) {
+	switch strings.Fields(cmd.CommandPath())[1] {
+	case "alarm":
+		for _, k := range alarm.Kinds() {
+			kinds = append(kinds, string(k.Kind))
+		}
+		return kinds
+	case "audit":
+		return strings.Fields("topic group setting user key rule token application environment node")
+	}
+	return []string{string(approval.Topic), string(approval.Group), string(approval.Producer), string(approval.Subscription)}
+}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+)
+
+// withoutResult are the commands that have no --output: they run until they are stopped, or print a script.
+var withoutResult = []string{"metaq server", "metaq bench echo", "metaq completion"}
+
+// applyConventions gives each command below cmd what all have in common: --output, both names of the flag for a broker, and completion.
+func applyConventions(cmd *cobra.Command) {
+	for _, child := range cmd.Commands() {
+		applyConventions(child)
+	}
+	if cmd.HasSubCommands() {
+		return
+	}
+	flags := cmd.Flags()
+	if flags.Lookup("output") == nil && !slices.Contains(withoutResult, cmd.CommandPath()) {
+		cli.ReportOutput(cmd)
+	}
+	switch broker, shard := flags.Lookup("broker") != nil, flags.Lookup("shard") != nil; {
+	case broker && !shard:
+		addFlagAlias(flags, "shard", "broker")
+	case shard && !broker && flags.Lookup("server") != nil:
+		addFlagAlias(flags, "broker", "shard")
+	}
+	addCompletion(cmd)
+}
+
+func addFlagAlias(flags *pflag.FlagSet, alias, name string) {
+	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, given string) pflag.NormalizedName {
+		if given == alias {
+			given = name
+		}
+		return pflag.NormalizedName(given)
+	})
+}

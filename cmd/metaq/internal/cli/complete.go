@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/client/admin"
+)
+
+// completionTime bounds how long a shell waits for names from a server.
+const completionTime = 5 * time.Second
+
+// A Lister returns the values that a flag or an argument can have. It returns nothing if it cannot find them.
+type Lister func(cmd *cobra.Command, typed string) []string
+
+// Complete returns the values that begin with the typed text, and no file names. It is a [cobra.CompletionFunc].
+func (list Lister) Complete(cmd *cobra.Command, _ []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	values := slices.DeleteFunc(list(cmd, typed), func(v string) bool { return !strings.HasPrefix(v, typed) || Escape(v) != v })
+	return values, cobra.ShellCompDirectiveNoFileComp
+}
+
+// Keywords lists fixed values.
+func Keywords(words ...string) Lister {
+	return func(*cobra.Command, string) []string { return slices.Clone(words) }
+}
+
+// ListTopics is a [Lister]. The topics of the server and of groups are listed only once their beginning is typed.
+func ListTopics(cmd *cobra.Command, typed string) []string {
+	return listRemote(cmd, (*admin.Client).Topics, func(t admin.Topic) (string, bool) {
+		return t.Name, typed != "" || !t.System && !strings.HasPrefix(t.Name, "%")
+	})
+}
+
+// ListGroups is a [Lister]. The server's own groups are listed only once their beginning is typed.
+func ListGroups(cmd *cobra.Command, typed string) []string {
+	return listRemote(cmd, (*admin.Client).Groups, func(g admin.Group) (string, bool) { return g.Name, typed != "" || !g.System })
+}
+
+// ListBrokers is a [Lister].
+func ListBrokers(cmd *cobra.Command, _ string) []string {
+	return listRemote(cmd, (*admin.Client).Brokers, func(b admin.Broker) (string, bool) { return b.Name, true })
+}
+
+// ListContexts is a [Lister] of the saved logins.
+func ListContexts(*cobra.Command, string) []string {
+	saved, err := LoadContexts()
+	if err != nil {
+		return nil
+	}
+	return saved.Names()
+}
+
+// listRemote asks the server that the command would use, with the command's credential.
+func listRemote[T any](cmd *cobra.Command, fetch func(*admin.Client, context.Context) ([]T, error), name func(T) (string, bool)) (names []string) {
+	flag := cmd.Flags().Lookup("server")
+	if flag == nil {
+		return nil
+	}
+	r := flag.Value.(serverValue).remote
+	if r.loginFlags.tokenFile == Stdin || r.loginFlags.secretKeyFile == Stdin { // the shell is reading the terminal
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
+	defer cancel()
+	cmd.SetContext(ctx)
+	_ = r.Run(cmd, func(ctx context.Context, c *admin.Client) error { // a shell has no place for an error
+		items, err := fetch(c, ctx)
+		for _, item := range items {
+			if text, shown := name(item); shown {
+				names = append(names, text)
+			}
+		}
+		return err
+	})
+	return names
+}
