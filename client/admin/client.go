@@ -195,21 +195,34 @@ func (c *Client) callOnce(
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answer, err := conn.Call(ctx, c.command(code, h, body))
+	if err := checkAnswer(addr, code, answer, err, right); err != nil {
+		return nil, err
+	}
+	return answer, nil
+}
+
+// command makes a signed request.
+func (c *Client) command(code int32, h header, body []byte) *protocol.Command {
 	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
 	h.Encode(&cmd.Ext)
 	c.qualify(&cmd.Ext)
 	access := c.credentials()
 	access.Sign(cmd)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	answer, err := conn.Call(ctx, cmd)
+	return cmd
+}
+
+// checkAnswer returns the error of a call, or an *Error if the answer is neither SUCCESS nor one of the codes that are also right.
+func checkAnswer(addr string, code int32, answer *protocol.Command, err error, right []int32) error {
 	if err != nil {
-		return nil, fmt.Errorf("ask %s for %s: %w", addr, protocol.ReqName(code), err)
+		return fmt.Errorf("ask %s for %s: %w", addr, protocol.ReqName(code), err)
 	}
 	if answer.Code == protocol.RespSuccess || slices.Contains(right, answer.Code) {
-		return answer, nil
+		return nil
 	}
-	return nil, &Error{Request: code, Server: addr, Code: answer.Code, Remark: strings.Join(strings.Fields(answer.Remark), " "), detail: answer.Detail()}
+	return &Error{Request: code, Server: addr, Code: answer.Code, Remark: strings.Join(strings.Fields(answer.Remark), " "), detail: answer.Detail()}
 }
 
 // callInto is call for an answer whose body is JSON.

@@ -21,11 +21,11 @@
 //
 // # Goroutines
 //
-// Those of its connections (package remoting). All methods may be called by any goroutine.
+// Those of its connections (package remoting). All methods of a Client may be called by any goroutine.
 //
 // # Files
 //
 //	client.go    connections and calls; failover.go, errors.go, namespace.go
 //	cluster.go   brokers and routes
-//	topics.go, groups.go, offsets.go, messages.go, track.go, trace.go, transactions.go, runtime.go, clients.go    what it can do
+//	topics.go, groups.go, offsets.go, messages.go, pipeline.go, track.go, trace.go, transactions.go, runtime.go, clients.go    what it can do
 package admin

@@ -126,3 +126,33 @@ func ExampleClient_Settings() {
 	// max-groups 20000 default
 	// max-topics 500 options
 }
+
+// Many messages are sent in order, without a round trip for each.
+func ExampleClient_Pipeline() {
+	server := metaqtest.New()
+	defer server.Close()
+	server.CreateTopic("orders", 1)
+
+	ctx := context.Background()
+	a, err := admin.Connect(ctx, server.Addr(), admin.Options{Timeout: time.Minute})
+	check(err)
+	defer a.Close()
+	route, err := a.Route(ctx, "orders")
+	check(err)
+	pipeline := a.Pipeline()
+	var pending []*admin.PendingSend
+	for _, body := range []string{"created", "paid", "shipped"} {
+		send, err := pipeline.Start(ctx, route.WriteQueues()[0], admin.Outgoing{Body: []byte(body)})
+		check(err)
+		pending = append(pending, send)
+	}
+	for _, send := range pending {
+		sent, err := send.Wait()
+		check(err)
+		fmt.Println(sent[0].Offset)
+	}
+	// Output:
+	// 0
+	// 1
+	// 2
+}

@@ -64,6 +64,33 @@ const ProducerGroup = "metaq-cli"
 // Send sends messages to a queue, several as one batch, and tells where each went. Answers that say that a message is stored but not
 // yet safe are no errors: see Sent.Status.
 func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sent, error) {
+	r, err := newSendRequest(q, messages)
+	if err != nil {
+		return nil, err
+	}
+	addr, err := c.queueAddr(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	answer, err := c.call(ctx, addr, r.code, r.header, r.body, storedCodes...)
+	if err != nil {
+		return nil, err
+	}
+	return r.sent, fillSent(r.sent, q, answer)
+}
+
+// storedCodes say that a message is stored but not yet safe.
+var storedCodes = []int32{protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable}
+
+// sendRequest is the request for a message or a batch.
+type sendRequest struct {
+	code   int32
+	header header
+	body   []byte
+	sent   []Sent // with only the IDs
+}
+
+func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 	h := protocol.SendMessageRequest{
 		ProducerGroup: []byte(ProducerGroup), Topic: []byte(q.Topic), DefaultTopic: []byte(message.TopicAutoCreate),
 		DefaultTopicQueueNums: defaultTopicQueues, QueueId: q.ID, BornTimestamp: time.Now().UnixMilli(), Bname: []byte(q.Broker),
@@ -74,7 +101,7 @@ func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sen
 	for i := range messages {
 		var err error
 		if props, sent[i].ID, err = messages[i].properties(); err != nil {
-			return nil, err
+			return sendRequest{}, err
 		}
 		if len(messages) > 1 {
 			body = message.AppendBatchMember(body, 0, messages[i].Body, props)
@@ -88,16 +115,7 @@ func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sen
 		props = message.AppendProperty(props, message.PropertyWait, "true")
 	}
 	h.Properties = &protocol.Field{Value: props}
-	addr, err := c.queueAddr(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := c.call(ctx, addr, code, shortHeader{&h}, body,
-		protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable)
-	if err != nil {
-		return nil, err
-	}
-	return sent, fillSent(sent, q, answer)
+	return sendRequest{code, shortHeader{&h}, body, sent}, nil
 }
 
 // shortHeader encodes a send by its short names.

@@ -1,97 +1,100 @@
 package main
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/cmd/metaq/internal/feed"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
 // sendFlags say what is sent.
 type sendFlags struct {
-	topic, tag, body, file string
-	keys, properties       []string
-	count, batch           int
-	queue                  int32
-	quiet                  bool
-	bodyGiven              bool
+	topic, tag, orderKey string
+	body, file, lines    string
+	keys, properties     []string
+	count, batch         int
+	delay                time.Duration
+	only                 *cli.Queues
+	quiet                bool
+	bodyGiven            bool
 }
 
 func newMessageSend() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "send",
 		Short: "Send messages",
-		Long: "Sends messages: one with the body given by --body or --file, or one for each line of standard input.\n" +
-			"They go to the queues of the topic in turn. A topic that does not exist is made by the first message, if the server does so.",
+		Long: "Sends messages: one with the body given by --body or --file, or one for each line of --lines or standard input that is not empty.\n" +
+			"They go to the queues of the topic in turn, or all to the queue of their --order-key; in a compacted topic, of their --key.\n" +
+			"Each queue stores its lines in their order. After a failure, the error says which lines were sent.\n" +
+			"A topic that does not exist is made by the first message, if the server does so.",
 		Example: "  metaq message send --topic orders --body 'hello' --tag new --key 4711 --property customer=7\n" +
-			"  metaq message send --topic orders --file order.json\n" +
+			"  metaq message send --topic orders --file order.json --delay 10m\n" +
+			"  metaq message send --topic orders --lines events.jsonl --order-key customer-7 --quiet\n" +
 			"  seq 1000 | metaq message send --topic orders --batch 100",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
-	f := &sendFlags{}
+	f := &sendFlags{only: cli.QueueFlags(cmd)}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
 	flags.StringVar(&f.tag, "tag", "", "tag, by which consumers filter")
-	flags.StringArrayVarP(&f.keys, "key", "k", nil, "key, by which messages are found; may be given more than once")
+	flags.StringArrayVarP(&f.keys, "key", "k", nil, "key without spaces, by which messages are found; may be given more than once")
+	flags.StringVar(&f.orderKey, "order-key", "", "messages with the same `KEY` go to the same queue, as with the HTTP API and the Go client")
+	cli.DurationVar(flags, &f.delay, "delay", 0, "time after which consumers get the messages")
 	flags.StringArrayVarP(&f.properties, "property", "p", nil, "`NAME=VALUE`; may be given more than once")
 	flags.StringVarP(&f.body, "body", "b", "", "`TEXT` of the body")
-	flags.StringVarP(&f.file, "file", "f", "", "`FILE` that is the body")
+	flags.StringVarP(&f.file, "file", "f", "", "`FILE` that is the body, byte for byte; - is standard input")
+	flags.StringVar(&f.lines, "lines", "", "text `FILE` with a body in each line; - is standard input")
 	flags.IntVarP(&f.count, "count", "c", 1, "how often each message is sent")
 	flags.IntVar(&f.batch, "batch", 1, "messages that are sent together")
-	flags.Int32VarP(&f.queue, "queue", "q", -1, "only to the queue of that number; -1: to all in turn")
 	flags.BoolVar(&f.quiet, "quiet", false, "do not print where each message went, only how many were sent")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f.bodyGiven = flags.Changed("body")
-		if err := f.check(); err != nil {
-			return err
-		}
-		next, err := f.bodies(cmd)
-		if err != nil {
+		if err := f.check(cmd); err != nil {
 			return err
 		}
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			sent, n, err := f.send(ctx, c, next)
-			if f.quiet {
-				cli.Done(cmd, "%d messages sent", n)
-				return err
-			}
-			if n == 0 && err != nil {
-				return err
-			}
-			g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
-			for _, s := range sent {
-				g.Add(s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status)
-			}
-			return errors.Join(cli.Print(cmd, *output, sent, g), err)
+			return f.withSource(cmd, func(source *feed.Source) error { return f.send(ctx, cmd, c, source, *output) })
 		})
 	}
 	return cmd
 }
 
-func (f *sendFlags) check() error {
+func (f *sendFlags) check(cmd *cobra.Command) error {
+	for _, name := range []string{"file", "lines", "order-key"} { // an unset variable of a script
+		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+			return cli.Usagef("--%s is empty", name)
+		}
+	}
 	switch {
 	case f.topic == "":
 		return cli.Usagef("--topic is needed")
-	case f.bodyGiven && f.file != "":
-		return cli.Usagef("--body and --file exclude each other")
+	case f.bodyGiven && f.file+f.lines != "", f.file != "" && f.lines != "":
+		return cli.Usagef("--body, --file and --lines exclude each other")
 	case f.count < 1:
 		return cli.Usagef("--count must be at least 1")
 	case f.batch < 1 || f.batch > message.MaxBatch:
 		return cli.Usagef("--batch must be 1 to %d", message.MaxBatch)
+	case f.delay != 0 && f.delay < time.Millisecond:
+		return cli.Usagef("--delay must be at least 1ms")
+	case f.delay != 0 && f.batch > 1:
+		return cli.Usagef("--delay and --batch exclude each other: a server cannot delay a batch")
 	}
-	if err := message.ValidTopic(f.topic); err != nil {
+	if err := cmp.Or(message.ValidTopic(f.topic), search.CheckKeys(f.keys...)); err != nil {
 		return cli.Usagef("%w", err)
 	}
 	for _, p := range f.properties {
@@ -99,72 +102,55 @@ func (f *sendFlags) check() error {
 		if !ok || !message.ValidProperty(name, value) {
 			return cli.Usagef("property %q: it is NAME=VALUE, neither empty", p)
 		}
+		if slices.ContainsFunc(f.ownProperties(), func(own [2]string) bool { return own[0] == name }) {
+			return cli.Usagef("property %s is set by --order-key or --delay: give only one of them", name)
+		}
 	}
 	return nil
 }
 
-// bodies gives a function that gives one body after the other, then io.EOF.
-func (f *sendFlags) bodies(cmd *cobra.Command) (func() ([]byte, error), error) {
-	var one []byte
+// withSource calls send with the bodies that the flags name.
+func (f *sendFlags) withSource(cmd *cobra.Command, send func(*feed.Source) error) error {
 	switch {
 	case f.bodyGiven:
-		one = []byte(f.body)
+		return send(feed.Body([]byte(f.body), f.count))
 	case f.file != "":
-		b, err := os.ReadFile(f.file)
+		body, err := cli.ReadFile(cmd, f.file)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		one = b
-	default:
-		if in, ok := cmd.InOrStdin().(*os.File); ok && daemon.IsTerminal(in) {
-			cli.Done(cmd, "each line that you type is a message; Ctrl-D ends")
-		}
-		lines := bufio.NewReader(cmd.InOrStdin())
-		return f.repeated(func() ([]byte, error) { return nextLine(lines) }), nil
-	}
-	given := false
-	return f.repeated(func() ([]byte, error) {
-		if given {
-			return nil, io.EOF
-		}
-		given = true
-		return one, nil
-	}), nil
-}
-
-// nextLine gives the next line that is not empty, without its end.
-func nextLine(r *bufio.Reader) ([]byte, error) {
-	for {
-		line, err := r.ReadBytes('\n')
-		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
-			return line, nil
-		}
+		return send(feed.Body(body, f.count))
+	case !f.linesFromStdin():
+		file, err := os.Open(f.lines)
 		if err != nil {
-			return nil, err
+			return err
 		}
+		defer file.Close()
+		return send(feed.Lines(file, f.count))
+	case cli.IsTerminal(cmd.InOrStdin()):
+		cli.Done(cmd, "each line that you type is a message; Ctrl-D ends")
 	}
+	return send(feed.Lines(cmd.InOrStdin(), f.count))
 }
 
-// repeated gives each body as often as --count says.
-func (f *sendFlags) repeated(next func() ([]byte, error)) func() ([]byte, error) {
-	var body []byte
-	left := 0
-	return func() ([]byte, error) {
-		if left == 0 {
-			b, err := next()
-			if err != nil {
-				return nil, err
-			}
-			body, left = b, f.count
-		}
-		left--
-		return body, nil
-	}
+func (f *sendFlags) linesFromStdin() bool {
+	return !f.bodyGiven && f.file == "" && (f.lines == "" || f.lines == cli.Stdin)
 }
 
-// message makes a message of a body.
-func (f *sendFlags) message(body []byte) admin.Outgoing {
-	m := admin.Outgoing{Tag: f.tag, Keys: strings.Join(f.keys, " "), Body: body}
+// ownProperties are the properties that flags other than --property stand for.
+func (f *sendFlags) ownProperties() (list [][2]string) {
+	if f.orderKey != "" {
+		list = append(list, [2]string{message.PropertyShardingKey, f.orderKey})
+	}
+	if f.delay != 0 {
+		list = append(list, [2]string{message.PropertyTimerDelayMs, strconv.FormatInt(f.delay.Milliseconds(), 10)})
+	}
+	return list
+}
+
+// message is what all messages have in common.
+func (f *sendFlags) message() admin.Outgoing {
+	m := admin.Outgoing{Tag: f.tag, Keys: strings.Join(f.keys, " "), Properties: f.ownProperties()}
 	for _, p := range f.properties {
 		name, value, _ := strings.Cut(p, "=")
 		m.Properties = append(m.Properties, [2]string{name, value})
@@ -172,67 +158,71 @@ func (f *sendFlags) message(body []byte) admin.Outgoing {
 	return m
 }
 
-// send sends all bodies, and tells where they went (unless that is not wanted) and how many there were. What was sent before an error
-// is returned with it.
-func (f *sendFlags) send(ctx context.Context, c *admin.Client, next func() ([]byte, error)) (sent []admin.Sent, n int, err error) {
-	queues, err := f.queues(ctx, c)
-	if err != nil {
-		return nil, 0, err
+// send sends all bodies, and prints where they went. What was stored before an error is printed too.
+func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Client, source *feed.Source, output cli.Format) (err error) {
+	o := feed.Options{Message: f.message(), Batch: f.batch}
+	if o.Queues, err = f.queues(ctx, c, o.Message.Keys); err != nil {
+		return err
 	}
-	sent = []admin.Sent{}
-	for turn := 0; ; turn++ {
-		batch, err := f.gather(next)
-		if err != nil || len(batch) == 0 {
-			return sent, n, err
-		}
-		s, err := c.Send(ctx, queues[turn%len(queues)], batch...)
-		if err != nil {
-			return sent, n, fmt.Errorf("after %d messages: %w", n, err)
-		}
-		n += len(s)
-		if !f.quiet {
-			sent = append(sent, s...)
+	var sent []admin.Sent
+	if !f.quiet {
+		o.Stored = func(s []admin.Sent) { sent = append(sent, s...) }
+	}
+	status, began := cli.NewStatusLine(cmd), time.Now()
+	if typed := f.linesFromStdin() && cli.IsTerminal(cmd.InOrStdin()); !typed {
+		o.Progress = func(n int, share float64) {
+			text := fmt.Sprintf("%s sent, %s a second", cli.Counted(n, "message"), cli.Thousands(float64(n)/time.Since(began).Seconds()))
+			if share >= 0 {
+				text = cli.Bar(share) + " " + text
+			}
+			status.Set("%s", text)
 		}
 	}
-}
-
-// gather takes a batch; it is empty at the end.
-func (f *sendFlags) gather(next func() ([]byte, error)) (batch []admin.Outgoing, err error) {
-	for len(batch) < f.batch {
-		body, err := next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return nil, fmt.Errorf("read messages: %w", err)
-		}
-		batch = append(batch, f.message(body))
+	n, err := feed.Send(ctx, c, source, o)
+	status.Clear()
+	switch {
+	case f.quiet:
+		cli.Done(cmd, "%d messages sent", n)
+		return err
+	case n == 0 && err != nil:
+		return err
 	}
-	return batch, nil
+	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
+	for _, s := range sent {
+		g.Add(s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status)
+	}
+	return errors.Join(cli.Print(cmd, output, sent, g), err)
 }
 
 // queues gives the queues to send to.
-func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue, error) {
-	r, _, err := c.SendRoute(ctx, f.topic)
+func (f *sendFlags) queues(ctx context.Context, c *admin.Client, keys string) ([]admin.Queue, error) {
+	r, fresh, err := c.SendRoute(ctx, f.topic)
 	if err != nil {
 		return nil, err
 	}
-	queues := r.WriteQueues()
-	if f.queue >= 0 {
-		queues = onlyQueue(queues, f.queue)
+	queues, err := f.only.Select(f.topic, r.WriteQueues(), "written")
+	if err != nil {
+		return nil, err
 	}
-	if len(queues) == 0 {
-		return nil, fmt.Errorf("topic %s has no such queue that may be written", f.topic)
+	orderKey := f.orderKey
+	if orderKey == "" && keys != "" && len(queues) > 1 && !fresh {
+		// Compaction keeps a value for each key in each queue. Apache RocketMQ may refuse to tell a producer the attributes.
+		t, err := c.Topic(ctx, f.topic)
+		if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused && !errors.Is(err, admin.ErrNotThere) {
+			return nil, err
+		}
+		if slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction }) {
+			orderKey = keys
+		}
 	}
-	return queues, nil
+	if orderKey == "" {
+		return queues, nil
+	}
+	hash := message.TagHash([]byte(orderKey))
+	return queues[int(max(hash, -hash, 0))%len(queues):][:1], nil
 }
 
 // onlyQueue gives the queues of a number.
-func onlyQueue(queues []admin.Queue, id int32) (list []admin.Queue) {
-	for _, q := range queues {
-		if q.ID == id {
-			list = append(list, q)
-		}
-	}
-	return list
+func onlyQueue(queues []admin.Queue, id int32) []admin.Queue {
+	return slices.DeleteFunc(queues, func(q admin.Queue) bool { return q.ID != id })
 }

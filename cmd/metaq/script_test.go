@@ -69,8 +69,15 @@ func typed(h interface{ Encode(*protocol.Ext) }) func(c, reply *protocol.Command
 // startScript starts a server with two topics, two groups and some messages.
 func startScript(t *testing.T) *script {
 	t.Helper()
+	return startScriptWith(t, func(s *script) remoting.Worker { return s })
+}
+
+// startScriptWith is startScript with a worker around the script.
+func startScriptWith(t *testing.T, wrap func(*script) remoting.Worker) *script {
+	t.Helper()
 	s := &script{}
-	srv, err := remoting.New(remoting.Options{NoLoop: true, NewWorker: func(remoting.Driver) remoting.Worker { return s }})
+	worker := wrap(s)
+	srv, err := remoting.New(remoting.Options{NoLoop: true, NewWorker: func(remoting.Driver) remoting.Worker { return worker }})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

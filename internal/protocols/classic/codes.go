@@ -80,7 +80,7 @@ func init() {
 		protocol.ReqViewMessageById:            {admission.ReadMessages, admission.Topic, repeatable | namesLater, cold(viewMessage)},
 		protocol.ReqQueryMessage:               {admission.ReadMessages, admission.Topic, repeatable, reading(queryMessage)},
 		protocol.ReqGetTopicStatsInfo:          {admission.Lookup, admission.Topic, repeatable, cold(topicStats)},
-		protocol.ReqGetTopicConfig:             {admission.Lookup, admission.Topic, repeatable, cold(getTopic)},
+		protocol.ReqGetTopicConfig:             {admission.Lookup, admission.Topic, repeatable, cold(getTopicAndOrder)},
 		protocol.ReqPollingInfo:                {admission.Lookup, admission.Group, 0, cold(pollingInfo)},
 		protocol.ReqCheckClientConfig:          {admission.Lookup, admission.Group, repeatable | namesLater, cold(checkClientConfig)},
 		protocol.ReqGetSubscriptiongroupConfig: {admission.Lookup, admission.Group, repeatable, cold(getGroup)},

@@ -16,6 +16,8 @@ const (
 	AllShards = "*"
 	// FieldNote repeats the remark of a success that concerns other shards than the one that was asked.
 	FieldNote = "metaqNote"
+	// FieldOrdered, in GET_TOPIC_CONFIG, asks whether the server stores the sends of a connection in their order. If so, the answer has it too.
+	FieldOrdered = "metaqOrdered"
 	// RemarkNoLeader begins the remark of a node that cannot serve, and has changed nothing. Another one may.
 	RemarkNoLeader = "this node reaches no leader"
 )

@@ -1,0 +1,153 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// ErrPipelineFailed says that a [Pipeline] starts no more sends, because an earlier one has failed.
+var ErrPipelineFailed = errors.New("an earlier send has failed")
+
+// pipelineIdle is the pause after which a pipeline checks that a broker still has the same leader.
+const pipelineIdle = time.Second
+
+// Pipeline sends without waiting for the answers to earlier sends. Each queue stores its messages in the order of the calls to Start.
+// The caller bounds the number of pending sends. Only one goroutine may call Start.
+//
+// Apache RocketMQ serves the requests of a connection in parallel. With such a broker, each queue has only one pending send.
+type Pipeline struct {
+	c       *Client
+	brokers map[string]*pipelineBroker
+	failed  atomic.Bool
+}
+
+// pipelineBroker is the one connection on which a broker gets its sends.
+type pipelineBroker struct {
+	addr    string
+	conn    *remoting.Client
+	used    time.Time
+	pending atomic.Int64
+	asked   bool                   // ordered is known
+	ordered bool                   // the broker stores the sends of a connection in their order
+	last    map[int32]*PendingSend // by queue
+}
+
+// PendingSend is a send whose request is on its way.
+type PendingSend struct {
+	done chan struct{}
+	sent []Sent
+	err  error
+}
+
+// Done is closed when the send has its answer, or [Options.Timeout] has passed.
+func (s *PendingSend) Done() <-chan struct{} { return s.done }
+
+// Wait returns the result, as [Client.Send] does.
+func (s *PendingSend) Wait() ([]Sent, error) {
+	<-s.done
+	return s.sent, s.err
+}
+
+// InDoubt waits for the result, and reports whether the messages may be stored although the send has failed.
+func (s *PendingSend) InDoubt() bool {
+	<-s.done
+	e, answered := errors.AsType[*Error](s.err)
+	return s.err != nil && (!answered || e.detail == protocol.DetailStopping || e.Code == protocol.RespSystemError)
+}
+
+// Pipeline begins a series of sends.
+func (c *Client) Pipeline() *Pipeline { return &Pipeline{c: c, brokers: map[string]*pipelineBroker{}} }
+
+// Start begins to send messages to a queue, several as one batch. If it returns an error, none of the messages is stored.
+func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*PendingSend, error) {
+	r, err := newSendRequest(q, messages)
+	if err != nil {
+		return nil, err
+	}
+	b, err := p.broker(ctx, q)
+	if err == nil {
+		err = p.awaitTurn(ctx, b, q)
+	}
+	switch {
+	case p.failed.Load():
+		return nil, ErrPipelineFailed
+	case err != nil:
+		return nil, err
+	}
+	s, addr := &PendingSend{done: make(chan struct{})}, b.addr
+	b.last[q.ID], b.used = s, time.Now()
+	b.pending.Add(1)
+	b.conn.Go(p.c.command(r.code, r.header, r.body), func(answer *protocol.Command, err error) {
+		if s.err = checkAnswer(addr, r.code, answer, err, storedCodes); s.err == nil {
+			s.err = fillSent(r.sent, q, answer)
+		}
+		if s.err == nil {
+			s.sent = r.sent
+		} else {
+			p.failed.Store(true)
+		}
+		b.pending.Add(-1)
+		close(s.done)
+	})
+	return s, nil
+}
+
+// broker returns the connection for a queue. The connection changes only while no send is pending on it, so no send overtakes another.
+func (p *Pipeline) broker(ctx context.Context, q Queue) (*pipelineBroker, error) {
+	b := p.brokers[q.Broker]
+	if b == nil {
+		b = &pipelineBroker{last: map[int32]*PendingSend{}}
+		p.brokers[q.Broker] = b
+	}
+	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.used) < pipelineIdle {
+		return b, nil
+	}
+	addr, err := p.c.queueAddr(ctx, q)
+	if err == nil {
+		b.addr, err = p.c.proven(ctx, addr)
+	}
+	if err == nil {
+		b.conn, err = p.c.conn(ctx, b.addr)
+	}
+	return b, err
+}
+
+// awaitTurn waits for the last send to a queue, unless the broker keeps the order by itself.
+func (p *Pipeline) awaitTurn(ctx context.Context, b *pipelineBroker, q Queue) error {
+	last := b.last[q.ID]
+	if last == nil {
+		return nil
+	}
+	if !b.asked {
+		request := p.c.command(protocol.ReqGetTopicConfig, orderQuestion{&protocol.GetTopicConfigRequest{Topic: q.Topic}}, nil)
+		answer, err := b.conn.Call(ctx, request)
+		if err != nil {
+			return fmt.Errorf("ask %s for %s: %w", b.addr, protocol.ReqName(request.Code), err)
+		}
+		_, b.ordered = answer.Ext.Get(protocol.FieldOrdered)
+		b.asked = true
+	}
+	if b.ordered {
+		return nil
+	}
+	select {
+	case <-last.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// orderQuestion adds [protocol.FieldOrdered] to a header.
+type orderQuestion struct{ header }
+
+func (h orderQuestion) Encode(e *protocol.Ext) {
+	h.header.Encode(e)
+	e.SetBool(protocol.FieldOrdered, true)
+}
