@@ -12,7 +12,10 @@ import (
 // withoutResult are the commands that have no --output: they run until they are stopped, or print a script.
 var withoutResult = []string{"metaq server", "metaq bench echo", "metaq completion"}
 
-// applyConventions gives each command below cmd what all have in common: --output, both names of the flag for a broker, and completion.
+// shorthands are the letters of the flags that many commands have.
+var shorthands = map[string]string{"topic": "t", "group": "g", "queue": "q", "file": "f"}
+
+// applyConventions gives each command below cmd what all have in common: --output, short flags, both names of the flag for a broker, and completion.
 func applyConventions(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		applyConventions(child)
@@ -20,6 +23,7 @@ func applyConventions(cmd *cobra.Command) {
 	if cmd.HasSubCommands() {
 		return
 	}
+	addShorthands(cmd)
 	flags := cmd.Flags()
 	if flags.Lookup("output") == nil && !slices.Contains(withoutResult, cmd.CommandPath()) {
 		cli.ReportOutput(cmd)
@@ -31,6 +35,20 @@ func applyConventions(cmd *cobra.Command) {
 		addFlagAlias(flags, "broker", "shard")
 	}
 	addCompletion(cmd)
+}
+
+// addShorthands moves the flags to a new set if one lacks its letter, because pflag registers a letter only together with its flag.
+func addShorthands(cmd *cobra.Command) {
+	flags, added := cmd.Flags(), false
+	for name, letter := range shorthands {
+		if f := flags.Lookup(name); f != nil && f.Shorthand == "" && flags.ShorthandLookup(letter) == nil {
+			f.Shorthand, added = letter, true
+		}
+	}
+	if added {
+		cmd.ResetFlags()
+		cmd.Flags().AddFlagSet(flags)
+	}
 }
 
 func addFlagAlias(flags *pflag.FlagSet, alias, name string) {

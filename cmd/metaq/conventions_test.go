@@ -19,8 +19,8 @@ import (
 
 func TestSiblingsHaveTheSameFlags(t *testing.T) {
 	t.Setenv("NAMESRV_ADDR", "mq.example.com")
-	shorthands := map[string]string{"server": "s", "output": "o", "topic": "t", "group": "g", "queue": "q", "yes": "y", "file": "f"}
-	requires := map[string]string{"queue": "broker", "broker": "shard", "server": "timeout", "raw": "terminator"}
+	letters := map[string]string{"server": "s", "output": "o", "topic": "t", "group": "g", "queue": "q", "yes": "y", "file": "f"}
+	requires := map[string]string{"broker": "shard", "server": "timeout", "raw": "terminator"}
 	aboutQueues := []string{"message send", "message get", "message tail", "topic stats"}
 	walk(newRoot(nil, nil), func(c *cobra.Command) {
 		if c.HasSubCommands() {
@@ -32,7 +32,7 @@ func TestSiblingsHaveTheSameFlags(t *testing.T) {
 			require.NotNil(t, flags.Lookup("queue"), "%s: --queue", path)
 		}
 		flags.VisitAll(func(f *pflag.Flag) {
-			if want, ok := shorthands[f.Name]; ok {
+			if want, ok := letters[f.Name]; ok {
 				require.Equal(t, want, f.Shorthand, "%s: the short form of --%s", path, f.Name)
 			}
 			if other, ok := requires[f.Name]; ok {
@@ -94,6 +94,9 @@ func TestCommandsBehaveAlike(t *testing.T) {
 	t.Run("a change has a result in JSON", func(t *testing.T) {
 		require.JSONEq(t, `{"command": "topic create", "messages": ["topic orders created"]}`, l.ok("topic create orders --output json"))
 		require.Empty(t, l.ok("group create billing"))
+		var plan []struct{ Queue int32 }
+		l.json("offset reset -g billing -t orders --to earliest -q 1 --dry-run", &plan)
+		require.Equal(t, []struct{ Queue int32 }{{1}}, plan)
 		code, stdout, _ := metaq("topic", "delete", "nowhere", "--yes", "--output", "json")
 		require.Equal(t, []any{exitFailed, ""}, []any{code, stdout})
 	})

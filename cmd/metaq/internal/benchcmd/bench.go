@@ -52,8 +52,8 @@ func addBenchFlags(cmd *cobra.Command) *benchFlags {
 	flags.StringVar(&f.protocol, "protocol", bench.ProtocolClassic, "of the load: classic or grpc; topics and groups are always prepared through --server")
 	flags.StringVar(&f.endpoint, "endpoint", "", "with gRPC: `ADDRESS` of the server or proxy, if it is not that of --server; several are separated by , or ;")
 	flags.StringVar(&f.encoding, "header", "json", "encoding of headers: json or binary")
-	flags.DurationVar(&f.warmUp, "warm-up", 0, "time before the measuring begins")
-	flags.DurationVarP(&f.duration, "duration", "d", 10*time.Second, "time that is measured")
+	cli.DurationVar(flags, &f.warmUp, "warm-up", 0, "time before the measuring begins")
+	cli.DurationVarP(flags, &f.duration, "duration", "d", 10*time.Second, "time that is measured")
 	cmd.PreRunE = f.checkProtocol
 	return f
 }

@@ -78,7 +78,8 @@ func newSuite() *cobra.Command {
 	address.Usage, address.DefValue, server.Server = "`ADDRESS` of the name server or broker to be measured, instead of a server of its own", "", ""
 	output := cli.OutputFlag(cmd)
 	encoding := flags.String("header", "json", "encoding of headers: json or binary")
-	duration := flags.DurationP("duration", "d", 3*time.Second, "of each load")
+	duration := new(time.Duration)
+	cli.DurationVarP(flags, duration, "duration", "d", 3*time.Second, "of each load")
 	durability := flags.String("durability", "sync", "of the server that is started: sync or async")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s := &suite{cmd: cmd, server: server, duration: *duration, warmUp: min(time.Second, *duration/3), prefix: fmt.Sprintf("metaq-suite-%d-", time.Now().Unix())}

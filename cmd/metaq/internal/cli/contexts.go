@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // NoContext is the name by which a command ignores the saved logins.
@@ -58,11 +59,11 @@ func (c *Contexts) read(info fs.FileInfo) error {
 	if info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" {
 		return errors.New("other users have access to the file: run `chmod 600` on it")
 	}
-	content, err := os.ReadFile(c.Path)
-	if content = bytes.TrimSpace(bytes.TrimPrefix(content, []byte("\ufeff"))); err != nil || len(content) == 0 {
+	content, err := textfile.ReadFile(c.Path)
+	if err != nil || strings.TrimSpace(content) == "" {
 		return err
 	}
-	if err := json.Unmarshal(content, c); err != nil {
+	if err := json.Unmarshal([]byte(content), c); err != nil {
 		return fmt.Errorf("%w: correct the file, or delete it and run `metaq login`", err)
 	}
 	if c.ByName == nil {

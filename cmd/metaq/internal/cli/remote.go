@@ -58,7 +58,7 @@ func addRemote(cmd *cobra.Command, server string, timeout time.Duration, timeout
 	r.Server = cmp.Or(r.serverOfEnvironment, defaultServer)
 	cmd.Flags().VarP(serverValue{r}, "server", "s",
 		"`ADDRESS` of "+server+": HOST[:PORT] or a URL; several are separated by , or ;. Also from $"+ServerVariable+", $NAMESRV_ADDR or the saved login")
-	cmd.Flags().DurationVar(&r.Timeout, "timeout", timeout, timeoutHelp)
+	DurationVar(cmd.Flags(), &r.Timeout, "timeout", timeout, timeoutHelp)
 	r.tlsFlags.add(cmd)
 	r.loginFlags.add(cmd)
 	return r
