@@ -1,13 +1,10 @@
 package client
 
 import (
-	"cmp"
-	"crypto/md5" //nolint:gosec // what the other clients of a group use
-	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/metaqio/metaq/client/internal/balance"
 	"github.com/metaqio/metaq/client/internal/namespace"
 	"github.com/metaqio/metaq/message"
 )
@@ -43,32 +40,9 @@ func Circle(self string, members []string, queues []Queue) (mine []Queue) {
 
 // ConsistentHash moves few queues when members come and go. It is CONSISTENT_HASH, with ten places on the ring for each member.
 func ConsistentHash(self string, members []string, queues []Queue) (mine []Queue) {
-	type point struct {
-		hash   uint64
-		member string
-	}
-	const places = 10
-	ring := make([]point, 0, places*len(members))
-	for _, m := range members {
-		for i := range places {
-			ring = append(ring, point{ringHash(fmt.Sprintf("%s-%d", m, i)), m})
-		}
-	}
-	slices.SortFunc(ring, func(a, b point) int { return cmp.Compare(a.hash, b.hash) })
-	for _, q := range queues {
-		at := ringHash(fmt.Sprintf("MessageQueue [topic=%s, brokerName=%s, queueId=%d]", q.Topic, q.Broker, q.ID))
-		i, _ := slices.BinarySearchFunc(ring, at, func(p point, h uint64) int { return cmp.Compare(p.hash, h) })
-		if len(ring) > 0 && ring[i%len(ring)].member == self {
-			mine = append(mine, q)
-		}
-	}
-	return mine
-}
-
-// ringHash is that of RocketMQ's clients: the first four bytes of an MD5 sum, the lowest one last.
-func ringHash(s string) uint64 {
-	sum := md5.Sum([]byte(s)) //nolint:gosec // see the import
-	return uint64(binary.BigEndian.Uint32(sum[:]))
+	return balance.ConsistentHash(self, members, queues, func(q Queue) string {
+		return fmt.Sprintf("MessageQueue [topic=%s, brokerName=%s, queueId=%d]", q.Topic, q.Broker, q.ID)
+	})
 }
 
 // Fixed gives this member certain queues, whoever else there is. It is CONFIG. Unless some of them are the group's retry queues, these are
@@ -89,20 +63,7 @@ func Fixed(mine ...Queue) Balance {
 // MachineRoom uses only brokers in certain rooms, whose names are room@broker. It is MACHINE_ROOM.
 func MachineRoom(rooms ...string) Balance {
 	return func(self string, members []string, queues []Queue) []Queue {
-		at, m := slices.Index(members, self), len(members)
-		near := slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
-			room, _, ok := strings.Cut(q.Broker, "@")
-			return !ok || !slices.Contains(rooms, room)
-		})
-		if at < 0 {
-			return nil
-		}
-		each := len(near) / m
-		mine := slices.Clone(near[at*each : (at+1)*each])
-		if rest := m*each + at; rest < len(near) { // what cannot be shared evenly goes to the first ones
-			mine = append(mine, near[rest])
-		}
-		return mine
+		return balance.MachineRoom(self, members, queues, brokerOf, rooms)
 	}
 }
 
@@ -110,25 +71,8 @@ func MachineRoom(rooms ...string) Balance {
 // broker's name. It is MACHINE_ROOM_NEARBY.
 func Nearby(rule Balance, roomOf func(name string) string) Balance {
 	return func(self string, members []string, queues []Queue) (mine []Queue) {
-		inRoom := map[string][]Queue{}
-		var rooms []string
-		for _, q := range queues {
-			room := roomOf(q.Broker)
-			if inRoom[room] == nil {
-				rooms = append(rooms, room)
-			}
-			inRoom[room] = append(inRoom[room], q)
-		}
-		slices.Sort(rooms)
-		for _, room := range rooms {
-			there := slices.DeleteFunc(slices.Clone(members), func(m string) bool { return roomOf(m) != room })
-			switch {
-			case len(there) == 0:
-				mine = append(mine, rule(self, members, inRoom[room])...)
-			case roomOf(self) == room:
-				mine = append(mine, rule(self, there, inRoom[room])...)
-			}
-		}
-		return mine
+		return balance.Nearby(self, members, queues, brokerOf, rule, roomOf)
 	}
 }
+
+func brokerOf(q Queue) string { return q.Broker }

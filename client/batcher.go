@@ -23,7 +23,7 @@ func (w *batcher) add(l *lane, _ *batch) {
 	defer l.mu.Unlock()
 	if l.grown == nil {
 		l.grown = make(chan struct{}, 1)
-		go w.run(l)
+		l.m.tag.Go(func() { w.run(l) })
 	}
 	signal(l.grown)
 }
@@ -33,10 +33,10 @@ func (w *batcher) run(l *lane) {
 	for l.awaitBatch() && w.enter(l) {
 		items := l.takeBatch() // only now: more may have come while all workers were busy
 		if !l.m.o.ordered {
-			go w.anyOrder(l, items)
+			l.m.tag.Go(func() { w.anyOrder(l, items) })
 			continue
 		}
-		for items = w.inOrder(l, items); len(items) > 0; items = w.inOrder(l, items) {
+		for rest := w.inOrder(l, items); len(rest) > 0; rest = w.inOrder(l, rest) {
 			if !w.enter(l) {
 				return
 			}

@@ -136,12 +136,15 @@ func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 }
 
 // Close closes everything that was made from c, and c. Consumers go first, and finish what they have in hand (see [Consumer.Close]): their handlers may
-// send until they end.
+// send until they end. Called by a handler, it returns nil at once and goes on in the background; another call from elsewhere waits for the end.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closing = true
-	members := slices.Collect(maps.Values(c.members))
 	c.mu.Unlock()
+	members := c.allMembers()
+	if c.detach(c.Close, members...) {
+		return nil
+	}
 	var closing sync.WaitGroup
 	errs := make([]error, len(members))
 	for i, m := range members {
@@ -163,6 +166,12 @@ func (c *Client) Close() error {
 	c.disconnect()
 	c.running.Wait()
 	return errors.Join(errs...)
+}
+
+func (c *Client) allMembers() []*member {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Values(c.members))
 }
 
 // disconnect ends all requests and connections.

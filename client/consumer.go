@@ -61,6 +61,9 @@ func (k *Consumer) Ready(ctx context.Context) error { return k.m.ready(ctx) }
 
 // Close leaves the group. Handlers that run may finish, for as long as [Grace] says, and what they did is committed. An error says that something could
 // not be committed, so that it comes again.
+//
+// Called by the consumer's own handler, Close returns nil at once. No handler begins after it, and the group is left when the running ones have
+// returned; their results count. A goroutine that the handler starts and waits for must not call Close.
 func (k *Consumer) Close() error { return k.m.close() }
 
 // Queues lists the queues that are the consumer's own now.

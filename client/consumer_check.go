@@ -36,7 +36,7 @@ var conflicts = []struct{ a, b, why string }{
 	{"Ordered", "Broadcast", "every member gets every queue, so nobody can own one"},
 	{"BalanceBy", "Broadcast", "every member gets every queue"},
 	{"BalanceByServer", "Broadcast", "every member gets every queue"},
-	{"MaxAttempts", "Broadcast", "a message that fails is neither tried again nor a dead letter"},
+	{"MaxAttempts", "Broadcast", "the group decides whether messages are retried (broadcast.retry=member), and how often"},
 	{"BalanceBy", "BalanceByServer", "only one can share the queues"},
 	{"ProgressFile", "ProgressOnServer", "the progress is kept in one place"},
 	{"ManualCommit", "CommitEvery", "nothing is committed but by Commit"},
@@ -114,12 +114,11 @@ func (m *member) vetBroker(ctx context.Context, b *cluster.Broker) error {
 	if keeps, _ := m.vetted.Load(b); keeps == true {
 		return nil
 	}
-	var group protocol.SubscriptionGroupConfig
-	err := m.c.links.CallInto(ctx, b.Address(), protocol.ReqGetSubscriptiongroupConfig, &protocol.GetSubscriptionGroupRequest{Group: m.group}, nil, &group)
+	progress, err := b.GroupAttribute(ctx, m.group, "broadcast.progress")
 	if err != nil && !errors.Is(err, ErrNoGroup) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
-	keeps := group.Attributes["broadcast.progress"] == "server"
+	keeps := progress == "server"
 	_, asked := m.vetted.Swap(b, keeps)
 	if keeps {
 		return nil

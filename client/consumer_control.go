@@ -9,8 +9,12 @@ import (
 	"sync"
 )
 
-// close leaves the group once; all who call it wait for that.
+// close leaves the group once; all who call it wait for that, except the member's own handlers.
 func (m *member) close() error {
+	if m.c.detach(m.close, m) {
+		return nil
+	}
+	m.stopped.Store(true)
 	m.leaving.Do(func() { m.left = m.leave() })
 	return m.left
 }

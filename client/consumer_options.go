@@ -60,7 +60,8 @@ func Ordered() ConsumerOption {
 	return named("Ordered", func(o *consumerOptions) { o.ordered = true })
 }
 
-// Broadcast has every member of the group get every message. A message that fails is not tried again. Without progress in a [ProgressFile] or
+// Broadcast has every member of the group get every message. A message that fails is tried again, by this member only, if the group has the
+// attribute broadcast.retry=member; otherwise it is dropped. Without progress in a [ProgressFile] or
 // [ProgressOnServer] a member begins as with [FromLast], unless it is told otherwise.
 func Broadcast() ConsumerOption {
 	return named("Broadcast", func(o *consumerOptions) { o.broadcast = true })

@@ -21,7 +21,7 @@ func (w *crowd) add(_ *lane, b *batch) {
 func (w *crowd) hire() {
 	if w.workers < w.c.m.o.workers {
 		w.workers++
-		go w.work()
+		w.c.m.tag.Go(w.work)
 	}
 }
 
@@ -70,8 +70,7 @@ func (k *Consumer) settle(b *batch, i int, err error) {
 	l, d := b.lane, &b.msgs[i]
 	if err != nil {
 		k.complain(d, err)
-		// Nobody else could get a broadcast: it does not come again.
-		if !k.m.o.broadcast && l.sendBack(d, levelOf(err)) != nil {
+		if l.retry(d, levelOf(err)) != nil {
 			return
 		}
 	}

@@ -100,7 +100,7 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 		result := protocol.ConsumeMessageDirectlyResult{AutoCommit: true, Order: m.o.ordered, ConsumeResult: "CR_SUCCESS"}
 		err := d.open(m.ctx, m.c)
 		if err == nil {
-			err = k.observed(m.ctx, d)
+			m.tag.Run(func() { err = k.observed(m.ctx, d) })
 		}
 		if err != nil {
 			result.ConsumeResult, result.Remark = "CR_LATER", err.Error()

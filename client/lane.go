@@ -220,7 +220,7 @@ func (l *lane) void(b *batch) bool {
 // enter tells whether a handler may begin, and counts it until exit.
 func (l *lane) enter() bool {
 	l.hands.Add(1)
-	if l.gone.Load() {
+	if l.gone.Load() || l.m.stopped.Load() {
 		l.exit()
 		return false
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/progress"
+	"github.com/metaqio/metaq/client/internal/stacktag"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -27,24 +28,27 @@ type member struct {
 	find  func(context.Context) error           // what is ours to consume: share, unless nobody owns queues
 	subs  map[string]*protocol.SubscriptionData // by topic, as the servers know it
 
-	ctx     context.Context //nolint:containedctx // the member's own life
-	cancel  context.CancelFunc
-	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
-	abort   context.CancelFunc
-	running sync.WaitGroup
-	wake    chan struct{} // the queues have to be shared anew
-	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
-	owned   atomic.Int64  // queues that are ours, or about to be
-	vetted  sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
-	paused  atomic.Bool
-	origin  origin
-	file    *progress.File // of a broadcast member, or nil
-	stats   consumerStats
-	joined  time.Time
-	leaving sync.Once
-	left    error // of leaving
-	alone   bool  // in the group, the last time that we asked; this and waited belong to who shares
-	waited  bool  // for others to finish
+	ctx      context.Context //nolint:containedctx // the member's own life
+	cancel   context.CancelFunc
+	grace    context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	abort    context.CancelFunc
+	running  sync.WaitGroup
+	wake     chan struct{} // the queues have to be shared anew
+	jumped   chan struct{} // a queue goes on elsewhere, which has to be committed
+	owned    atomic.Int64  // queues that are ours, or about to be
+	vetted   sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
+	retrying sync.Map      // brokers that were asked whether they have retries for each broadcast member, and whether they do
+	paused   atomic.Bool
+	stopped  atomic.Bool  // Close was called: no handler begins
+	tag      stacktag.Tag // marks the goroutines that Close waits for, and that call the application
+	origin   origin
+	file     *progress.File // of a broadcast member, or nil
+	stats    consumerStats
+	joined   time.Time
+	leaving  sync.Once
+	left     error // of leaving
+	alone    bool  // in the group, the last time that we asked; this and waited belong to who shares
+	waited   bool  // for others to finish
 
 	over     chan struct{} // closed when no queue is held any more
 	farewell bool          // guarded by the client's mu: the group is to be left when no queue is held any more
@@ -73,7 +77,7 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 	m := &member{
 		c: c, o: o, kind: kind, group: c.o.ns.Wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
-		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1),
+		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
@@ -143,7 +147,7 @@ func (m *member) register(life func()) error {
 	c.members[m.group] = m
 	m.grace, m.abort = context.WithCancel(c.grace)
 	c.changed()
-	m.running.Go(life)
+	m.running.Go(func() { m.tag.Run(life) })
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
 		c.running.Go(m.keepLocks)
 	}

@@ -24,7 +24,7 @@ func (o *orderly) schedule(l *lane) {
 	}
 	l.mu.Unlock()
 	if begin {
-		go o.work(l)
+		l.m.tag.Go(func() { o.work(l) })
 	}
 }
 

@@ -211,6 +211,8 @@ func (l *lane) start(ctx context.Context) (int64, error) {
 	case at > 0:
 		l.committed = at
 		return at, nil
+	case l.retries() && l.m.file == nil && !l.m.onServer(): // a broadcast member without progress would repeat the retries of its earlier runs
+		return l.at(ctx, l.m.joined.Add(-clockSlack))
 	case l.retries() || from.at == startFirst:
 		return l.earliest(ctx)
 	case from.at == startTime:

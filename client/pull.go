@@ -22,6 +22,7 @@ const (
 
 // Bits of a pull's sysFlag.
 const (
+	pullCommit       = 1
 	pullMayWait      = 2
 	pullSubscription = 4
 )
@@ -76,9 +77,14 @@ func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
 	}
 	sub := cmp.Or(l.sub, everything) // an assigned queue is not subscribed
 	h.SubVersion, h.ExpressionType = sub.SubVersion, []byte(sub.ExpressionType)
-	if l.m.kind == protocol.ConsumeActively {
+	if l.m.kind == protocol.ConsumeActively || l.sub == nil {
 		h.SysFlag |= pullSubscription
 		h.Subscription = []byte(sub.SubString)
+	}
+	if l.m.o.progressServer && l.m.o.broadcast { // without a commit, a new leader would store the offset of the pull as the progress
+		l.mu.Lock()
+		h.SysFlag, h.CommitOffset = h.SysFlag|pullCommit, min(l.committed, l.position())
+		l.mu.Unlock()
 	}
 	h.Encode(&cmd.Ext)
 	l.m.c.o.access.Sign(cmd)
@@ -174,7 +180,7 @@ func (b *batch) parse(body []byte) error {
 	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
 	for i := range msgs {
 		d := &msgs[i]
-		if l.sub != nil && !wanted(l.sub, d) {
+		if l.sub != nil && !wanted(l.sub, d) || retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(propertyMember) != l.m.c.id {
 			continue
 		}
 		d.Queue = l.queue

@@ -133,6 +133,9 @@ func (l *lane) copyBack(ctx context.Context, k *cluster.Link, d *Delivery, level
 	if message.IsDLQTopic(l.key.Topic) {
 		set(propertyReadFrom, l.key.Topic)
 	}
+	if m.o.broadcast {
+		set(propertyMember, m.c.id)
+	}
 	most := int32(16)
 	if m.o.attempts > 0 {
 		most = int32(m.o.attempts - 1)

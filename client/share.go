@@ -33,6 +33,9 @@ func (m *member) share(ctx context.Context) error {
 	for r, queues := range fresh {
 		missing = append(missing, m.take(ctx, r, queues))
 	}
+	if m.o.broadcast && m.kind == protocol.ConsumePassively && m.subs[message.RetryTopic(m.group)] == nil {
+		missing = append(missing, m.shareRetries(ctx, fresh))
+	}
 	return errors.Join(missing...)
 }
 

@@ -4,13 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/metaqio/metaq/client/internal/stacktag"
 )
 
 // Shutdown is [Client.Close] with a deadline. When ctx ends first, consumers and producers give up as with their own Shutdown, the connections are closed,
 // and the context's error is returned within about 200 ms. Handlers and callbacks that still run are not waited for.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return shutdown(ctx, c.Close, c.abort, c.disconnect)
+	return c.shutdownFor(ctx, c.allMembers(), c.Close, c.abort, c.disconnect)
 }
 
 // Shutdown is [Producer.Close] with a deadline. When ctx ends first, its error is returned within about 100 ms, and no message is tried again: those
@@ -21,13 +24,49 @@ func (p *Producer) Shutdown(ctx context.Context) error {
 
 // Shutdown is [Consumer.Close] with a deadline. When ctx ends before the [Grace] does, the handlers' contexts end, what is done is committed, and the
 // context's error is returned within about 100 ms. Close waits for a commit that takes longer.
-func (k *Consumer) Shutdown(ctx context.Context) error { return shutdown(ctx, k.Close, k.m.abort) }
+func (k *Consumer) Shutdown(ctx context.Context) error {
+	return k.m.c.shutdownFor(ctx, []*member{k.m}, k.Close, k.m.abort)
+}
 
 // Shutdown is [Puller.Close], but waits for the servers only until ctx ends.
 func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Close, p.m.abort) }
 
 // Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
 func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
+
+// detach reports whether the caller is a handler of one of the members, which cannot wait for its own end. The members then begin no more handlers,
+// and finish runs in the background.
+func (c *Client) detach(finish func() error, members ...*member) bool {
+	tag := stacktag.Current()
+	if !slices.ContainsFunc(members, func(m *member) bool { return m.tag == tag }) {
+		return false
+	}
+	for _, m := range members {
+		m.stopped.Store(true)
+	}
+	go func() {
+		if err := finish(); err != nil {
+			c.o.log.Warn("closing from a handler has failed; uncommitted messages come again", "error", err)
+		}
+	}()
+	return true
+}
+
+// shutdownFor is shutdown for what has handlers. Called by one of them, it keeps only the deadline of ctx, which is often cancelled on return.
+func (c *Client) shutdownFor(ctx context.Context, members []*member, gently func() error, measures ...func()) error {
+	if c.detach(func() error {
+		deadline, ok := ctx.Deadline()
+		if !ok {
+			return gently()
+		}
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+		defer cancel()
+		return shutdown(ctx, gently, measures...)
+	}, members...) {
+		return nil
+	}
+	return shutdown(ctx, gently, measures...)
+}
 
 // windDown is the time for last commits and callbacks after a deadline: the process may end when Shutdown returns.
 const windDown = 100 * time.Millisecond

@@ -2,21 +2,26 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newGroupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List consumer groups",
+		Short:   "List consumer groups with their lag and its age",
 		Example: "  metaq group list\n  metaq group list --all --output json",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	all := cmd.Flags().Bool("all", false, "also groups of servers and tools")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -24,16 +29,96 @@ func newGroupList() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			shown := []admin.Group{}
+			lags, err := readLags(ctx, server, c)
+			if err != nil {
+				cli.Done(cmd, "warning: the lag is not shown: %v", err)
+			}
+			shown := []listedGroup{}
 			for _, g := range groups {
 				if *all || !g.System {
-					shown = append(shown, g)
+					shown = append(shown, listedGroup{g, lags[g.Name]})
 				}
 			}
-			return cli.Print(cmd, *output, shown, groupGrid(shown))
+			return cli.Print(cmd, *output, shown, listGrid(shown, lags != nil))
 		})
 	}
 	return cmd
+}
+
+// listedGroup is a group with its lag, if the server tells that.
+type listedGroup struct {
+	admin.Group
+	*groupLag
+}
+
+// groupLag is the state of a group in all shards.
+type groupLag struct {
+	Members   int   `json:"members"`
+	Lag       int64 `json:"lag"`
+	LagMillis int64 `json:"lag_ms"`
+}
+
+// readLags reads the lag of all groups. The result is nil for a server without MetaQ's use cases.
+func readLags(ctx context.Context, server *cli.Admin, c *admin.Client) (map[string]*groupLag, error) {
+	api, err := server.UseCases(ctx, c, "")
+	if api == nil {
+		return nil, err
+	}
+	groups, err := apiclient.All[manage.GroupSummary](ctx, api, "/groups?system=true&limit=1000", 0)
+	if err != nil {
+		return nil, err
+	}
+	lags := map[string]*groupLag{}
+	for _, g := range groups {
+		lags[g.Name] = &groupLag{g.Members, g.Lag, g.LagMillis}
+	}
+	return lags, nil
+}
+
+// listGrid is groupGrid with the lag. The lag is that of all shards, so brokers with the same settings share a row.
+func listGrid(groups []listedGroup, withLag bool) cli.Grid {
+	grid := groupGrid(nil)
+	if withLag {
+		grid.Header = append(grid.Header, "MEMBERS", "LAG", "AGE")
+	}
+	for _, g := range groups {
+		rows := groupGrid([]admin.Group{g.Group}).Rows
+		if withLag {
+			rows = mergeBrokers(rows)
+		}
+		for i, row := range rows {
+			switch {
+			case !withLag:
+			case i == 0 && g.groupLag != nil:
+				row = append(row, g.Members, g.Lag, ageText(g.Lag, g.LagMillis))
+			default:
+				row = append(row, "-", "-", "-")
+			}
+			grid.Add(row...)
+		}
+	}
+	return grid
+}
+
+// mergeBrokers joins the rows of groupGrid that differ only in the broker.
+func mergeBrokers(rows [][]any) (merged [][]any) {
+	const broker = 1
+	for _, row := range rows {
+		if i := slices.IndexFunc(merged, func(other []any) bool { return slices.Equal(other[broker+1:], row[broker+1:]) }); i >= 0 {
+			merged[i][broker] = fmt.Sprint(merged[i][broker], ",", row[broker])
+		} else {
+			merged = append(merged, row)
+		}
+	}
+	return merged
+}
+
+// ageText shows how long the oldest message of a lag has waited.
+func ageText(lag, millis int64) string {
+	if lag == 0 {
+		return "-"
+	}
+	return (time.Duration(millis) * time.Millisecond).Round(time.Second).String()
 }
 
 // groupGrid has a row for each group on each broker.

@@ -2,42 +2,131 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func newGroupProgress() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "progress GROUP",
-		Short:   "Show the offset and lag of a group in each queue",
-		Example: "  metaq group progress billing\n  metaq group progress billing --output json | jq 'map(.lag) | add'",
+		Use:   "progress GROUP",
+		Short: "Show the offset and lag of a group in each queue",
+		Long: "Shows the offset and lag of a consumer group in each queue, and how long the oldest message has waited.\n" +
+			"For a broadcast group the queues show the slowest connected member, and a second table shows each member.",
+		Example: "  metaq group progress billing\n  metaq group progress billing --output json | jq 'map(.lag) | add'\n  metaq group progress caches --members",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
+	onlyMembers := cmd.Flags().Bool("members", false, "only the lag of each broadcast member")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			progress, err := c.Progress(ctx, args[0])
+			api, err := server.UseCases(ctx, c, "")
+			if !*onlyMembers {
+				return showProgress(ctx, cmd, c, api, *output, args[0]) // RocketMQ's requests tell most of it
+			}
+			if api == nil {
+				return errors.Join(err, errors.New("--members needs a MetaQ server, and the right to view its groups"))
+			}
+			members, err := readBroadcasters(ctx, api, args[0], "")
 			if err != nil {
 				return err
 			}
-			if len(progress) == 0 {
-				return fmt.Errorf("group %s has consumed nothing yet, or %w", args[0], admin.ErrNotThere)
-			}
-			g := cli.Grid{Header: []any{"TOPIC", "BROKER", "QUEUE", "COMMITTED", "MAX", "LAG", "LOST", "IN FLIGHT", "LAST CONSUMED"}}
-			lag, lost, inFlight := int64(0), int64(0), int64(0)
-			for _, q := range progress {
-				g.Add(q.Topic, q.Broker, q.ID, q.Committed, q.Max, q.Lag, q.Lost, q.InFlight, cli.Moment(q.Last))
-				lag += q.Lag
-				lost += q.Lost
-				inFlight += q.InFlight
-			}
-			g.Add("total", "", "", "", "", lag, lost, inFlight, "")
-			return cli.Print(cmd, *output, progress, g)
+			return cli.Print(cmd, *output, members, broadcasterGrid(members))
 		})
 	}
 	return cmd
+}
+
+// queueProgress is the progress in a queue with the age of its lag, if the server tells that.
+type queueProgress struct {
+	admin.QueueProgress
+	LagMillis *int64 `json:"lag_ms,omitempty"`
+}
+
+func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, group string) error {
+	progress, err := c.Progress(ctx, group)
+	if err != nil {
+		return err
+	}
+	members, _ := readBroadcasters(ctx, api, group, "") // older releases refuse it; --members reports errors
+	if len(progress)+len(members) == 0 {
+		return fmt.Errorf("group %s has consumed nothing yet, or %w", group, admin.ErrNotThere)
+	}
+	queues := make([]queueProgress, len(progress))
+	for i, q := range progress {
+		queues[i].QueueProgress = q
+	}
+	if api != nil {
+		if err := readAges(ctx, api, group, queues); err != nil {
+			cli.Done(cmd, "warning: the age of the lag is not shown: %v", err)
+		}
+	}
+	if err := cli.Print(cmd, output, queues, progressGrid(queues, api != nil)); err != nil || len(members) == 0 || output != cli.FormatTable {
+		return err
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	return cli.Print(cmd, output, nil, broadcasterGrid(members))
+}
+
+// readAges fills in the age of the lag, with one request for each topic that has a lag.
+func readAges(ctx context.Context, api *cli.UseCases, group string, queues []queueProgress) error {
+	byTopic := map[string][]manage.Progress{}
+	for i := range queues {
+		q := &queues[i]
+		if _, asked := byTopic[q.Topic]; !asked && q.Lag > 0 {
+			list, err := apiclient.All[manage.Progress](ctx, api, cli.Path("groups", group, "offsets", q.Topic)+"?limit=1000", 0)
+			if err != nil {
+				return err
+			}
+			byTopic[q.Topic] = list
+		}
+		q.LagMillis = new(int64)
+		list := byTopic[q.Topic]
+		if k := slices.IndexFunc(list, func(p manage.Progress) bool { return p.Shard == q.Broker && p.Queue == q.ID }); k >= 0 {
+			*q.LagMillis = list[k].LagMillis
+		}
+	}
+	return nil
+}
+
+func progressGrid(queues []queueProgress, withAge bool) cli.Grid {
+	g := cli.Grid{Header: []any{"TOPIC", "BROKER", "QUEUE", "COMMITTED", "MAX", "LAG", "LOST", "IN FLIGHT", "LAST CONSUMED"}}
+	if withAge {
+		g.Header = append(g.Header, "AGE")
+	}
+	var lag, lost, inFlight, oldest int64
+	for _, q := range queues {
+		age := "-"
+		if q.LagMillis != nil {
+			age, oldest = ageText(q.Lag, *q.LagMillis), max(oldest, *q.LagMillis)
+		}
+		g.Add([]any{q.Topic, q.Broker, q.ID, q.Committed, q.Max, q.Lag, q.Lost, q.InFlight, cli.Moment(q.Last), age}[:len(g.Header)]...)
+		lag, lost, inFlight = lag+q.Lag, lost+q.Lost, inFlight+q.InFlight
+	}
+	g.Add([]any{"total", "", "", "", "", lag, lost, inFlight, "", ageText(lag, oldest)}[:len(g.Header)]...)
+	return g
+}
+
+// readBroadcasters lists the broadcast members of a group, in one topic or in all. The result is nil for a server without MetaQ's use cases.
+func readBroadcasters(ctx context.Context, api *cli.UseCases, group, topic string) ([]manage.Broadcaster, error) {
+	if api == nil {
+		return nil, nil
+	}
+	return apiclient.All[manage.Broadcaster](ctx, api, cli.Path("groups", group, "broadcasters")+"?limit=1000&topic="+url.QueryEscape(topic), 0)
+}
+
+func broadcasterGrid(members []manage.Broadcaster) cli.Grid {
+	g := cli.Grid{Header: []any{"MEMBER", "TOPIC", "CONNECTED", "LAG", "AGE", "IN FLIGHT", "RESET PENDING"}}
+	for _, m := range members {
+		g.Add(m.Member, m.Topic, m.Connected, m.Lag, ageText(m.Lag, m.LagMillis), m.InFlight, m.ResetPending)
+	}
+	return g
 }

@@ -27,7 +27,7 @@ func addOffsetFlags(cmd *cobra.Command) *offsetFlags {
 	f := &offsetFlags{}
 	cmd.Flags().StringVarP(&f.group, "group", "g", "", "consumer `GROUP`")
 	cmd.Flags().StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
-	cmd.Flags().StringVar(&f.member, "member", "", "only the progress of the member with that client `ID`, of a group in broadcast mode whose progress the server keeps")
+	cmd.Flags().StringVar(&f.member, "member", "", "only the broadcast member with that client `ID`")
 	return f
 }
 

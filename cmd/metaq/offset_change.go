@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -24,12 +25,18 @@ type change struct {
 	output      cli.Format
 	yes, dryRun bool
 
-	plan []admin.Reset
+	plan    []admin.Reset
+	members []manage.MemberMove // of a broadcast group
 }
 
 // dryRunFlag gives a command that changes offsets --dry-run.
 func dryRunFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "only show what would be set, and what the group would get again or miss")
+}
+
+// createGroupFlag gives a command that changes offsets --create-group.
+func createGroupFlag(cmd *cobra.Command) *bool {
+	return cmd.Flags().Bool("create-group", false, "create the group if it does not exist")
 }
 
 // carryOut shows a change, says what it means for the group, asks, and sets exactly the offsets that it has shown.
@@ -40,7 +47,7 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli
 		}
 	}
 	if api == nil {
-		ch.plan, err = fallback.PlanReset(ctx, c, ch.of.whose(), ch.of.topic, ch.reset)
+		err = ch.planByClient(ctx, c)
 	}
 	switch {
 	case err != nil:
@@ -50,6 +57,12 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli
 	}
 	if err := cli.Print(cmd, ch.output, ch.plan, resetGrid(ch.plan)); err != nil {
 		return err
+	}
+	if len(ch.members) > 0 && ch.output == cli.FormatTable {
+		fmt.Fprintln(cmd.OutOrStdout())
+		if err := cli.Print(cmd, ch.output, nil, memberMovesGrid(ch.members)); err != nil {
+			return err
+		}
 	}
 	cli.Done(cmd, "%s", ch.effect())
 	if ch.dryRun {
@@ -71,8 +84,26 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli
 }
 
 func (ch *change) request(ctx context.Context, api *cli.UseCases, r manage.Reset, moves *manage.Moves) error {
-	r.Topic, r.Member, r.CreateGroup = ch.of.topic, ch.of.member, true
+	r.Topic, r.Member, r.CreateGroup = ch.of.topic, ch.of.member, ch.reset.CreateGroup
 	return api.Do(ctx, http.MethodPost, cli.Path("groups", ch.of.group, "reset"), r, moves)
+}
+
+// missingGroup adds the next step to the error about a group that does not exist.
+func (ch *change) missingGroup(err error) error {
+	return fmt.Errorf("%w\nnothing was changed: check the name with `metaq group list`, or add --create-group to create group %s", err, ch.of.group)
+}
+
+// planByClient checks the group first, because a broker creates a missing one when its offsets are set.
+func (ch *change) planByClient(ctx context.Context, c *admin.Client) (err error) {
+	if !ch.reset.CreateGroup {
+		if _, err := c.Group(ctx, ch.of.group); errors.Is(err, admin.ErrNotThere) {
+			return ch.missingGroup(err)
+		} else if err != nil {
+			return err
+		}
+	}
+	ch.plan, err = fallback.PlanReset(ctx, c, ch.of.whose(), ch.of.topic, ch.reset)
+	return err
 }
 
 func (ch *change) planOnServer(ctx context.Context, api *cli.UseCases) error {
@@ -80,6 +111,11 @@ func (ch *change) planOnServer(ctx context.Context, api *cli.UseCases) error {
 	r := ch.reset
 	r.DryRun = true
 	err := ch.request(ctx, api, r, &moves)
+	if cli.ProblemCode(err) == "group-not-found" && !r.CreateGroup && r.Member == "" &&
+		cli.ProblemCode(api.Do(ctx, http.MethodGet, cli.Path("groups", ch.of.group), nil, nil)) == "group-not-found" { // else it is the group of --from
+		return ch.missingGroup(err)
+	}
+	ch.members = moves.Members
 	for _, m := range moves.Queues {
 		if m.From == admin.NoOffset {
 			m.Repeated = m.Lag
@@ -131,6 +167,9 @@ func (ch *change) effect() string {
 	if parts == nil {
 		return "would change nothing: no message is replayed or skipped"
 	}
+	if len(ch.members) > 1 {
+		why = ", summed over " + cli.Counted(len(ch.members), "broadcast member") + why
+	}
 	return "would " + strings.Join(parts, " and ") + why
 }
 
@@ -142,6 +181,14 @@ func resetGrid(plan []admin.Reset) cli.Grid {
 			by = fmt.Sprintf("%+d", r.To-r.From)
 		}
 		g.Add(r.Broker, r.ID, offsetText(r.From), r.To, by, r.Replay, r.Skip)
+	}
+	return g
+}
+
+func memberMovesGrid(members []manage.MemberMove) cli.Grid {
+	g := cli.Grid{Header: []any{"MEMBER", "CONNECTED", "REPLAY", "SKIP"}}
+	for _, m := range members {
+		g.Add(m.Member, m.Connected, m.Repeated, m.Skipped)
 	}
 	return g
 }

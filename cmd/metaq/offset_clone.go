@@ -15,13 +15,14 @@ func newOffsetClone() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clone",
 		Short: "Give a group the offsets of another one in a topic",
-		Long: "Sets the offsets of a consumer group in a topic to those of another group. A group that is not there yet is made.\n" +
+		Long: "Sets the offsets of a consumer group in a topic to those of another group. A new group needs --create-group.\n" +
 			"--dry-run only shows what would be set.",
-		Example: "  metaq offset clone --from billing --group billing-2 --topic orders --dry-run\n" +
-			"  metaq offset clone --from billing --group billing-2 --topic orders --yes",
+		Example: "  metaq offset clone --from billing --group billing-2 --topic orders --create-group --dry-run\n" +
+			"  metaq offset clone --from billing --group billing-2 --topic orders --create-group --yes",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
+	create := createGroupFlag(cmd)
 	from := cmd.Flags().String("from", "", "`GROUP` whose offsets are taken")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
@@ -35,7 +36,7 @@ func newOffsetClone() *cobra.Command {
 			return err
 		}
 		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{LikeGroup: *from}, output: *output, yes: *yes, dryRun: *dryRun})
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{LikeGroup: *from, CreateGroup: *create}, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

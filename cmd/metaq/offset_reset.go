@@ -17,7 +17,8 @@ func newOffsetReset() *cobra.Command {
 		Use:   "reset",
 		Short: "Move the offsets of a group backward or forward",
 		Long: "Sets the offsets of a consumer group in a topic to a place: earliest, latest, an offset, a time, or how long ago.\n" +
-			"Members that are connected go on from there. --dry-run only shows what would be set.",
+			"Members that are connected go on from there. In a broadcast group all members move, or the one named by --member.\n" +
+			"--dry-run only shows what would be set.",
 		Example: "  metaq offset reset --group billing --topic orders --to earliest --dry-run\n" +
 			"  metaq offset reset --group billing --topic orders --to 2026-11-30T12:00 --yes\n" +
 			"  metaq offset reset --group billing --topic orders --to 2h --queue 3 --yes\n" +
@@ -28,7 +29,7 @@ func newOffsetReset() *cobra.Command {
 	to := cmd.Flags().String("to", "", "`PLACE`: earliest, latest, an offset, a date, or how long ago")
 	queue := cmd.Flags().Int32("queue", -1, "only the queue of that number; -1: all")
 	broker := cmd.Flags().String("broker", "", "only on the broker of that `NAME`")
-	dryRun := dryRunFlag(cmd)
+	dryRun, create := dryRunFlag(cmd), createGroupFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -40,7 +41,7 @@ func newOffsetReset() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		reset := manage.Reset{To: place, Shard: *broker}
+		reset := manage.Reset{To: place, Shard: *broker, CreateGroup: *create}
 		if *queue >= 0 {
 			reset.Queue = queue
 		}

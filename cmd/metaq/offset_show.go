@@ -19,14 +19,14 @@ func newOffsetShow() *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	server, output, of := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd)
-	members := cmd.Flags().Bool("members", false, "the progress of each member instead, of a group in broadcast mode whose progress the server keeps")
+	members := cmd.Flags().Bool("members", false, "the progress of each broadcast member instead")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
 		}
 		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			if *members {
-				ids, err := c.MembersIn(ctx, of.group, of.topic)
+				ids, err := broadcasterIDs(ctx, c, api, of)
 				if err != nil {
 					return err
 				}
@@ -44,6 +44,18 @@ func newOffsetShow() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// broadcasterIDs lists the broadcast members of a topic. Without the use case, only those with stored progress are known.
+func broadcasterIDs(ctx context.Context, c *admin.Client, api *cli.UseCases, of *offsetFlags) (ids []string, _ error) {
+	members, err := readBroadcasters(ctx, api, of.group, of.topic)
+	if err != nil || members == nil {
+		return c.MembersIn(ctx, of.group, of.topic)
+	}
+	for _, m := range members {
+		ids = append(ids, m.Member)
+	}
+	return ids, nil
 }
 
 // memberOffsets is where a member is.

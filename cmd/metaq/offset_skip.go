@@ -21,6 +21,7 @@ func newOffsetSkip() *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
+	create := createGroupFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -30,7 +31,7 @@ func newOffsetSkip() *cobra.Command {
 			return err
 		}
 		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{To: "latest"}, output: *output, yes: *yes, dryRun: *dryRun})
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{To: "latest", CreateGroup: *create}, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

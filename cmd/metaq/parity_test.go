@@ -55,14 +55,14 @@ var catalogWishes = []wish{
 
 // offsetWishes begin with three messages in each of the four queues.
 var offsetWishes = []wish{
-	{"offset skip -g G@ -t T@ --dry-run", `POST /groups/G@/reset {"topic":"T@","to":"latest","create_group":true,"dry_run":true}`, exitDone, "group-not-found"},
-	{"offset skip -g G@ -t T@ --yes", `POST /groups/G@/reset {"topic":"T@","to":"latest","create_group":true}`, exitDone, "[3 3 3 3]"},
+	{"offset skip -g G@ -t T@ --create-group --dry-run", `POST /groups/G@/reset {"topic":"T@","to":"latest","create_group":true,"dry_run":true}`, exitDone, "group-not-found"},
+	{"offset skip -g G@ -t T@ --create-group --yes", `POST /groups/G@/reset {"topic":"T@","to":"latest","create_group":true}`, exitDone, "[3 3 3 3]"},
 	{"offset reset -g G@ -t T@ --to 1 --yes", `POST /groups/G@/reset {"topic":"T@","to":"1"}`, exitDone, "[1 1 1 1]"},
 	{"offset reset -g G@ -t T@ --to 2 --queue 1 --yes", `POST /groups/G@/reset {"topic":"T@","to":"2","queue":1}`, exitDone, "[1 1 2 1]"},
 	{"offset reset -g G@ -t T@ --to 1h --broker broker-c --yes", `POST /groups/G@/reset {"topic":"T@","to":"1h","shard":"broker-c"}`, exitDone, "[1 1 2 0]"},
 	{"offset reset -g G@ -t T@ --to 4 --yes", `POST /groups/G@/reset {"topic":"T@","to":"4"}`, exitFailed, "[1 1 2 0]"},
 	{"offset reset -g G@ -t T@ --to 0 --queue 2 --yes", `POST /groups/G@/reset {"topic":"T@","to":"0","queue":2}`, exitFailed, "[1 1 2 0]"},
-	{"offset clone -g H@ --from G@ -t T@ --yes", `POST /groups/H@/reset {"topic":"T@","like_group":"G@","create_group":true}`, exitDone, ""},
+	{"offset clone -g H@ --from G@ -t T@ --create-group --yes", `POST /groups/H@/reset {"topic":"T@","like_group":"G@","create_group":true}`, exitDone, ""},
 	{"offset delete -g G@ -t .. --yes", "DELETE /groups/G@/offsets/%2E%2E", exitFailed, "[1 1 2 0]"},
 	{"offset delete -g G@ -t T@ --yes", "DELETE /groups/G@/offsets/T@", exitDone, "[-1 -1 -1 -1]"},
 	{"offset delete -g G@ -t T@ --yes", "DELETE /groups/G@/offsets/T@", exitFailed, ""},

@@ -4,9 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sampling"
-	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -67,20 +66,6 @@ func (a *Admin) lagTopics() sampling.LagTopics {
 	return sampling.LagTopics{Store: a.f.Store, Pulling: a.f.Pulling, Leases: a.f.Popping, Lite: a.f.Lite}
 }
 
-// Broadcasters lists the client ids of the members of a group whose progress the server keeps.
-func (a *Admin) Broadcasters(group string) []string {
-	if g, _ := a.f.Store.Group(group); g.Attributes[clients.AttributeProgress] != "server" {
-		return nil
-	}
-	a.f.Store.Shard.RLock()
-	defer a.f.Store.Shard.RUnlock()
-	names := a.f.Store.MembersOf(group)
-	for i, name := range names {
-		_, names[i], _ = store.SplitMember(name)
-	}
-	return names
-}
-
 // Backlog is what a group has not consumed of a queue.
 type Backlog struct {
 	Queue           int32
@@ -88,21 +73,32 @@ type Backlog struct {
 	Offset          message.QueueOffset // that is committed; -1: none
 	Oldest          message.QueueOffset // that is not consumed; -1: none
 	Resume          message.QueueOffset // Offset, or the first message before it that waits in a message group
+	Delivered       message.QueueOffset // of a broadcast member: the next offset that it pulls; otherwise 0
 	Messages, Given int64               // that are not consumed, and how many of them members have
 	Client          string              // that pulls the queue
 }
 
-// Backlog tells that for each queue of a topic that is read. It does not read the disk.
+// readQueues lists the queues of a topic that consumers read. REQUIRES: the state lock, shared.
+func (a *Admin) readQueues(topic string) []*queue.Queue {
+	t, queues := a.f.Store.TopicOf([]byte(topic)), a.f.Store.Queues.Topic([]byte(topic))
+	if t == nil || queues == nil {
+		return nil
+	}
+	return queues.Queues[:min(int(t.ReadQueues), len(queues.Queues))]
+}
+
+// Backlog tells that for each queue of a topic that is read; for a broadcast group, that of its slowest connected member. It does not read the disk.
 func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	st := a.f.Store
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
-	t, queues := st.TopicOf([]byte(topic)), st.Queues.Topic([]byte(topic))
-	if t == nil || queues == nil {
-		return nil
-	}
 	offsets := st.Offsets.Named(group, topic)
-	for _, q := range queues.Queues[:min(int(t.ReadQueues), len(queues.Queues))] {
+	members, broadcast := a.f.Pulling.LagMembers(group, topic)
+	for _, q := range a.readQueues(topic) {
+		if broadcast {
+			list = append(list, memberBacklog(pulling.Slowest(members, q), q))
+			continue
+		}
 		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.Holder(group, topic, q.ID())}
 		next := min(max(b.Offset, b.Min), b.Max)
 		first, out := a.f.Popping.Oldest(group, topic, q.ID())

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -79,11 +80,11 @@ func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, 
 			continue
 		}
 		if items := a.resumeOffsets(r.From, topic); len(items) > 0 {
-			if err := a.f.Store.MaySubscribe(r.To, topic); err != nil {
+			some, err := a.resetsOf(a.f.Pulling.ResetTargets(r.To, topic, nil), topic, items, online)
+			if err != nil {
 				return 0, err
 			}
-			resets = append(resets, &entry.ResetOffsets{Group: r.To, Topic: topic, Items: items, Pending: online, Actor: a.caller.Actor()})
-			queues += len(items)
+			resets, queues = append(resets, some...), queues+len(items)
 		}
 	}
 	if err := a.reset(ctx, a.f.Pulling.Reset, resets...); err != nil {
@@ -135,18 +136,36 @@ func (a *Admin) Corrections(topic, group string, without []string) (map[int32]me
 	return out, nil
 }
 
-// checkReset says what is wrong with whose offsets are to be reset: a group's, or a member's.
-func (a *Admin) checkReset(name string) error {
-	g, ok := a.f.Store.Group(name)
-	if of, _, member := store.SplitMember(name); member {
-		if g, ok = a.f.Store.Group(of); ok && g.Attributes[clients.AttributeProgress] != "server" {
-			return refusal.New(refusal.InvalidParameter, "the members of group %s keep their progress themselves (attribute %s)", of, clients.AttributeProgress)
-		}
+// CheckReset says what is wrong with whose offsets are to be reset: a group's, or a member's.
+func (a *Admin) CheckReset(name string) error {
+	group, id, member := store.SplitMember(name)
+	if !member {
+		group = name
 	}
+	g, ok := a.f.Store.Group(group)
 	if !ok {
 		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", name)
 	}
+	if !member || clients.KeepsProgress(&g) {
+		return nil
+	}
+	c := a.f.Clients.Newest(group, id)
+	if n := a.f.Clients.Role(c, group).Consumer; n == nil || n.Model != clients.Broadcasting || !clients.CanHaveOffsets(id) {
+		return refusal.New(refusal.InvalidParameter, "group %s has no connected broadcast member %.255q, and the server stores the progress of absent members "+
+			"only with the group's attribute %s=server", group, id, clients.AttributeProgress)
+	}
 	return nil
+}
+
+// resetsOf makes the commands that set the same offsets under several names. A broadcast member's reset always binds its next pulls.
+func (a *Admin) resetsOf(names []string, topic string, items []entry.QueueAt, pending bool) (resets []*entry.ResetOffsets, _ error) {
+	for _, name := range names {
+		if err := a.f.Store.MaySubscribe(name, topic); err != nil {
+			return nil, err
+		}
+		resets = append(resets, &entry.ResetOffsets{Group: name, Topic: topic, Items: items, Pending: pending || store.IsMember(name), Actor: a.caller.Actor()})
+	}
+	return resets, nil
 }
 
 // GroupOffset is an offset that a group has committed.
@@ -182,6 +201,7 @@ type ResetRequest struct {
 	Force        bool  // forwards too, where clients do it (Config.ServerReset)
 	// Offsets replace QueueID, Offset and Timestamp. They are also set for a group that has no members or no offsets yet.
 	Offsets []entry.QueueAt
+	Members []string // broadcast members to reset besides those that this shard knows
 }
 
 // ResetGroup sets a group's offsets, and makes its members follow with their next pulls.
@@ -190,21 +210,23 @@ func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueA
 	if !ok {
 		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
 	}
-	if err := a.checkReset(r.Group); err != nil {
-		return nil, err
-	}
-	if err := a.f.Store.MaySubscribe(r.Group, r.Topic); err != nil {
+	if err := a.CheckReset(r.Group); err != nil {
 		return nil, err
 	}
 	items, err := a.resetTargets(ctx, r, &t)
 	if err != nil {
 		return nil, err
 	}
-	byServer := a.f.Store.Config().ServerReset
+	names := a.f.Pulling.ResetTargets(r.Group, r.Topic, r.Members)
+	byServer := a.f.Store.Config().ServerReset || slices.ContainsFunc(names, store.IsMember)
+	resets, err := a.resetsOf(names, r.Topic, items, byServer)
+	if err != nil {
+		return nil, err
+	}
 	if !byServer && (r.Offsets == nil || a.f.Clients.Size(r.Group) > 0) {
 		return a.resetByClients(ctx, r, items)
 	}
-	if err := a.reset(ctx, a.f.Pulling.Reset, &entry.ResetOffsets{Group: r.Group, Topic: r.Topic, Items: items, Pending: byServer, Actor: a.caller.Actor()}); err != nil {
+	if err := a.reset(ctx, a.f.Pulling.Reset, resets...); err != nil {
 		return nil, err
 	}
 	return items, nil

@@ -67,7 +67,7 @@ func (a *Admin) Progress(_ context.Context, group string, topics []string) ([]Qu
 				continue
 			}
 			p := QueueProgress{Topic: topic, Queue: id, Max: b.Max, Consumed: max(b.Offset, 0), Lag: b.Messages}
-			p.Pulled = min(max(p.Consumed, a.f.Pulling.Pulled(group, topic, id)), max(p.Max, p.Consumed))
+			p.Pulled = min(max(p.Consumed, b.Delivered, a.f.Pulling.Pulled(group, topic, id)), max(p.Max, p.Consumed))
 			if b.Resume < b.Offset {
 				p.Pulled -= message.QueueOffset(a.WaitingBetween(group, topic, id, b.Resume, b.Offset))
 			}

@@ -1,11 +1,15 @@
 package clients
 
 import (
+	"slices"
 	"strings"
+	"sync"
 
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/message"
 )
 
 // Attributes of a group.
@@ -30,8 +34,7 @@ func (t *Table) broadcasts(c *Client, group []byte) bool {
 
 // MemberOf is the name under which a client's progress is kept when the server keeps it for each member; "" when it does not.
 func (t *Table) MemberOf(g *group.Group, c *Client) string {
-	if g == nil || len(g.Attributes) == 0 || g.Attributes[AttributeProgress] != "server" || !t.broadcasts(c, []byte(g.Name)) ||
-		len(c.ID) > maxClient || strings.ContainsRune(c.ID, 0) {
+	if g == nil || !KeepsProgress(&g.Group) || !t.broadcasts(c, []byte(g.Name)) || !CanHaveOffsets(c.ID) {
 		return ""
 	}
 	return store.MemberName(g.Name, c.ID)
@@ -43,4 +46,102 @@ func (t *Table) RetryMember(g *entry.Group, c *Client) string {
 		return ""
 	}
 	return c.ID
+}
+
+// KeepsProgress reports whether the server stores the progress of a group's broadcast members.
+func KeepsProgress(g *entry.Group) bool {
+	return len(g.Attributes) > 0 && g.Attributes[AttributeProgress] == "server"
+}
+
+// HasStoredProgress reports whether a group keeps the progress of its broadcast members, and has some. REQUIRES: the state lock.
+func HasStoredProgress(st *store.Store, name string) bool {
+	g := st.Groups.Get([]byte(name))
+	return g != nil && KeepsProgress(&g.Group) && len(st.BroadcastersOf(name)) > 0
+}
+
+// CanHaveOffsets reports whether a client ID can be part of a name under which offsets are stored.
+func CanHaveOffsets(id string) bool { return len(id) <= maxClient && !strings.ContainsRune(id, 0) }
+
+// Broadcasters lists the connected broadcast members of a group, each client ID once and in order. others counts the members that divide queues.
+func (t *Table) Broadcasters(group string) (list []Member, others int) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for c := range t.groups[group] {
+		if n := c.consumers[group]; n.Model == Broadcasting {
+			list = append(list, Member{c, n})
+		} else {
+			others++
+		}
+	}
+	slices.SortFunc(list, func(a, b Member) int {
+		if a.Client.ID == b.Client.ID {
+			return b.Client.seen.Compare(a.Client.seen)
+		}
+		return strings.Compare(a.Client.ID, b.Client.ID)
+	})
+	return slices.CompactFunc(list, func(a, b Member) bool { return a.Client.ID == b.Client.ID }), others
+}
+
+// BroadcastTopics lists, in order, the topics that a broadcast member subscribes or, if it assigns its queues, has pulled. The retry topic is left out,
+// because most of its messages are for other members.
+func (m Member) BroadcastTopics() (topics []string) {
+	for i := range m.Consumer.Subscriptions {
+		topics = append(topics, m.Consumer.Subscriptions[i].Topic)
+	}
+	if topics == nil {
+		topics = m.Client.Pulls.topics(m.Consumer.Group)
+	}
+	slices.Sort(topics)
+	return slices.DeleteFunc(topics, message.IsRetryTopic)
+}
+
+// Reads reports whether a broadcast member subscribes a topic or, if it assigns its queues, has pulled it.
+func (m Member) Reads(topic string) bool {
+	if len(m.Consumer.Subscriptions) == 0 {
+		return slices.Contains(m.Client.Pulls.topics(m.Consumer.Group), topic)
+	}
+	return m.Consumer.Of([]byte(topic)) != nil
+}
+
+// PullPositions holds the offsets of a broadcast member's latest pulls. It ends with the connection.
+type PullPositions struct {
+	mu sync.Mutex // guards at
+	at map[store.Pair][]message.QueueOffset
+}
+
+// Set records a pull of an existing queue.
+func (p *PullPositions) Set(group, topic string, queue int32, off message.QueueOffset) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	key := store.Pair{Group: group, Topic: topic}
+	queues := p.at[key]
+	if int(queue) >= len(queues) {
+		if p.at == nil {
+			p.at = map[store.Pair][]message.QueueOffset{}
+		}
+		queues = append(queues, slices.Repeat([]message.QueueOffset{offset.None}, int(queue)+1-len(queues))...)
+		p.at[key] = queues
+	}
+	queues[queue] = off
+}
+
+// At is the offset of the latest pull of a queue, or offset.None.
+func (p *PullPositions) At(group, topic string, queue int32) message.QueueOffset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if queues := p.at[store.Pair{Group: group, Topic: topic}]; int(queue) < len(queues) {
+		return queues[queue]
+	}
+	return offset.None
+}
+
+func (p *PullPositions) topics(group string) (list []string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for key := range p.at {
+		if key.Group == group {
+			list = append(list, key.Topic)
+		}
+	}
+	return list
 }

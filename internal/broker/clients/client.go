@@ -37,6 +37,8 @@ type Client struct {
 	Balances atomic.Bool // it has asked with whom it divides queues
 	Gone     atomic.Bool // its connection has ended, or it has been silent for too long
 
+	Pulls PullPositions // as a broadcast member
+
 	identity atomic.Pointer[Identity] // of its last heartbeat
 
 	// What follows belongs to the table.

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -27,6 +28,8 @@ import (
 //     told to each pull from elsewhere until the member pulls from there: an answer may be lost, and the member has its own file.
 //   - broadcast.retry=member: what a member sends back comes again, to this member only: the retry topic's messages name
 //     whom they are for, and members get their own.
+
+// A group without broadcast.progress=server has offsets under GROUP@CLIENT only to carry a reset to a member.
 
 // Bounds of what is noted.
 const (
@@ -44,6 +47,46 @@ func (p *Pass) forMember(q *pull, c *clients.Client) (err error) {
 		q.Filter, err = p.clients.ParseFilter([]byte("SQL92"), fmt.Appendf(nil, "%s = '%s'", clients.PropertyMember, strings.ReplaceAll(id, "'", "''")))
 	}
 	return err
+}
+
+// followMemberReset redirects a broadcast member's pull while a reset of that member is pending. The reset ends with a pull from its offset.
+func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
+	var room [128]byte // avoids an allocation for the name
+	o := q.key()
+	t := p.store.Offsets.Of(append(append(append(room[:0], o.group...), '@'), q.client.ID...), q.dest.Name)
+	if !t.Pending(o.queue) {
+		return res, false
+	}
+	member, at := store.MemberName(o.group, q.client.ID), t.At(o.queue)
+	if q.Offset == at {
+		p.settle(member, o, t, r)
+		q.client.Pulls.Set(o.group, o.topic, o.queue, at)
+		return res, false
+	}
+	if res = p.redirect(q, at); p.toldBefore(q, member, t) {
+		q.soften(&res)
+	}
+	return res, true
+}
+
+// toldBefore says whether a member that broadcasts is told of the pending reset for the second time or more.
+func (p *Pass) toldBefore(q *pull, member string, t *offset.Table) bool {
+	g := p.readings.reach(committed{member, q.dest.Config.Name, q.Queue.ID()})
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	c := g.join(q.client, member)
+	again := c.told == t.Reset()
+	c.told = t.Reset()
+	return again
+}
+
+// resetIsForOthers reports whether the pull is a broadcast member's, and the group's pending reset is for connected members that divide queues.
+func (p *Pass) resetIsForOthers(q *pull) bool {
+	if q.role.Consumer == nil {
+		return false
+	}
+	_, others := p.clients.Broadcasters(q.group.Name)
+	return others > 0
 }
 
 // notes is how far members are, until that is put into the log.
@@ -74,6 +117,17 @@ func (n *notes) drop(member, topic string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	maps.DeleteFunc(n.at, func(at note, _ message.QueueOffset) bool { return at.member == member && at.topic == topic })
+}
+
+// dropReset forgets what was noted of the queues that are reset.
+func (n *notes) dropReset(resets []*entry.ResetOffsets) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, r := range resets {
+		for _, it := range r.Items {
+			delete(n.at, note{r.Group, r.Topic, it.Queue})
+		}
+	}
 }
 
 func (n *notes) take() map[note]message.QueueOffset {

@@ -31,14 +31,6 @@ func (q *pull) soften(res *Result) {
 	}
 }
 
-// whose is the name under which the offsets of the pull's consumer are kept.
-func (q *pull) whose() string {
-	if q.member != "" {
-		return q.member
-	}
-	return q.role.Name
-}
-
 // offsets are those of the pull's consumer.
 func (p *Pass) offsets(q *pull) *offset.Table {
 	if q.member != "" {
@@ -58,16 +50,17 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	if q.role.Divides() {
 		return p.placeMember(q, r, t)
 	}
-	if at := t.At(o.queue); t.Pending(o.queue) { // what the pull commits is older than the reset, and void
-		followed := q.member != "" && q.Offset == at // such a member has its own file
-		if q.member == "" && q.role.Split == nil || followed {
-			p.settle(q.whose(), o, t, r)
-		}
-		if !followed && (q.role.Split == nil || q.Offset != at) {
-			if res = p.redirect(q, at); q.member != "" && p.toldBefore(q, t) {
-				q.soften(&res)
-			}
+	if q.role.Consumer != nil {
+		if res, moved = p.followMemberReset(q, r); moved {
 			return res, true
+		}
+	}
+	if at := t.At(o.queue); q.member == "" && t.Pending(o.queue) && !p.resetIsForOthers(q) { // what the pull commits is older than the reset, and void
+		if q.role.Split == nil {
+			p.settle(q.role.Name, o, t, r)
+		}
+		if q.role.Split == nil || q.Offset != at {
+			return p.redirect(q, at), true
 		}
 	}
 	if r == nil {
@@ -85,7 +78,10 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	case r.Commit > t.At(o.queue) && q.role.Split == nil: // else nobody knows for which subgroup
 		p.forward(o.group, o, r.Commit)
 	}
-	if q.client != nil {
+	switch {
+	case q.role.Consumer != nil:
+		q.client.Pulls.Set(o.group, o.topic, o.queue, q.Offset)
+	case q.client != nil:
 		p.readings.reach(o).pulled.Store(int64(q.Offset))
 	}
 	return res, false
@@ -172,17 +168,6 @@ func (p *Pass) heardOfReset(q *pull, t *offset.Table, r *Request) bool {
 		p.settle(c.name, o, t, r)
 	}
 	return heard
-}
-
-// toldBefore says whether a member that broadcasts is told of the pending reset for the second time or more.
-func (p *Pass) toldBefore(q *pull, t *offset.Table) bool {
-	g := p.readings.reach(committed{q.member, q.dest.Config.Name, q.Queue.ID()})
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	c := g.join(q.client, q.member)
-	again := c.told == t.Reset()
-	c.told = t.Reset()
-	return again
 }
 
 // redirect is the result of a pull that has to go on elsewhere.

@@ -2,21 +2,32 @@ package pulling
 
 import (
 	"context"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// resetMembers are the commands by which a reset of a group counts for its members and subgroups too.
-func (s *Service) resetMembers(name, topic string, items []entry.QueueAt, actor string) (commands []entry.Command) {
-	if g, ok := s.store.Group(name); !ok || g.Attributes[clients.AttributeProgress] != "server" {
-		return s.resetSubgroups(entry.ResetOffsets{Group: name, Topic: topic, Items: items, Pending: true, Actor: actor})
+// ResetTargets lists the names whose offsets a reset of a group sets: those of its broadcast members in the topic, those of the members in also, and
+// the group's own unless only broadcast members read the topic.
+func (s *Service) ResetTargets(group, topic string, also []string) (names []string) {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	ids := slices.Clone(also)
+	for _, b := range s.Broadcasters(group, topic) {
+		ids = append(ids, b.ID)
 	}
-	for _, m := range s.membersIn(name, topic) {
-		s.notes.drop(m, topic)
-		commands = append(commands, &entry.ResetOffsets{Group: m, Topic: topic, Items: items, Pending: true, Actor: actor})
+	for _, id := range ids {
+		if clients.CanHaveOffsets(id) {
+			names = append(names, store.MemberName(group, id))
+		}
 	}
-	return commands
+	if _, others := s.clients.Broadcasters(group); names == nil || others > 0 {
+		names = append(names, group)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // wakeWaiting has the pulls that wait in queues look again: for those of the group, a reset is pending.
@@ -51,19 +62,24 @@ func (s *Service) resetSubgroups(reset entry.ResetOffsets) (commands []entry.Com
 	return commands
 }
 
-// Reset sets offsets in one entry, with those of the groups' members and subgroups. Pulls that wait follow at once.
+// Reset sets offsets in one entry, with those of the groups' subgroups. Pulls that wait follow at once.
 func (s *Service) Reset(ctx context.Context, resets ...*entry.ResetOffsets) error {
+	s.notes.dropReset(resets)
 	var commands []entry.Command
 	for _, r := range resets {
-		s.notes.drop(r.Group, r.Topic)
-		commands = append(append(commands, s.resetMembers(r.Group, r.Topic, r.Items, r.Actor)...), r)
+		binding := *r
+		binding.Pending = true
+		commands = append(append(commands, s.resetSubgroups(binding)...), r)
 	}
 	if err := s.store.Do(ctx, commands...); err != nil {
 		return err
 	}
-	for _, r := range resets {
+	s.notes.dropReset(resets) // those of pulls that came while the reset was being stored
+	for i, r := range resets {
 		s.readings.reset(r.Group, r.Topic, r.Items)
-		s.wakeWaiting(r.Topic, r.Items)
+		if i == 0 || r.Topic != resets[i-1].Topic || !slices.Equal(r.Items, resets[i-1].Items) {
+			s.wakeWaiting(r.Topic, r.Items)
+		}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
 )
@@ -20,11 +21,18 @@ const overtakenLines = 10
 func (s *Service) lost(topic string) map[store.Pair]int64 {
 	out := map[store.Pair]int64{}
 	for _, p := range s.store.Pairs(topic) {
-		if _, n, _ := s.store.Lag(p.Group, p.Topic); n > 0 {
+		if _, n, _ := s.store.Lag(p.Group, p.Topic); n > 0 && !s.broadcasts(p.Group) {
 			out[p] = n
 		}
 	}
 	return out
+}
+
+// broadcasts reports whether a group's members go by their own offsets, and not by the group's.
+func (s *Service) broadcasts(group string) bool {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	return clients.HasStoredProgress(s.store, group)
 }
 
 // warnLost tells the operator of groups that have lost more than before. REQUIRES: trimming.

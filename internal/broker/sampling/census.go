@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -66,6 +67,7 @@ func (c *census) take(r *sample.Reading) int {
 	jumps := c.Meters.Jumps()
 	for i := range r.Groups {
 		c.readGroup(&r.Groups[i])
+		r.MemberLags = c.appendMemberLags(r.MemberLags, &r.Groups[i])
 		r.Groups[i].Jump = jumps[r.Groups[i].Name]
 	}
 	for _, conflict := range c.Clients.AllConflicts() {
@@ -209,16 +211,23 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 	if config := c.Store.TopicOf([]byte(s.Topic)); config != nil {
 		readable = min(readable, int(config.ReadQueues))
 	}
+	members, broadcast := c.Pulling.LagMembers(group, s.Topic)
 	for _, q := range t.Queues[:readable] {
-		at := offsets.At(q.ID())
+		at, delivered := offsets.At(q.ID()), offset.None
+		if broadcast {
+			slowest := pulling.Slowest(members, q)
+			if at, delivered = slowest.Consumed, slowest.Delivered; at == offset.None {
+				continue
+			}
+		}
 		if at != offset.None {
 			s.Lost += int64(max(q.Min()-at, 0))
 		}
 		if at = max(at, q.Min()); at >= q.End() {
 			continue
 		}
-		pulled := at
-		if s.Out > 0 || wanted {
+		pulled := max(at, delivered)
+		if !broadcast && (s.Out > 0 || wanted) {
 			pulled = min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
 		}
 		s.Lag += int64(q.End() - at)

@@ -31,7 +31,7 @@ type LagTopics struct {
 }
 
 // Of lists, in order, the topics that the members subscribe, those with offsets in any shard unless the members have turned to others, and the pop
-// retry topics of them all. Broadcast members have no part in the group's lag. For lite consumers, their light queues replace the parent.
+// retry topics of them all. The topics of broadcast members count unless other members are connected. For lite consumers, their light queues replace the parent.
 // The caller must hold no state lock.
 func (l LagTopics) Of(group string, members []clients.Member) []string {
 	committed := l.Store.TopicsOf(group)
@@ -49,6 +49,11 @@ func (l LagTopics) Of(group string, members []clients.Member) []string {
 			for i := range c.Subscriptions {
 				topics[c.Subscriptions[i].Topic] = true
 			}
+		}
+	}
+	for i := 0; i < len(members) && !clustering; i++ {
+		for _, topic := range members[i].BroadcastTopics() {
+			topics[topic] = true
 		}
 	}
 	if l.Lite != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -111,12 +112,19 @@ func SplitMember(name string) (group, client string, ok bool) {
 
 func IsMember(name string) bool { return strings.Contains(name, "@") }
 
-// MembersOf lists the members of a group whose progress is kept. REQUIRES: the state lock.
+// MembersOf lists, in order, the names under which the subgroups and broadcast members of a group have offsets. REQUIRES: the state lock.
 func (s *Store) MembersOf(name string) (out []string) {
-	for _, g := range s.Offsets.Groups() {
-		if of, _, ok := SplitMember(g); ok && of == name {
+	prefix := MemberName(name, "")
+	for g := range s.Offsets.Names() {
+		if strings.HasPrefix(g, prefix) && g != prefix {
 			out = append(out, g)
 		}
 	}
+	slices.Sort(out)
 	return out
+}
+
+// BroadcastersOf is MembersOf without subgroups. REQUIRES: the state lock.
+func (s *Store) BroadcastersOf(name string) []string {
+	return slices.DeleteFunc(s.MembersOf(name), isSubgroup)
 }

@@ -320,6 +320,7 @@ func groupFamilies() []family {
 				}
 			},
 		},
+		memberLagFamily(),
 		count(aboutGroups, "metaq_overtaken_messages_total", "Messages that retention deleted before a group consumed them, summed over all groups.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Overtaken }),
 		now(aboutGroups, "metaq_group_lags_left_out", "Pairs of consumer group and topic that metaq_group_lag_messages leaves out.",

@@ -3,11 +3,13 @@ package manage
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -22,7 +24,7 @@ type Reset struct {
 	To          string        `json:"to,omitempty" example:"earliest" doc:"earliest, latest, an offset, an RFC 3339 time, or an age like 90m or 2d."`
 	LikeGroup   string        `json:"like_group,omitempty" doc:"Instead of to: the offsets of another group."`
 	Offsets     []QueueOffset `json:"offsets,omitempty" maxItems:"500" doc:"Instead of to: exactly these, for example those of a dry run."`
-	Member      string        `json:"member,omitempty" maxLength:"255" doc:"The client ID of a member that broadcasts."`
+	Member      string        `json:"member,omitempty" maxLength:"255" doc:"The client ID of a broadcast member. Without it, all broadcast members of the topic are reset."`
 	Shard       string        `json:"shard,omitempty"`
 	Queue       *int32        `json:"queue,omitempty" minimum:"0" doc:"Only this queue, in the shards that have it."`
 	CreateGroup bool          `json:"create_group,omitempty" doc:"Create a missing group, as its first consumer would."`
@@ -38,16 +40,44 @@ type QueueOffset struct {
 
 // Moves is what a reset does.
 type Moves struct {
-	Queues   []Move `json:"queues"`
-	Repeated int64  `json:"repeated" doc:"Messages that are consumed again."`
-	Skipped  int64  `json:"skipped" doc:"Messages that are never consumed."`
+	Queues   []Move       `json:"queues"`
+	Repeated int64        `json:"repeated" doc:"Messages that are consumed again; in a broadcast group, the sum over its members."`
+	Skipped  int64        `json:"skipped" doc:"Messages that are never consumed; in a broadcast group, the sum over its members."`
+	Members  []MemberMove `json:"members,omitempty" doc:"The broadcast members that are reset."`
+}
+
+// MemberMove is what a reset does to a broadcast member.
+type MemberMove struct {
+	Member    string `json:"member"`
+	Connected bool   `json:"connected" doc:"An absent member follows the reset when it returns."`
+	Repeated  int64  `json:"repeated"`
+	Skipped   int64  `json:"skipped"`
+}
+
+// add adds what the reset does in another shard.
+func (m *Moves) add(p Moves) {
+	m.Queues, m.Repeated, m.Skipped = append(m.Queues, p.Queues...), m.Repeated+p.Repeated, m.Skipped+p.Skipped
+	for _, member := range p.Members {
+		i, found := slices.BinarySearchFunc(m.Members, member.Member, func(m MemberMove, id string) int { return cmp.Compare(m.Member, id) })
+		if !found {
+			m.Members = slices.Insert(m.Members, i, MemberMove{Member: member.Member})
+		}
+		sum := &m.Members[i]
+		sum.Connected, sum.Repeated, sum.Skipped = sum.Connected || member.Connected, sum.Repeated+member.Repeated, sum.Skipped+member.Skipped
+	}
+}
+
+// shardMoves is what a reset does in one shard.
+type shardMoves struct {
+	Moves
+	Ineffective bool // the group is made for broadcast members, and has none in the topic
 }
 
 // Move is what it does in a queue.
 type Move struct {
 	Shard    string `json:"shard"`
 	Queue    int32  `json:"queue"`
-	From     int64  `json:"from" doc:"-1 if there was no offset."`
+	From     int64  `json:"from" doc:"-1 if there was no offset. In a broadcast group, that of the slowest member."`
 	To       int64  `json:"to"`
 	Repeated int64  `json:"repeated,omitempty"`
 	Skipped  int64  `json:"skipped,omitempty"`
@@ -57,14 +87,15 @@ type Move struct {
 // reset is a Reset that was checked.
 type reset struct {
 	Reset
-	Of    offsetsOf
-	Place place
+	Of           offsetsOf
+	Place        place
+	Broadcasters []string // the members that any shard knows, in a reset of a whole group
 }
 
 // check refuses a reset whose topic or group the shard does not have.
 func (r *reset) check(s Shard) error {
 	if _, ok := s.Group(r.Of.Group); ok || !r.CreateGroup || r.Member != "" {
-		return r.Of.check(s)
+		return cmp.Or(r.Of.check(s), s.admin().CheckReset(r.Of.name()))
 	}
 	if _, ok := s.hosted(r.Topic); !ok {
 		return noTopic(r.Topic)
@@ -129,29 +160,71 @@ func (r *reset) apply(ctx context.Context, s Shard, planned []entry.QueueAt) err
 			return err
 		}
 	}
-	_, err := s.admin().ResetGroup(ctx, &admin.ResetRequest{Group: r.Of.name(), Topic: r.Topic, Offsets: planned, Force: true})
+	_, err := s.admin().ResetGroup(ctx, &admin.ResetRequest{Group: r.Of.name(), Topic: r.Topic, Offsets: planned, Force: true, Members: r.Broadcasters})
 	return err
 }
 
-func resetShard(ctx context.Context, s Shard, r reset) (moves Moves, _ error) {
+// groupMove counts what a new offset means for members that divide the queues.
+func (r *reset) groupMove(s Shard, was admin.Backlog, to message.QueueOffset) Move {
+	next := max(to, was.Min)
+	ahead := int64(next - max(was.Offset, was.Min))
+	m := Move{s.Name, was.Queue, int64(was.Offset), int64(to), max(-ahead, 0), max(ahead, 0), int64(max(was.Max-next, 0))}
+	if was.Resume < was.Offset { // the group has not been given the messages that wait in message groups
+		m.Skipped += s.admin().WaitingBetween(r.Of.name(), r.Topic, was.Queue, 0, next)
+		m.Repeated -= s.admin().WaitingBetween(r.Of.name(), r.Topic, was.Queue, next, was.Offset)
+	}
+	return m
+}
+
+// addMember counts what the move means for a broadcast member. Messages in flight count as repeated or as skipped, whichever they may become.
+func (m *Move) addMember(sum *MemberMove, was admin.Backlog) {
+	if was.Offset < 0 {
+		return
+	}
+	if m.From < 0 || int64(was.Offset) < m.From {
+		m.From = int64(was.Offset)
+	}
+	from, to := int64(max(was.Offset, was.Min)), max(m.To, int64(was.Min))
+	repeated, skipped := max(from+was.Given-to, 0), max(to-from, 0)
+	m.Repeated, m.Skipped, sum.Repeated, sum.Skipped = m.Repeated+repeated, m.Skipped+skipped, sum.Repeated+repeated, sum.Skipped+skipped
+}
+
+// count finds what the planned offsets mean for the group and for each of its broadcast members.
+func (r *reset) count(s Shard, before []admin.Backlog, planned []entry.QueueAt) (moves shardMoves) {
+	members := slices.DeleteFunc(s.admin().MemberBacklogs(r.Of.Group, r.Topic), func(m admin.MemberBacklog) bool { return r.Member != "" && m.ID != r.Member })
+	for _, m := range members {
+		moves.Members = append(moves.Members, MemberMove{Member: m.ID, Connected: m.Connected})
+	}
+	_, others := s.Clients.Broadcasters(r.Of.Group)
+	membersOnly := len(members)+len(r.Broadcasters) > 0 && (others == 0 || r.Member != "")
+	for _, to := range planned {
+		if int(to.Queue) >= len(before) {
+			continue
+		}
+		move := r.groupMove(s, before[to.Queue], to.Offset)
+		if membersOnly {
+			move.From, move.Repeated, move.Skipped = -1, 0, 0
+		}
+		for i, m := range members {
+			if int(to.Queue) < len(m.Queues) {
+				move.addMember(&moves.Members[i], m.Queues[to.Queue])
+			}
+		}
+		moves.add(Moves{Queues: []Move{move}, Repeated: move.Repeated, Skipped: move.Skipped})
+	}
+	g, _ := s.Group(r.Of.Group)
+	moves.Ineffective = clients.KeepsProgress(&g) && r.Member == "" && len(members)+others == 0 &&
+		!slices.ContainsFunc(before, func(b admin.Backlog) bool { return b.Offset >= 0 })
+	return moves
+}
+
+func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ error) {
 	if err := r.check(s); err != nil {
 		return moves, err
 	}
 	before := s.admin().Backlog(r.Of.name(), r.Topic)
 	items, err := r.plan(ctx, s, before)
-	for _, to := range items {
-		if int(to.Queue) < len(before) {
-			was := before[to.Queue]
-			next := max(to.Offset, was.Min)
-			ahead := int64(next - max(was.Offset, was.Min))
-			m := Move{s.Name, to.Queue, int64(was.Offset), int64(to.Offset), max(-ahead, 0), max(ahead, 0), int64(max(was.Max-next, 0))}
-			if was.Resume < was.Offset { // the group has not been given the messages that wait in message groups
-				m.Skipped += s.admin().WaitingBetween(r.Of.name(), r.Topic, to.Queue, 0, next)
-				m.Repeated -= s.admin().WaitingBetween(r.Of.name(), r.Topic, to.Queue, next, was.Offset)
-			}
-			moves = Moves{append(moves.Queues, m), moves.Repeated + m.Repeated, moves.Skipped + m.Skipped}
-		}
-	}
+	moves = r.count(s, before, items)
 	if err == nil && !r.DryRun && len(items) > 0 {
 		err = r.apply(ctx, s, items)
 	}
@@ -160,47 +233,75 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves Moves, _ error) {
 
 var (
 	resetOp = Define("reset-offsets", resetShard)
-	// extendedResetOp has a name that older releases refuse. Under the other name they would ignore fields, and set wrong offsets.
-	extendedResetOp = Define("reset-offsets-extended", resetShard)
+	// These have names that older releases refuse. Under the other name they would ignore fields, and set wrong offsets.
+	extendedResetOp  = Define("reset-offsets-extended", resetShard)
+	broadcastResetOp = Define("reset-offsets-broadcast", resetShard)
 )
 
 // op chooses the operation by what the reset uses.
-func (r *reset) op() Op[reset, Moves] {
-	if r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == atOffset && r.Queue == nil || r.LikeGroup != "" && r.Member != "" {
+func (r *reset) op() Op[reset, shardMoves] {
+	switch {
+	case len(r.Broadcasters) > 0:
+		return broadcastResetOp
+	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == atOffset && r.Queue == nil || r.LikeGroup != "" && r.Member != "":
 		return extendedResetOp
 	}
 	return resetOp
 }
 
+// run makes the reset, or its dry run, in all shards that it concerns.
+func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, error) {
+	parts, missing, err := r.op().some(ctx, m, c, r.Shard, *r)
+	if err := whole(missing, err); err != nil {
+		return Moves{}, err
+	}
+	moves, ineffective := Moves{Queues: []Move{}}, r.DryRun
+	for _, p := range parts {
+		moves.add(p.Moves)
+		ineffective = ineffective && p.Ineffective
+	}
+	switch {
+	case r.Queue != nil && len(moves.Queues) == 0:
+		return Moves{}, refusal.New(refusal.InvalidQueue, "topic %s has no queue %d that is read", r.Topic, *r.Queue)
+	case len(moves.Queues) < len(r.Offsets):
+		return Moves{}, refusal.New(refusal.InvalidQueue, "topic %s has only %d of the %d queues in offsets", r.Topic, len(moves.Queues), len(r.Offsets))
+	case ineffective:
+		return Moves{}, &refusal.Error{
+			Reason: refusal.Conflict, Text: fmt.Sprintf("no broadcast member of group %s has read topic %s, so the reset would move nobody", r.Of.Group, r.Topic),
+			Next: "Start the members first, or name a member to set where it starts.",
+		}
+	}
+	return moves, nil
+}
+
 // ResetOffsets moves the offsets of a group; connected members follow. Nothing changes unless all shards agree to a dry run.
 func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group string, r Reset) (Moves, error) {
-	action, runs := admission.ChangeOffsets, []bool{true, false}
+	action := admission.ChangeOffsets
 	if r.DryRun {
-		action, runs = admission.View, runs[:1]
+		action = admission.View
 	}
 	to, err := m.parsePlace("to", r.To)
 	if err = cmp.Or(m.Admit(c, action, admission.Group.Named(group)), err, r.validate(group)); err != nil {
 		return Moves{}, err
 	}
-	checked := reset{r, offsetsOf{group, r.Topic, r.Member}, to}
-	var moves Moves
-	for _, checked.DryRun = range runs {
-		parts, missing, err := checked.op().some(ctx, m, c, r.Shard, checked)
-		if err := whole(missing, err); err != nil {
-			return Moves{}, err
+	checked := reset{Reset: r, Of: offsetsOf{group, r.Topic, r.Member}, Place: to}
+	checked.DryRun = true
+	moves, err := checked.run(ctx, m, c)
+	if err == nil && r.Member == "" && len(moves.Members) > 0 { // a shard that has just changed its leader may not know every member
+		all := checked
+		for _, member := range moves.Members {
+			all.Broadcasters = append(all.Broadcasters, member.Member)
 		}
-		moves = Moves{Queues: []Move{}}
-		for _, p := range parts {
-			moves = Moves{append(moves.Queues, p.Queues...), moves.Repeated + p.Repeated, moves.Skipped + p.Skipped}
-		}
-		switch {
-		case r.Queue != nil && len(moves.Queues) == 0:
-			return Moves{}, refusal.New(refusal.InvalidQueue, "topic %s has no queue %d that is read", r.Topic, *r.Queue)
-		case len(moves.Queues) < len(r.Offsets):
-			return Moves{}, refusal.New(refusal.InvalidQueue, "topic %s has only %d of the %d queues in offsets", r.Topic, len(moves.Queues), len(r.Offsets))
+		// During an upgrade, each shard resets the members that it knows.
+		if counted, refused := all.run(ctx, m, c); !is(refused, refusal.Unsupported) {
+			checked, moves, err = all, counted, refused
 		}
 	}
-	return moves, nil
+	if err != nil || r.DryRun {
+		return moves, err
+	}
+	checked.DryRun = false
+	return checked.run(ctx, m, c)
 }
 
 func (r *Reset) validate(group string) error {

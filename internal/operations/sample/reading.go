@@ -15,6 +15,8 @@ type Reading struct {
 	Replica
 	Topics []Topic
 	Groups []Group
+	// MemberLags is for the metrics of the shard's own node, and is not sent to other nodes.
+	MemberLags []MemberLag `json:"-"`
 
 	Producers map[string][]string // the authenticated users of each producer group
 }
@@ -93,6 +95,12 @@ type Subscription struct {
 
 	Out, OutBytes int64 // delivered since the process began
 	OutRate       float64
+}
+
+// MemberLag is what a connected broadcast member has not consumed of a topic.
+type MemberLag struct {
+	Group, Topic, Member string
+	Lag                  int64
 }
 
 // DeadLetter is the newest dead letter of a group.

@@ -53,7 +53,8 @@ func (v *view) hanging(g *manage.Group, client string) ui.Block {
 		}
 		if q.Oldest >= q.Offset { // a popped message lies before the offset, and comes back by itself
 			skip = v.button(admission.ChangeOffsets, ui.Bad, "Skip message",
-				with(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", digits(q.Queue), "offset", digits(q.Oldest)))
+				with(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", digits(q.Queue), "offset", digits(q.Oldest),
+					"member", broadcaster(g, q.Client)))
 		}
 		what := text(v.T("%s, offset %s", q.Topic, count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, digits(q.Oldest)))
 		t.Add(what.Noting(queueName(q.Shard, q.Queue)), mono(q.Client), v.age(q.LagMillis), number(q.Lag), buttons(threads, skip))

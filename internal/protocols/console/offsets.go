@@ -15,18 +15,28 @@ func (v *view) resetOffsets() (*action, error) {
 	if err != nil {
 		return nil, err
 	}
+	members, _ := v.broadcasters(&g) // without the list, all members can still be reset
 	preset := ""
 	if i := slices.IndexFunc(g.Topics, func(topic string) bool { return !message.IsRetryTopic(topic) }); i >= 0 {
 		preset = g.Topics[i]
+	} else if len(members) > 0 {
+		preset = members[0].Topic
 	}
 	choose := v.filters(v.field("Topic", "topic", preset).Needed(), v.field("New position", "to", "").Needed(), v.field("Shard", "shard", ""),
 		v.field("Queue", "queue", "").As("number"))
+	if len(members) > 0 || v.param("member") != "" {
+		choose.Fields = slices.Insert(choose.Fields, 1, v.memberChoice(members))
+	}
 	choose.Submit.Text = v.T("Dry run")
 	a := &action{
 		title: v.T("Reset offsets"), subject: g.Name, back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
 		preview: []ui.Block{v.missing(g.Missing), panel(choose, ui.Note(v.placeHint()))},
+	}
+	if len(members) > 0 {
+		a.effect = v.T("Moves one broadcast member, or all, in a topic. Going back delivers messages again, and going forward skips them. Absent members follow when they return.")
+		a.undo = v.T("Reset each member to its old offsets. The history shows them.")
 	}
 	if reset := v.chosenReset(v.place("to")); reset.To != "" && v.badInput == nil {
 		_, v.badInput = v.tryReset(a, reset)
@@ -54,7 +64,7 @@ func (v *view) skipMessage() (*action, error) {
 }
 
 func (v *view) chosenReset(to string) manage.Reset {
-	return manage.Reset{Topic: v.param("topic"), Shard: v.param("shard"), Queue: v.optional("queue"), To: to}
+	return manage.Reset{Topic: v.param("topic"), Member: v.param("member"), Shard: v.param("shard"), Queue: v.optional("queue"), To: to}
 }
 
 // tryReset makes a dry run. If that succeeds, the action shows its result and can be confirmed.
@@ -74,11 +84,14 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 		}
 		t.Add(text(queueName(m.Shard, m.Queue)), from, number(m.To))
 	}
-	sums := ui.Facts{
-		v.fact("Topic", text(reset.Topic)), v.fact("New position", text(reset.To)), v.fact("Skipped", number(moves.Skipped)),
-		v.fact("Delivered again", number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))),
+	repeated := number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))
+	if len(moves.Members) > 0 {
+		repeated = number(moves.Repeated).Noting(v.T("Summed over the members below."))
 	}
-	a.preview = append(a.preview, v.card("Dry run: nothing has changed yet", sums, t))
+	sums := ui.Facts{
+		v.fact("Topic", text(reset.Topic)), v.fact("New position", text(reset.To)), v.fact("Skipped", number(moves.Skipped)), v.fact("Delivered again", repeated),
+	}
+	a.preview = append(a.preview, v.card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
 	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }
 	return moves, nil
 }

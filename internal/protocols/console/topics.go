@@ -29,7 +29,7 @@ func quoted(name string) string { return "'" + strings.ReplaceAll(name, "'", `'\
 
 // subscribeCommand gives a group offsets in a topic. It asks before it changes anything.
 func subscribeCommand(group, topic string) string {
-	return "metaq offset reset --group " + quoted(group) + " --topic " + quoted(topic) + " --to earliest"
+	return "metaq offset reset --group " + quoted(group) + " --topic " + quoted(topic) + " --to earliest --create-group"
 }
 
 func (v *view) topics() (*ui.Page, error) {

@@ -53,6 +53,10 @@ func (a *API) offsetRoutes(r routes) {
 		OffsetsName
 		manage.Paging
 	}
+	type broadcasters struct {
+		GroupName
+		manage.BroadcasterQuery
+	}
 	type reset struct {
 		GroupName
 		Body manage.Reset
@@ -60,6 +64,10 @@ func (a *API) offsetRoutes(r routes) {
 	route(r, "GET /groups/{group}/offsets/{topic}", "list-offsets", "List a group's offsets in a topic",
 		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[manage.Progress], error) {
 			return m.Offsets(ctx, c, in.Group, in.Topic, in.Member, in.Paging)
+		})
+	route(r, "GET /groups/{group}/broadcasters", "list-broadcasters", "List a group's broadcast members and their lag",
+		func(ctx context.Context, c *broker.Caller, in *broadcasters) (manage.Page[manage.Broadcaster], error) {
+			return m.PageOfBroadcasters(ctx, c, in.Group, in.BroadcasterQuery)
 		})
 	route(r, "DELETE /groups/{group}/offsets/{topic}", "delete-offsets", "Forget a group's offsets in a topic",
 		func(ctx context.Context, c *broker.Caller, in *OffsetsName) (none, error) {

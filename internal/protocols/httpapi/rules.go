@@ -59,9 +59,10 @@ var routeRules = map[string]routeRule{
 	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer, classic: true},
 
 	// Groups. Dry runs of resets and resends are admitted as View.
-	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}":                                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}/events":                           {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /groups/{group}/broadcasters":                     {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}/offsets/{topic}":                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /dead-letters":                                    {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /dead-letters/{group}":                            {action: admission.View, resource: admission.Group, repeatable: true},

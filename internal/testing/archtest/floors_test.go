@@ -30,6 +30,9 @@ var floors = []room{
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/base/period", floor: 0},
 	{path: "client/sqldb", floor: 0},
+	{path: "client/internal/balance", floor: 0},
+	{path: "client/internal/stacktag", floor: 0},
+	{path: "client/internal/trace", floor: 0},
 	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"}, // tests only
 

@@ -120,3 +120,48 @@ func (s suite) TestRetriesOfOneBroadcastMember(t *testing.T) {
 	require.Len(t, third, 1)
 	require.Equal(t, int32(2), third[0].ReconsumeTimes)
 }
+
+// Without broadcast.progress, a reset still reaches every connected member once, and leaves the group no offsets that would count as lag.
+func (s suite) TestAResetReachesEveryConnectedBroadcastMember(t *testing.T) {
+	r, one := s.start(t, options{queues: 1})
+	one.fill("T", 0, 9, "x")
+	two := r.client()
+	one.joinBroadcast("c1", "G", "T")
+	two.joinBroadcast("c2", "G", "T")
+	require.Zero(t, r.progress().Lag, "nobody knows where the members start")
+	requirePulled(t, one.pullBroadcast("G", "T", 9), pulling.OffsetOverflowOne, 9, 0, 9)
+	requirePulled(t, two.pullBroadcast("G", "T", 6), pulling.Found, 9, 0, 9)
+	require.EqualValues(t, 3, r.progress().Lag, "the slowest member's")
+
+	follows := func(c *client, to int64) {
+		requirePulled(t, c.pullBroadcast("G", "T", 9), pulling.OffsetReset, to, 0, 9)
+		requirePulled(t, c.pullBroadcast("G", "T", to), pulling.Found, 9, 0, 9)
+		requirePulled(t, c.pullBroadcast("G", "T", 9), pulling.OffsetOverflowOne, 9, 0, 9)
+	}
+	require.NoError(t, r.reset("G", "T", 0, 2))
+	require.EqualValues(t, 7, r.progress().Lag)
+	follows(one, 2)
+	follows(two, 2)
+	require.NoError(t, r.reset("G@c2", "T", 0, 4))
+	requirePulled(t, one.pullBroadcast("G", "T", 9), pulling.OffsetOverflowOne, 9, 0, 9)
+	follows(two, 4)
+	require.Zero(t, r.progress().Lag)
+	for _, o := range r.admin().Offsets() {
+		require.NotEqual(t, "G", o.Group)
+	}
+}
+
+// Offsets that a group had before its members began to broadcast are no lag, whether members are connected or not.
+func (s suite) TestOldOffsetsOfABroadcastGroupAreNoLag(t *testing.T) {
+	r, c := s.start(t, options{queues: 1})
+	r.broadcastGroup("G", map[string]string{"broadcast.progress": "server"})
+	c.fill("T", 0, 9, "x")
+	c.commit("G", "T", 0, 1)
+	member := r.client()
+	member.joinBroadcast("c1", "G", "T")
+	member.commit("G", "T", 0, 7)
+	require.EqualValues(t, 2, r.progress().Lag)
+	member.close()
+	eventually(t, func() bool { return r.admin().Backlog("G", "T")[0].Messages == 0 }, "no lag without members")
+	require.EqualValues(t, 2, r.admin().Backlog("G@c1", "T")[0].Messages)
+}

@@ -1,6 +1,7 @@
 package offset
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -141,6 +142,9 @@ func (v *View) GroupsOf(topic string) (out []string) {
 
 // Groups lists all groups that have offsets.
 func (v *View) Groups() []string { return slices.Sorted(maps.Keys(v.groups)) }
+
+// Names is Groups in no order, without a copy.
+func (v *View) Names() iter.Seq[string] { return maps.Keys(v.groups) }
 
 // Commands implements shard.CommandView.
 func (v *View) Commands() []entry.Kind {
