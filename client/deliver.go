@@ -130,6 +130,8 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 			pc.to.FailsOver(err)
 			return Sent{}, err
 		}
+	} else if !k.Used.Load() && !k.Used.Swap(true) {
+		signal(p.c.wake) // a new connection gets its heartbeat now, not within 30 s
 	}
 	pc.began, pc.link = time.Now(), k
 	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
@@ -120,7 +121,10 @@ func TestTheStoryFromAnApplicationToADeadLetterAndBack(t *testing.T) {
 	const details = " --purpose Orders --rate 10"
 	l.says(exitFailed, "rule team-prefix: the name is orders; what passes: a name that matches (shop|pay)-", "apply topic orders"+details+ada)
 	l.says(exitDone, "waits for an operator", "apply topic shop-orders --queues 4 --retention-hours 72"+details+ada)
-	require.Contains(t, l.ok("approve topic shop-orders"+admin), "approved")
+	var seen approval.Application
+	l.json("application show topic shop-orders"+admin, &seen)
+	l.says(exitFailed, "nothing was decided", "approve topic shop-orders --if-version 0123"+admin)
+	require.Contains(t, l.ok("approve topic shop-orders --if-version "+seen.Version+admin), "approved")
 	require.Contains(t, l.ok("apply producer shop"+details+ada), "approved")
 	require.Contains(t, l.ok("apply group billing"+details+ada), "approved")
 

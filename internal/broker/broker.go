@@ -203,7 +203,9 @@ func (b *Broker) assemble(o *Options) {
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
 	b.retention = retention.New(st, reg, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
-	b.Sampler = sampling.New(sampling.Sources{Store: st, Clients: b.Clients, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite, Scheduled: b.scheduled})
+	b.Sampler = sampling.New(sampling.Sources{
+		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite, Scheduled: b.scheduled,
+	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows, Audit: b.Audit,

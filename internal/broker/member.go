@@ -142,6 +142,9 @@ func (b *Broker) Assign(c *Caller, r *popping.AssignRequest) (queues []popping.Q
 	return queues, pops, known, err
 }
 
+// ProducerGroups lists the producer groups that connected clients have named in a heartbeat or a send, by name.
+func (b *Broker) ProducerGroups() []clients.ProducerGroup { return b.senders.ProducerGroups() }
+
 // Disconnect says that a caller's connection has ended: it is in no group any more. Its queue locks stay until their leases are over.
 func (b *Broker) Disconnect(c *Caller) {
 	b.senders.Disconnected(c)

@@ -29,7 +29,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	if l.pulling.IsZero() {
 		l.pulling = time.Now()
 	}
-	r.Client = c.Client()
+	r.Client, r.UsesOffsets = c.Client(), r.Lite && c.UsesOffsets()
 	got, err := l.pass.pull.Pull(r)
 	switch {
 	case errors.Is(err, store.ErrNewGroup):

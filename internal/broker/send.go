@@ -24,6 +24,7 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 		return
 	}
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
+	producer := l.b.senders.Sends(c, r.Producer)
 	if l.pass.send.Full(r) { // a batch has a largest size
 		l.end()
 		l.Begin()
@@ -32,6 +33,10 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 	if err != nil {
 		l.sendFailed(r, to, err)
 		return
+	}
+	if producer != nil && l.pass.tx.Admission.Policy.Environment != "" {
+		producer.Messages.Add(int64(ticket.Count()))
+		producer.Bytes.Add(int64(len(r.Body)))
 	}
 	if to.OneWay {
 		return
@@ -78,6 +83,7 @@ func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
 		l.b.answerSend(to, nil, err)
 		return
 	}
+	l.b.senders.Sends(c, r.Producer)
 	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
 	own.BornHost, own.StoreHost = c.Addr, c.Host
 	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.DefaultTopic) + len(r.Producer)

@@ -198,6 +198,13 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		return "", n.admit(ctx, r.Node)
 	}
 	outcome, err := n.command(ctx, r)
+	switch { // the outcome is all that the audit trail has to undo the command
+	case err != nil:
+	case r.Op == opMoveLeader && r.Shard != "":
+		outcome += " (shard " + r.Shard + ")"
+	case r.Op == opReplace && r.By != "" && r.By != r.Node:
+		outcome += " (replaced by " + r.By + ")"
+	}
 	return n.audit(r, outcome, err)
 }
 

@@ -25,13 +25,16 @@ func (n *Server) openPeople() {
 	}
 	n.access = access.New(n.broker, o)
 	n.approval = approval.New(approval.Options{
-		Broker: n.broker, Access: n.access, Producers: n.producerGroups, Settle: n.Settle, URL: n.externalURL, Log: n.log,
+		Broker: n.broker, Access: n.access, Producers: n.producerGroups, Settle: n.Settle, URL: n.externalURL, Log: n.log, Sample: n.samples.Latest,
 		ProducerUsers: func(group string) []string { return n.samples.Latest().Producers[group] },
 	})
 }
 
-var producerGroupsOp = manage.Define("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) ([]string, error) {
-	return slices.Collect(maps.Keys(s.Clients.AllProducers())), nil
+var producerGroupsOp = manage.Define("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) (names []string, _ error) {
+	for _, g := range s.ProducerGroups() {
+		names = append(names, g.Name)
+	}
+	return names, nil
 })
 
 // producerGroups lists those that are connected. It fails rather than leave one out, which would then be refused.
@@ -56,7 +59,12 @@ var secretSetting = regexp.MustCompile(`(?i)^[^=]*(secret|password|token|credent
 
 // overrideFor is override with an audit event for each setting.
 func (n *Server) overrideFor(ctx context.Context, values map[string]string, by *broker.Caller) error {
-	before := n.opts.Reload.Current().Settings
+	before, ofShards := n.opts.Reload.Current().Settings, map[string]daemon.Settings{}
+	if n.cluster != nil {
+		for _, shard := range n.appliedOverrides().shards() {
+			ofShards[shard] = n.settingsOf(shard).Settings
+		}
+	}
 	ctx, cancel := n.broker.Audit.Outlast(ctx)
 	defer cancel()
 	if err := n.override(ctx, values, by.Actor()); err != nil {
@@ -65,6 +73,11 @@ func (n *Server) overrideFor(ctx context.Context, values map[string]string, by *
 	after := n.opts.Reload.Current().Settings
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		n.broker.Audit.Note(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: name, Before: audited(before, name), After: audited(after, name)})
+		for _, shard := range slices.Sorted(maps.Keys(ofShards)) {
+			if own := audited(ofShards[shard], name); own != audited(before, name) { // the change has replaced the shard's own value
+				n.broker.Audit.Note(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: shardKey(name, shard), Before: own, After: audited(after, name)})
+			}
+		}
 	}
 	return nil
 }

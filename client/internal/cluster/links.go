@@ -52,6 +52,7 @@ type Link struct {
 	Greeted  atomic.Int64  // the state of our groups that the server has heard of
 	Greeting chan struct{} // taken by who tells it
 	Denied   atomic.Bool   // the server has refused a group of the last heartbeat
+	Used     atomic.Bool   // a producer has sent over it
 }
 
 // Redial is how long an address is left alone after it could not be reached: everybody who asks meanwhile gets the same error. After a connection that

@@ -2,9 +2,13 @@ package admin
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -26,7 +30,7 @@ func ifThere(state any, ok bool) any {
 	return state
 }
 
-// offsetState is offsets by topic and queue.
+// offsetState is offsets by topic and queue. Those of a member or a subgroup are under TOPIC@MEMBER.
 type offsetState map[string]map[int32]message.QueueOffset
 
 // reset makes resets of one group by f, and audits them.
@@ -34,7 +38,7 @@ func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.Res
 	if len(resets) == 0 {
 		return nil
 	}
-	before, after := offsetState{}, offsetState{}
+	name, before, after := resets[0].Group, offsetState{}, offsetState{}
 	for _, r := range resets {
 		was, now := byQueue(a.f.Store.Committed(r.Group, r.Topic)), byQueue(r.Items)
 		for queue := range was {
@@ -42,9 +46,13 @@ func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.Res
 				delete(was, queue)
 			}
 		}
-		before[r.Topic], after[r.Topic] = was, now
+		key := r.Topic
+		if group, client, member := store.SplitMember(r.Group); member && len(resets) > 1 {
+			name, key = group, r.Topic+"@"+client
+		}
+		before[key], after[key] = was, now
 	}
-	change := audit.Change{Action: "reset offsets", Kind: "group", Name: resets[0].Group, Before: before, After: after}
+	change := audit.Change{Action: "reset offsets", Kind: "group", Name: name, Before: before, After: after}
 	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return f(ctx, resets...) })
 }
 
@@ -64,4 +72,42 @@ func popModeState(m *entry.PopMode) any {
 // admitNew asks whether the caller may add a name to the catalog.
 func (a *Admin) admitNew(kind admission.Kind, name string) error {
 	return a.f.Store.Admit(&a.caller.Identity, admission.Define, kind.Named(name), 0)
+}
+
+// auditOffsets reads the offsets of a group that are about to be deleted. deleted notes them.
+// Each shard notes its own, also when it only repeats the deletion of the control shard.
+func (a *Admin) auditOffsets(ctx context.Context, group string) (deleted func()) {
+	st, before, by := a.f.Store, offsetState{}, a.caller
+	st.Shard.RLock()
+	names := append(st.MembersOf(group), group)
+	st.Shard.RUnlock()
+	for _, name := range names {
+		for _, topic := range st.TopicsOf(name) {
+			before[topic+strings.TrimPrefix(name, group)] = byQueue(st.Committed(name, topic))
+		}
+	}
+	if !by.Addr.IsValid() && by.User == "" {
+		by = &clients.Caller{Identity: clients.Identity{Protocol: by.Protocol, User: audit.Server}}
+	}
+	return func() {
+		if len(before) > 0 {
+			a.f.Audit.Note(ctx, by, audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: before})
+		}
+	}
+}
+
+// auditPopModes reads the pop modes that a deletion of a topic or group may take with it. done notes those that are gone.
+func (a *Admin) auditPopModes(ctx context.Context, affected func(entry.PopMode) bool) (done func()) {
+	before := slices.DeleteFunc(a.PopModes(), func(m entry.PopMode) bool { return !affected(m) })
+	return func() {
+		if len(before) == 0 {
+			return
+		}
+		after := a.PopModes()
+		for _, m := range before {
+			if !slices.Contains(after, m) {
+				a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "set pop mode", Kind: "group", Name: m.Group, Before: popModeState(&m)})
+			}
+		}
+	}
 }

@@ -121,12 +121,15 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditGroup(ctx, name)
 	defer done()
+	defer a.auditPopModes(ctx, func(m entry.PopMode) bool { return m.Group == name })()
 	defer a.f.Pulling.Forget(name, "")
 	if g, ok := a.f.Store.Group(name); ok {
 		a.remember(g)
 	}
 	commands := []entry.Command{&entry.DeleteGroup{Name: name, CleanOffsets: cleanOffsets, Actor: a.caller.Actor()}}
+	deleted := func() {}
 	if cleanOffsets {
+		deleted = a.auditOffsets(ctx, name)
 		defer a.f.Clients.ForgetSubgroups(name)
 		a.f.Store.Shard.RLock()
 		for _, m := range a.f.Store.MembersOf(name) {
@@ -137,7 +140,11 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	if only == "" {
 		commands = a.f.Registry.WithTombstones(commands)
 	}
-	return a.f.Store.Do(ctx, append(commands, tombstones...)...)
+	if err := a.f.Store.Do(ctx, append(commands, tombstones...)...); err != nil {
+		return err
+	}
+	deleted()
+	return nil
 }
 
 // remember keeps the settings of a group that is about to be deleted for its members, and warns of them. REQUIRES: Registry.Changing.

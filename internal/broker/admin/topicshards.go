@@ -123,6 +123,7 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditTopic(ctx, name)
 	defer done()
+	defer a.auditPopModes(ctx, func(m entry.PopMode) bool { return m.Topic == name })()
 	old, exists := a.f.Store.CatalogTopic(name)
 	shards, light := a.f.Registry.Shards(), message.IsLight(name)
 	configs := old.Configs(shards)

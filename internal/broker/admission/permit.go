@@ -15,6 +15,7 @@ const (
 	TopicPermits    = "topic-permits"
 	GroupPermits    = "group-permits"
 	ProducerPermits = "producer-permits"
+	BroadcastBans   = "broadcast-bans" // has the consumer groups that may not broadcast
 )
 
 // Policy is what users and the environment mean to a broker. Each record of Policies sets some of its fields.
@@ -44,10 +45,10 @@ func (s *State) checkPermit(on *Resource) error {
 		}
 		return s.groupPermit(on.Name)
 	case Producer:
-		if err := s.topicPermit(on.Topic); err != nil || hasPrefix(on.Topic, message.RetryPrefix) { // consumers send there
+		if err := s.topicPermit(on.Topic); err != nil {
 			return err
 		}
-		return s.permit(ProducerPermits, "producer", on.Name, IsToolProducer(on.Name))
+		return s.permit(ProducerPermits, "producer", on.Name, IsToolProducer(on.Name) && !hasPrefix(on.Topic, message.RetryPrefix))
 	default:
 		return nil
 	}

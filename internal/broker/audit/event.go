@@ -13,10 +13,14 @@ const (
 	maxState = 8 << 10
 )
 
+// Server is the user of a change that the server has made by itself.
+const Server = "(server)"
+
 // Change is what somebody has done.
 type Change struct {
 	Action, Kind, Name string // like "delete", "topic", "orders"
 	Before, After      any    // are kept as JSON, so they must have no secrets; nil: there was, or is, nothing
+	Personal           any    // what Before masks, such as an e-mail address; only those who manage users see it
 }
 
 // Event is a change as it is kept.
@@ -34,6 +38,8 @@ type Event struct {
 	Name     string    `json:"name"`
 	Before   string    `json:"before,omitempty" doc:"JSON."`
 	After    string    `json:"after,omitempty" doc:"JSON."`
+	Cut      bool      `json:"cut,omitempty" doc:"Before or after is shortened: get the single event."`
+	Personal string    `json:"personal,omitempty" doc:"JSON: what before masks. Only in a single event, for those who manage users."`
 }
 
 // Query selects events; an empty field matches all.
@@ -49,18 +55,19 @@ func (q *Query) matches(e *Event) bool {
 	return (q.Kind == "" || q.Kind == e.Kind) && (q.Name == "" || q.Name == e.Name) && (q.User == "" || q.User == e.User) && (q.Cursor == "" || e.ID < q.Cursor)
 }
 
-// encode gives a state as JSON. One that is too long becomes a string with its beginning.
-func encode(state any) string {
+// encode gives a state as JSON. One that is too long becomes a string with its beginning, and is also returned whole.
+func encode(state any) (text string, whole []byte) {
 	b, err := json.Marshal(state)
 	switch {
 	case err != nil:
 		return encode(err.Error())
 	case string(b) == "null":
-		return ""
+		return "", nil
 	case len(b) > maxState:
-		return encode(fmt.Sprintf("%s… (%d bytes, the limit is %d)", clip(string(b), maxState/3), len(b), maxState))
+		text, _ = encode(fmt.Sprintf("%s… (%d bytes, the limit is %d)", clip(string(b), maxState/3), len(b), maxState))
+		return text, b
 	}
-	return string(b)
+	return string(b), nil
 }
 
 func clip(s string, bytes int) string { return strings.ToValidUTF8(s[:min(len(s), bytes)], "") }

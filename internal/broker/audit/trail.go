@@ -32,7 +32,7 @@ type Trail struct {
 
 	mu       sync.Mutex // guards the following
 	last     int64      // the number in the newest ID
-	unstored []Event    // oldest first
+	unstored []entry    // oldest first
 }
 
 // New gives the trail of a store.
@@ -45,8 +45,11 @@ func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, wi
 		t.Note(ctx, c, change)
 		return nil
 	}
-	e := t.event(c, change)
-	if err := t.records.Write(ctx, slices.Concat(with, t.trim(1), []records.Change{events.Put(e.ID, e)})...); err != nil {
+	e := t.entry(c, change)
+	if err := t.storeDetails(ctx, e); err != nil {
+		return err
+	}
+	if err := t.records.Write(ctx, slices.Concat(with, t.trim(1), []records.Change{events.Put(e.ID, e.Event)})...); err != nil {
 		return err
 	}
 	t.flush(ctx)
@@ -59,9 +62,10 @@ func (t *Trail) Note(ctx context.Context, c *clients.Caller, change Change) {
 	if !c.Addr.IsValid() && c.User == "" {
 		return
 	}
-	e := t.event(c, change)
+	e := t.entry(c, change)
 	t.mu.Lock()
 	t.unstored = append(t.unstored[max(len(t.unstored)+1-maxUnstored, 0):], e)
+	limitDetails(t.unstored)
 	t.mu.Unlock()
 	t.flush(ctx)
 }
@@ -107,10 +111,10 @@ func (t *Trail) Outlast(ctx context.Context) (context.Context, context.CancelFun
 	return later, func() { stop(); cancel() }
 }
 
-func (t *Trail) event(c *clients.Caller, change Change) Event {
+func (t *Trail) entry(c *clients.Caller, change Change) entry {
 	e := Event{
 		Time: t.records.Now(), User: c.User, Token: c.Token, Key: c.Key, Protocol: c.Protocol, Shard: t.store.Config().Name,
-		Action: change.Action, Kind: change.Kind, Name: clip(change.Name, maxName), Before: encode(change.Before), After: encode(change.After),
+		Action: change.Action, Kind: change.Kind, Name: clip(change.Name, maxName),
 	}
 	if c.Addr.IsValid() {
 		e.Address = c.Addr.String()
@@ -125,7 +129,7 @@ func (t *Trail) event(c *clients.Caller, change Change) Event {
 	defer t.mu.Unlock()
 	t.last = max(t.last+1, stored+1, e.Time.UnixMicro())
 	e.ID = fmt.Sprintf("%016x-%s", t.last, e.Shard)
-	return e
+	return newEntry(e, change)
 }
 
 // flush stores the events that are only in memory. To store one twice does no harm.
@@ -134,23 +138,27 @@ func (t *Trail) flush(ctx context.Context) {
 		return
 	}
 	var changes []records.Change
-	written := map[string]bool{}
-	for _, e := range t.inMemory() {
-		changes, written[e.ID] = append(changes, events.Put(e.ID, e)), true
+	list, written := t.inMemory(), map[string]bool{}
+	for _, e := range list {
+		changes, written[e.ID] = append(changes, events.Put(e.ID, e.Event)), true
 	}
 	if len(changes) == 0 {
 		return
 	}
-	if err := t.records.WriteAll(ctx, append(t.trim(len(changes)), changes...)...); err != nil {
+	err := t.storeDetails(ctx, list...)
+	if err == nil {
+		err = t.records.WriteAll(ctx, append(t.trim(len(changes)), changes...)...)
+	}
+	if err != nil {
 		t.store.Log.Warn("changes are not in the stored audit trail yet; that is tried again with the next one", "changes", len(changes), "error", err)
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.unstored = slices.DeleteFunc(t.unstored, func(e Event) bool { return written[e.ID] })
+	t.unstored = slices.DeleteFunc(t.unstored, func(e entry) bool { return written[e.ID] })
 }
 
-func (t *Trail) inMemory() []Event {
+func (t *Trail) inMemory() []entry {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Clone(t.unstored)
@@ -170,7 +178,11 @@ func (t *Trail) trim(more int) (changes []records.Change) {
 
 // List gives a page of events, newest first, and the cursor of the next one if there is more.
 func (t *Trail) List(q Query) (list []Event, next string) {
-	list = slices.DeleteFunc(t.inMemory(), func(e Event) bool { return !q.matches(&e) })
+	for _, e := range t.inMemory() {
+		if q.matches(&e.Event) {
+			list = append(list, e.Event)
+		}
+	}
 	enough := len(list) + q.limit() + 1
 	for r := range events.Descend(t.records, q.Cursor) {
 		if q.matches(&r.Value) {

@@ -55,3 +55,45 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 	require.True(t, json.Valid([]byte(list[0].After)))
 	require.Contains(t, list[0].After, "the limit is 8192")
 }
+
+func TestASingleEventHasItsWholeStates(t *testing.T) {
+	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{User: "ada"}}
+	conf := *st.Config()
+	conf.MaxAuditEvents = 3
+	st.Configure(conf)
+	trail, large := New(st, records.New(st)), strings.Repeat(`"<ä`, 20_000)
+	change := Change{Name: "large", Before: large, After: 0, Personal: "ada@example.com"}
+	check := func(trail *Trail) {
+		t.Helper()
+		list, _ := trail.List(Query{Name: "large"})
+		require.NotEmpty(t, list)
+		for _, listed := range list {
+			require.True(t, listed.Cut)
+			require.Empty(t, listed.Personal)
+			e, _ := trail.Get(listed.ID, false)
+			var before string
+			require.NoError(t, json.Unmarshal([]byte(e.Before), &before))
+			require.Equal(t, []any{large, "0", "", false}, []any{before, e.After, e.Personal, e.Cut})
+			e, _ = trail.Get(listed.ID, true)
+			require.Equal(t, `"ada@example.com"`, e.Personal)
+		}
+	}
+	trail.Note(ctx, ada, change)
+	check(trail)
+	require.NoError(t, trail.Record(ctx, ada, change, records.Table[admission.Policy](admission.Policies).Put("access", admission.Policy{Secured: true})))
+	check(New(st, trail.records))
+
+	list, _ := trail.List(Query{})
+	for r := range parts.Ascend(trail.records, "") {
+		require.NoError(t, trail.records.Write(ctx, parts.Delete(r.Key)))
+		break
+	}
+	e, _ := trail.Get(list[1].ID, true)
+	require.Equal(t, list[1], e, "without its first part, an event stays cut")
+	for range 5 {
+		trail.Note(ctx, ada, Change{Name: "small"})
+	}
+	require.Zero(t, parts.Len(trail.records), "details go with their events")
+	_, found := trail.Get(list[0].ID, true)
+	require.False(t, found)
+}

@@ -33,6 +33,10 @@ type Caller struct {
 	left   atomic.Bool      // a producer has unregistered: from then on only heartbeats say who is there
 	asked  atomic.Int64     // ms, when it got the first check since its last answer; 0: it got none
 	from   message.Position // none of its half messages lies before; set when it is listed
+
+	sending      atomic.Pointer[[]*SendingGroup] // replaced under Senders.mu
+	disconnected bool                            // guarded by Senders.mu
+	usesOffsets  atomic.Bool
 }
 
 // callerName is what Actor says as long as the caller is one client.
@@ -56,6 +60,16 @@ func (c *Caller) connection() *Caller {
 
 // Client is who its last heartbeat has said that it is; nil before the first one.
 func (c *Caller) Client() *Client { return c.connection().client.Load() }
+
+// NoteOffsets notes that the caller's connection has read or committed the offsets of a group, which broadcast members do not need.
+func (c *Caller) NoteOffsets() {
+	if !c.UsesOffsets() {
+		c.connection().usesOffsets.Store(true)
+	}
+}
+
+// UsesOffsets reports whether [Caller.NoteOffsets] was called.
+func (c *Caller) UsesOffsets() bool { return c.connection().usesOffsets.Load() }
 
 // IsTool says whether the caller has shown no sign of being a client: neither a heartbeat nor a half message.
 func (c *Caller) IsTool() bool { return c.Client() == nil && !c.connection().listed.Load() }

@@ -44,13 +44,18 @@ type Senders struct {
 	named map[netip.AddrPort]*Caller // that brought some before their first heartbeat, which has come now
 	lost  map[txn.Sender]int64       // producers whose connections broke lately, and when (ms)
 
+	sending map[string]*SendingGroup // by name; guarded by mu
+
 	started   int64            // ms
 	inherited message.Position // what lies before was stamped by other leaders' clocks
 }
 
 // NewSenders makes the list of a store.
 func NewSenders(st *store.Store, t *Table) *Senders {
-	return &Senders{store: st, clients: t, started: st.Now(), conns: map[netip.AddrPort]*Caller{}, named: map[netip.AddrPort]*Caller{}, lost: map[txn.Sender]int64{}}
+	return &Senders{
+		store: st, clients: t, started: st.Now(), conns: map[netip.AddrPort]*Caller{}, named: map[netip.AddrPort]*Caller{}, lost: map[txn.Sender]int64{},
+		sending: map[string]*SendingGroup{},
+	}
 }
 
 // BringsHalf notes that a half message comes over a connection, which may be nil, and says who sends it.
@@ -92,6 +97,7 @@ func (s *Senders) Disconnected(c *Caller) {
 	producing := client != nil && s.clients.producing(client)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.removeSendingGroups(c)
 	if addr := c.Addr; c.listed.Swap(true) && s.conns[addr] == c {
 		delete(s.conns, addr)
 	}
@@ -100,15 +106,15 @@ func (s *Senders) Disconnected(c *Caller) {
 	}
 }
 
-// innerProducer is the group of the producer that official clients have for their own use.
-const innerProducer = "CLIENT_INNER_PRODUCER"
+// InnerProducer is the group of the producer that official clients have for their own use.
+const InnerProducer = "CLIENT_INNER_PRODUCER"
 
 // producing says whether a client has a producer of the application.
 func (t *Table) producing(c *Client) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for group := range c.producers {
-		if group != innerProducer {
+		if group != InnerProducer {
 			return true
 		}
 	}

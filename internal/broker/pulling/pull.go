@@ -35,8 +35,10 @@ type Request struct {
 	ExpressionType []byte
 	Expression     []byte
 	SubVersion     int64
+	Lite           bool // it comes from Java's DefaultLitePullConsumer
 
-	Client *clients.Client // set by the broker: who asks, as far as known by heartbeats
+	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
+	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.NoteOffsets]
 }
 
 // pull is a request whose names are looked up and checked.
@@ -129,6 +131,9 @@ func (p *Pass) checkPull(q *pull, r *Request) error {
 		return err
 	}
 	q.client, q.role, q.member = r.Client, p.clients.Role(r.Client, q.group.Name), p.clients.MemberOf(q.group, r.Client)
+	if err := p.admitBroadcast(q, r); err != nil {
+		return err
+	}
 	if r.Offset == offset.None { // the client could not find out where its group is
 		r.Offset = p.offsets(q).At(r.QueueID)
 	}

@@ -47,6 +47,9 @@ func (p *Pass) Again(w *Waiting, due bool) (*Pulled, error) {
 	}
 	was := q.role.Consumer
 	q.role = p.clients.Role(q.client, q.group.Name)
+	if err := p.admitBroadcast(q, nil); err != nil {
+		return nil, err
+	}
 	if res, moved := p.place(q, nil); moved {
 		return p.answerOf(q, res), nil
 	}

@@ -7,7 +7,9 @@ import (
 )
 
 // Shared are the tables that every shard needs a copy of, in the order in which they are to be copied.
-var Shared = []string{admission.TopicPermits, admission.GroupPermits, admission.ProducerPermits, admission.Principals, admission.Grants, admission.Policies}
+var Shared = []string{
+	admission.TopicPermits, admission.BroadcastBans, admission.GroupPermits, admission.ProducerPermits, admission.Principals, admission.Grants, admission.Policies,
+}
 
 // Export is a table's values by key, as they were at one moment.
 func (s *Store) Export(table string) map[string]json.RawMessage {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // defaultProducerGroups are those that client libraries use if an application names none, so many applications share them.
@@ -27,4 +28,12 @@ func (s *Sampler) producerUsers() map[string][]string {
 		}
 	}
 	return users
+}
+
+// producerGroups reads the producer groups of connected clients.
+func (s *Sampler) producerGroups() (list []sample.ProducerGroup) {
+	for _, g := range s.src.Senders.ProducerGroups() {
+		list = append(list, sample.ProducerGroup{Name: g.Name, Members: g.Members, Messages: g.Messages, Bytes: g.Bytes})
+	}
+	return list
 }

@@ -28,6 +28,7 @@ const (
 type Sources struct {
 	Store     *store.Store
 	Clients   *clients.Table
+	Senders   *clients.Senders
 	Meters    *metrics.Meters
 	Pulling   *pulling.Service
 	Pops      *pop.View
@@ -140,7 +141,7 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	}
 	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
 	if s.leads() {
-		next.size, next.Producers = c.take(next.Reading), s.producerUsers()
+		next.size, next.Producers, next.ProducerGroups = c.take(next.Reading), s.producerUsers(), s.producerGroups()
 	}
 	if periodic && c.base != nil && c.base.term == next.term {
 		next.SetRates(c.base.Reading)

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -91,7 +92,34 @@ func (p *Pass) admit(r *Request, d *destination) error {
 	if err == nil && d != nil {
 		d.admitted, d.producer = true, append(d.producer[:0], r.Producer...)
 	}
+	if err == nil {
+		return nil
+	}
+	if group, ok := message.GroupOfRetryTopic(string(r.Topic)); ok {
+		return p.admitRetry(r, group, err)
+	}
 	return err
+}
+
+// admitRetry decides on a send to a retry topic that the permits have refused. The group's members need no approval as producers, and neither do
+// the tools of those who may send its dead letters again.
+func (p *Pass) admitRetry(r *Request, group string, refused error) error {
+	if err := p.tx.Admit(nil, admission.Use, admission.Topic.Named(string(r.Topic)), 0); err != nil {
+		return err
+	}
+	inner, tool := string(r.Producer) == clients.InnerProducer, admission.IsToolProducer(r.Producer)
+	switch c := r.Caller; {
+	case c == nil:
+	case (c.Client() != nil || inner || string(r.Producer) == group) && p.senders.IsMember(c, group):
+		return nil
+	case tool && !inner && admission.Permits(&p.tx.Admission, &c.Identity, admission.Redeliver, admission.Group.Named(group)):
+		return nil
+	}
+	if tool { // nobody can apply for such a group
+		return refusal.New(refusal.NoPermission, "in the environment %s, only members of group %s, approved producer groups and operators may send to %s",
+			p.tx.Admission.Policy.Environment, group, r.Topic)
+	}
+	return refused
 }
 
 // unknownTopic says what to do about a topic that is not there.

@@ -18,6 +18,9 @@ type Ticket struct {
 	to    *destination
 }
 
+// Count is the number of the request's messages.
+func (t *Ticket) Count() int { return int(t.count) }
+
 // extent is a request's part of a batch. message.MaxBatch and message.MaxProperties fit into its lengths.
 type extent struct {
 	first         int32 // of Batch.Msgs

@@ -136,6 +136,9 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 		return s.records.Write(ctx, writes...)
 	}
 	change.Kind, change.Name = cmp.Or(change.Kind, "user"), cmp.Or(change.Name, old.Key)
+	if was := old.Value.Email; was != "" && was != a.Email {
+		change.Personal = map[string]string{"email": was}
+	}
 	return s.audit.Record(ctx, c, *change, writes...)
 }
 

@@ -55,6 +55,16 @@ type Application struct {
 	Updated   time.Time `json:"updated"`
 	Expires   time.Time `json:"expires,omitzero"`
 	Warned    bool      `json:"warned,omitempty" doc:"It expires soon."`
+
+	Superseded *Request  `json:"superseded,omitempty" doc:"The last request that was replaced or withdrawn while it waited for a reviewer."`
+	Decision   State     `json:"decision,omitempty" enum:"approved,rejected" doc:"The reviewer's. A rejected change leaves the state approved."`
+	Decided    time.Time `json:"decided,omitzero"`
+
+	// The following are derived, and not stored.
+	Version string       `json:"version,omitempty" doc:"Changes with all that a reviewer decides on. A decision names it."`
+	Cost    Cost         `json:"cost,omitzero"`
+	Changes []Difference `json:"changes,omitempty" doc:"How a pending change differs from what is approved."`
+	Usage   []Usage      `json:"usage,omitempty" doc:"What is approved, and what the last sample has measured. Only when one application is read."`
 }
 
 // granted is what is approved at the moment, or nil.
@@ -78,6 +88,16 @@ func (a *Application) belongsTo(c *broker.Caller) bool {
 // mayReview reports whether a caller may decide on an application.
 func (s *Service) mayReview(c *broker.Caller, a *Application) bool {
 	return s.b.Admit(c, admission.Review, admission.Application.Named(a.Kind.key(a.Name))) == nil
+}
+
+// MayChange reports whether a caller may change, renew, transfer or end an application.
+func (s *Service) MayChange(c *broker.Caller, a *Application) bool {
+	return s.b.Admit(c, admission.Apply, admission.Application.Named(a.Kind.key(a.Name))) == nil && s.requireOwner(c, a) == nil
+}
+
+// NeedsAdoption reports whether a new request has to adopt what an application is for: it exists, and nothing is approved.
+func (s *Service) NeedsAdoption(a *Application) bool {
+	return (a.Kind == Topic || a.Kind == Group) && a.granted() == nil && s.exists(a.Kind, a.Name)
 }
 
 // requireOwner lets those act who own the application or have made it, and reviewers.
@@ -112,7 +132,9 @@ func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, er
 	if !ok {
 		return Application{}, notFound(kind, name)
 	}
-	return withRights(r.Value), nil
+	a := presented(r.Value)
+	a.Usage = a.Measure(s.opts.Sample())
+	return a, nil
 }
 
 // List gives a page of applications by kind and name, and the cursor of the next one if there is more.
@@ -128,16 +150,21 @@ func (s *Service) List(c *broker.Caller, q Query) (list []Application, next stri
 		if len(list) == q.limit() {
 			return list, last, nil
 		}
-		list, last = append(list, withRights(r.Value)), r.Key
+		list, last = append(list, presented(r.Value)), r.Key
 	}
 	return list, "", nil
 }
 
 // Owner is that of an approved topic or group, else "".
 func (s *Service) Owner(kind Kind, name string) string {
-	r, _ := applications.Get(s.records, kind.key(name))
-	if g := r.Value.granted(); g != nil {
-		return g.Owner
+	if r := s.approved(kind, name); r != nil {
+		return r.Owner
 	}
 	return ""
+}
+
+// approved is what is approved for a name at the moment, or nil.
+func (s *Service) approved(kind Kind, name string) *Request {
+	r, _ := applications.Get(s.records, kind.key(name))
+	return r.Value.granted()
 }

@@ -67,6 +67,9 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 	if a.Adopted {
 		a.Queues, a.RetentionHours = 0, 0 // what it has counts
 	}
+	if err := s.checkUndeclaredBroadcast(a); err != nil {
+		return err
+	}
 	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(c, a.Request)); err != nil {
 		s.noteRefusal(ctx, c, a, err)
 		return err
@@ -91,6 +94,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 	} else if f != nil {
 		rights = Withheld
 	}
+	a.Decision, a.Decided = "", time.Time{}
 	if a.State, a.Reviewer, a.Comment = Pending, "", ""; len(a.Findings) > 0 {
 		return nil
 	}

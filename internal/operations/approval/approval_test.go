@@ -141,7 +141,7 @@ func TestRulesRefuseOrAskAReviewer(t *testing.T) {
 	require.Equal(t, entry.Topic{Name: "pay", ReadQueues: 3, WriteQueues: 3, Perm: 6, Attributes: map[string]string{"retention.time": "24h"}}, made)
 	topic.Name = "shop-2"
 	require.Equal(t, "quota", r.is(Pending)(r.Apply(ctx, ada, topic)).Findings[0].Rule)
-	r.is(Rejected)(r.Reject(ctx, root, Topic, "shop-2", "one is enough"))
+	r.is(Rejected)(r.Reject(ctx, root, Topic, "shop-2", Verdict{Comment: "one is enough"}))
 	require.Error(t, r.send("old", "shop-2"))
 
 	group := request(Group, "caches", 100)
@@ -150,11 +150,11 @@ func TestRulesRefuseOrAskAReviewer(t *testing.T) {
 	group.Broadcast = true
 	require.Contains(t, r.is(Pending)(r.Apply(ctx, ada, group)).Findings[0].Problem, "1100 broadcast")
 	require.NoError(t, r.pop("caches", "pay"), "what was approved stays so")
-	require.False(t, r.is(Approved)(r.Reject(ctx, root, Group, "caches", "")).Broadcast)
+	require.False(t, r.is(Approved)(r.Reject(ctx, root, Group, "caches", Verdict{})).Broadcast)
 	r.is(Pending)(r.Apply(ctx, ada, group))
-	r.refused("needs the role operator")(r.Approve(ctx, ada, Group, "caches", ""))
+	r.refused("needs the role operator")(r.Approve(ctx, ada, Group, "caches", Verdict{}))
 	before, _ := r.b.Group("caches")
-	r.is(Approved)(r.Approve(ctx, root, Group, "caches", ""))
+	r.is(Approved)(r.Approve(ctx, root, Group, "caches", Verdict{}))
 	after, _ := r.b.Group("caches")
 	require.Equal(t, []bool{false, true}, []bool{before.BroadcastEnable, after.BroadcastEnable})
 

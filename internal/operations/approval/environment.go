@@ -6,12 +6,12 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -19,7 +19,8 @@ const (
 	policies       = records.Table[admission.Policy](admission.Policies)
 	environmentKey = "environment" // in both
 
-	maxDays = 3660
+	maxDays         = 3660
+	maxProducerName = 255 // bytes
 )
 
 // The modes of an environment.
@@ -38,6 +39,16 @@ type Environment struct {
 	WarnDays  int    `json:"warn_days,omitempty" doc:"How long before an expiry the alarm fires; default 7, or half of a shorter time."`
 	TermDays  int    `json:"term_days,omitempty" doc:"How long an approval lasts unless it is renewed; default: for ever."`
 	Rules     []Rule `json:"rules,omitzero" doc:"If absent, the default rules."`
+
+	Production *bool `json:"production,omitempty" doc:"Whether the console shows it in the colour of production; default: if it is controlled, or its name begins with prod."`
+}
+
+// IsProduction reports whether the environment is marked as production.
+func (e *Environment) IsProduction() bool {
+	if e.Production != nil {
+		return *e.Production
+	}
+	return e.Mode == Controlled || strings.HasPrefix(strings.ToLower(e.Name), "prod")
 }
 
 // Checked returns the environment with its defaults, or says what is wrong with it.
@@ -89,8 +100,9 @@ func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Enviro
 	if err := cmp.Or(s.b.Admit(c, admission.Configure, admission.Cluster.Any()), err); err != nil {
 		return e, err
 	}
+	var old Environment
 	err = s.exclusively(func() error {
-		old := s.Environment()
+		old = s.Environment()
 		if err := s.prepare(ctx, old.Mode, e.Mode); err != nil {
 			return err
 		}
@@ -101,6 +113,12 @@ func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Enviro
 		return e, err
 	}
 	s.opts.Settle(ctx)
+	if old.Mode != Controlled && e.Mode == Controlled { // producers may have connected while the shards copied the mode
+		if err := s.exclusively(func() error { return s.permitConnectedProducers(ctx) }); err != nil {
+			s.opts.Log.Warn("producer groups that connected during the change of the mode may need an application", "error", err)
+		}
+		s.opts.Settle(ctx)
+	}
 	s.report(ctx, s.exclusively(func() error { return s.trackTrials(ctx) }))
 	return e, nil
 }
@@ -110,16 +128,42 @@ func (s *Service) prepare(ctx context.Context, from, to string) error {
 	if from != Trial && to == Trial {
 		return s.trackTrials(ctx) // forgets what an earlier trial may have left
 	}
-	if from == Controlled || to != Controlled || s.opts.Producers == nil {
+	if from == Controlled || to != Controlled {
+		return nil
+	}
+	changes := s.presentBans()
+	for _, kind := range []Kind{Topic, Group} {
+		for permit := range kind.permits().Ascend(s.records, "") {
+			if !permit.Value && s.exists(kind, permit.Key) && !s.revoked(kind, permit.Key) { // its application has ended, but it was usable until now
+				changes = append(changes, kind.permits().Delete(permit.Key))
+			}
+		}
+	}
+	if err := s.permitConnectedProducers(ctx); err != nil {
+		return err
+	}
+	return s.records.WriteAll(ctx, changes...)
+}
+
+// revoked reports whether an operator has ended the application for a name.
+func (s *Service) revoked(kind Kind, name string) bool {
+	r, _ := applications.Get(s.records, kind.key(name))
+	return r.Value.Revoked
+}
+
+// permitConnectedProducers gives permits to the producer groups that are connected to any shard. REQUIRES: changing.
+func (s *Service) permitConnectedProducers(ctx context.Context) error {
+	if s.opts.Producers == nil {
 		return nil
 	}
 	names, err := s.opts.Producers(ctx)
 	if err != nil {
 		return err
 	}
+	slices.Sort(names)
 	var changes []records.Change
-	for _, name := range names {
-		if _, known := Producer.permits().Get(s.records, name); !known && message.ValidGroup(name) == nil && !s.reserved(Producer, name) {
+	for _, name := range slices.Compact(names) { // also names that nobody could apply for: sends do not check them
+		if len(name) <= maxProducerName && utf8.ValidString(name) && !s.exists(Producer, name) && !s.reserved(Producer, name) && !s.revoked(Producer, name) {
 			changes = append(changes, Producer.permits().Put(name, true))
 		}
 	}

@@ -125,6 +125,9 @@ func (s *Service) age(ctx context.Context, key string) error {
 		if a.Kind != Subscription {
 			changes = append(changes, a.Kind.permits().Delete(a.Name))
 		}
+		if a.Kind == Group {
+			changes = append(changes, broadcastBans.Delete(a.Name))
+		}
 		return s.records.Write(ctx, changes...)
 	case s.orphaned(&a):
 		a.end()

@@ -61,7 +61,7 @@ func grantChanges(before, after Application) (changes []records.Change) {
 	return changes
 }
 
-// reconcile makes the grants match the applications, which a leader of an older release may have changed. REQUIRES: changing.
+// reconcile makes the grants and the bans of broadcast match the applications, which a leader of an older release may have changed. REQUIRES: changing.
 func (s *Service) reconcile(ctx context.Context) error {
 	missing := map[string]bool{}
 	for r := range applications.Ascend(s.records, "") {
@@ -69,7 +69,7 @@ func (s *Service) reconcile(ctx context.Context) error {
 			missing[key] = true
 		}
 	}
-	var changes []records.Change
+	changes := s.staleBans()
 	for r := range grants.Ascend(s.records, "") {
 		if !missing[r.Key] {
 			changes = append(changes, grants.Delete(r.Key))

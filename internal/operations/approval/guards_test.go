@@ -33,12 +33,12 @@ func TestAReviewerDecidesOnTheConfigurationOfWhatWasAdopted(t *testing.T) {
 	q.Queues = 1
 	r.is(Pending)(r.Apply(ctx, bob, q))
 	r.is(Pending)(r.Apply(ctx, bob, q))
-	r.is(Approved)(r.Reject(ctx, root, Topic, "T", ""))
+	r.is(Approved)(r.Reject(ctx, root, Topic, "T", Verdict{}))
 	q.Queues, q.RetentionHours = 0, 1
 	r.is(Pending)(r.Apply(ctx, bob, q))
 	after, _ := r.b.Topic("T")
 	require.Equal(t, []any{before.WriteQueues, ""}, []any{after.WriteQueues, after.Attributes[retentionAttribute]})
-	r.is(Approved)(r.Approve(ctx, root, Topic, "T", ""))
+	r.is(Approved)(r.approveAsRead(Topic, "T"))
 	q.Rate = 2
 	r.is(Approved)(r.Apply(ctx, bob, q))
 	q.Queues = 1

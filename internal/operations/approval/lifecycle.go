@@ -17,9 +17,13 @@ import (
 func (s *Service) change(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, f func(*Application) error) (a Application, err error) {
 	err = s.exclusively(func() error {
 		old, _ := applications.Get(s.records, kind.key(name))
-		a = withRights(old.Value)
+		before := withRights(old.Value)
+		a = before
 		if err := f(&a); err != nil {
 			return err
+		}
+		if a.Superseded = nil; action != "approve" && action != "reject" {
+			a.noteSuperseded(&before)
 		}
 		return s.save(ctx, c, action, old, &a)
 	})
@@ -27,7 +31,7 @@ func (s *Service) change(ctx context.Context, c *broker.Caller, action string, k
 		return Application{}, err
 	}
 	s.opts.Settle(ctx)
-	return a, nil
+	return presented(a), nil
 }
 
 func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old records.Row[Application], a *Application) error {
@@ -37,7 +41,7 @@ func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old
 		change.Before = old.Value
 	}
 	writes := []records.Change{applications.Put(old.Key, *a).If(old.Version), trials.Delete(old.Key)}
-	writes = append(writes, grantChanges(old.Value, *a)...)
+	writes = slices.Concat(writes, grantChanges(old.Value, *a), banChanges(&old.Value, a))
 	if was, is := old.Value.granted() != nil, a.granted() != nil; was != is && a.Kind != Subscription {
 		writes = append(writes, a.Kind.permits().Put(a.Name, is))
 	}
@@ -89,10 +93,16 @@ func (s *Service) beginTerm(a *Application) {
 	}
 }
 
+// Verdict is what a reviewer says with a decision.
+type Verdict struct {
+	Comment string `json:"comment,omitempty"`
+	Version string `json:"version,omitempty" doc:"Of the application as the reviewer has read it. An approval needs it if the application was changed while it waited."`
+}
+
 // Approve grants a pending application, whatever the rules have found, or the withheld rights of an approved one.
-func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name, comment string) (Application, error) {
-	return s.review(ctx, c, "approve", kind, name, comment, func(a *Application) error {
-		if a.AwaitsRights() {
+func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
+	return s.review(ctx, c, "approve", kind, name, v, func(a *Application) error {
+		if a.Decision = Approved; a.AwaitsRights() {
 			a.Rights = Granted
 			return nil
 		}
@@ -101,24 +111,27 @@ func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name
 }
 
 // Reject turns a pending application down. If it is a change, what was approved before stays.
-func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name, comment string) (Application, error) {
-	return s.review(ctx, c, "reject", kind, name, comment, func(a *Application) error {
-		if a.State = Rejected; a.Previous != nil {
+func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
+	return s.review(ctx, c, "reject", kind, name, v, func(a *Application) error {
+		if a.State, a.Decision = Rejected, Rejected; a.Previous != nil {
 			a.Request, a.State, a.Previous, a.Findings = *a.Previous, Approved, nil, nil
 		}
 		return nil
 	})
 }
 
-func (s *Service) review(ctx context.Context, c *broker.Caller, action string, kind Kind, name, comment string, f func(*Application) error) (Application, error) {
-	if err := cmp.Or(s.b.Admit(c, admission.Review, admission.Application.Named(kind.key(name))), checkText("comment", &comment, 0, maxText)); err != nil {
+func (s *Service) review(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, v Verdict, f func(*Application) error) (Application, error) {
+	if err := cmp.Or(s.b.Admit(c, admission.Review, admission.Application.Named(kind.key(name))), checkText("comment", &v.Comment, 0, maxText)); err != nil {
 		return Application{}, err
 	}
 	return s.step(ctx, c, action, kind, name, []State{Pending, Approved}, func(a *Application) error {
 		if a.State == Approved && (action != "approve" || !a.AwaitsRights()) {
 			return wrongState(action, a)
 		}
-		a.Reviewer, a.Comment = c.User, comment
+		if err := a.checkVersion(action, v.Version); err != nil {
+			return err
+		}
+		a.Reviewer, a.Comment, a.Decided = c.User, v.Comment, s.records.Now()
 		return f(a)
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -136,7 +137,7 @@ func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next stri
 
 // onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
 func onBehalfOf(user string) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, "(server)"), Role: admission.Operator}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, audit.Server), Role: admission.Operator}}
 }
 
 // provide makes a topic or a consumer group as it was applied for, or changes it.

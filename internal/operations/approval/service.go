@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // Options say what a service works on. Broker and Access are required.
@@ -24,6 +25,8 @@ type Options struct {
 	Producers func(context.Context) ([]string, error)
 	// ProducerUsers lists the users who have recently been connected with a producer group.
 	ProducerUsers func(group string) []string
+	// Sample returns the latest sample of the cluster.
+	Sample func() *sample.Sample
 	// Settle waits a moment for all shards to have what the control shard has.
 	Settle func(context.Context)
 	URL    func() string // for an environment that names none, without a slash at the end
@@ -50,6 +53,9 @@ func New(o Options) *Service {
 	}
 	if o.ProducerUsers == nil {
 		o.ProducerUsers = func(string) []string { return nil }
+	}
+	if o.Sample == nil {
+		o.Sample = func() *sample.Sample { return &sample.Sample{} }
 	}
 	if o.URL == nil {
 		o.URL = func() string { return "" }

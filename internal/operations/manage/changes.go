@@ -2,10 +2,13 @@ package manage
 
 import (
 	"context"
+	"fmt"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
 var changesOp = Define("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], _ error) {
@@ -25,4 +28,32 @@ func (m *Service) Changes(ctx context.Context, c *broker.Caller, q audit.Query) 
 	}
 	page.Items, page.Next = q.Page(page.Items, more)
 	return page, err
+}
+
+type changeQuery struct {
+	ID       string
+	Personal bool
+}
+
+var changeOp = Define("change", func(_ context.Context, s Shard, q changeQuery) (audit.Event, error) {
+	e, ok := s.Audit.Get(q.ID, q.Personal)
+	if !ok {
+		return e, noChange(q.ID)
+	}
+	return e, nil
+})
+
+func noChange(id string) error {
+	return &refusal.Error{Reason: refusal.NotFound, Text: fmt.Sprintf("there is no change with the ID %.100q; old ones are deleted", id), Next: "see `metaq audit`"}
+}
+
+// Change finds an event of the audit trail, with its whole states.
+func (m *Service) Change(ctx context.Context, c *broker.Caller, id string) (audit.Event, error) {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+		return audit.Event{}, err
+	}
+	if !slices.Contains(m.shards(), audit.ShardOf(id)) {
+		return audit.Event{}, noChange(id)
+	}
+	return changeOp.On(ctx, m, c, audit.ShardOf(id), changeQuery{id, m.catalog.Permits(c, admission.ManageUsers, admission.User.Any())})
 }

@@ -19,6 +19,8 @@ type Reading struct {
 	MemberLags []MemberLag `json:"-"`
 
 	Producers map[string][]string // the authenticated users of each producer group
+
+	ProducerGroups []ProducerGroup
 }
 
 // Replica is the health of a shard on one node.
@@ -166,6 +168,7 @@ func Rate(now, before int64, over time.Duration) float64 {
 // SetRates sets the rates of topics and groups from an earlier reading of the same leader.
 func (r *Reading) SetRates(before *Reading) {
 	over := r.At.Sub(before.At)
+	r.setProducerRates(before, over)
 	pairs(r.Topics, before.Topics, func(t, was *Topic) {
 		t.InRate, t.InByteRate = Rate(t.In, was.In, over), Rate(t.InBytes, was.InBytes, over)
 	})

@@ -18,6 +18,8 @@ type Sample struct {
 
 	Certificates map[string]time.Time // when they end, by node
 	Producers    map[string][]string  // the authenticated users of each producer group, sorted
+
+	ProducerGroups []ProducerGroup
 }
 
 // Totals are sums over all shards.
@@ -92,6 +94,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 
 func (s *Sample) add(r *Reading) {
 	s.Topics, s.Groups = union(s.Topics, r.Topics, (*Topic).add), union(s.Groups, r.Groups, (*Group).add)
+	s.ProducerGroups = union(s.ProducerGroups, r.ProducerGroups, (*ProducerGroup).add)
 	for group, users := range r.Producers {
 		if s.Producers == nil {
 			s.Producers = map[string][]string{}

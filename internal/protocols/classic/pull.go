@@ -23,6 +23,7 @@ const (
 	pullCommit       = 1
 	pullSuspend      = 2
 	pullSubscription = 4
+	pullLite         = 16
 )
 
 // pullMessage serves both codes.
@@ -33,7 +34,7 @@ func pullMessage(w *worker, conn *conn, c *protocol.Command) error {
 	}
 	r := pulling.Request{
 		Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Offset: message.QueueOffset(h.QueueOffset), Max: h.MaxMsgNums,
-		Commit: -1, ExpressionType: h.ExpressionType, SubVersion: h.SubVersion,
+		Commit: -1, ExpressionType: h.ExpressionType, SubVersion: h.SubVersion, Lite: h.SysFlag&pullLite != 0,
 	}
 	if h.SysFlag&pullCommit != 0 {
 		r.Commit = message.QueueOffset(h.CommitOffset)

@@ -100,34 +100,47 @@ func (v *view) application() (*ui.Page, error) {
 	}
 	address := applicationAt(a.Kind, a.Name)
 	p := &ui.Page{Title: a.Name, Lead: v.named(resourceKinds, string(a.Kind)), Parent: v.link("Applications", at("applications"))}
-	p.Actions = []ui.Link{v.button(admission.Apply, "", "Apply again", with(at("applications", "new"), "kind", string(a.Kind), "name", a.Name))}
-	switch a.State {
-	case approval.Pending:
-		p.Actions = append(p.Actions, v.button(admission.Review, ui.Bad, "Reject", address+"/reject"), v.button(admission.Review, ui.Accent, "Approve", address+"/approve"))
-		for _, f := range a.Findings {
-			p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("Rule %s asks for a review", f.Rule), Text: f.Problem, Facts: ui.Facts{v.fact("Would pass", text(f.Passes))}})
-		}
-	case approval.Ended:
-		p.Actions = append(p.Actions, v.button(admission.Apply, ui.Accent, "Renew", address+"/renew"))
-	case approval.Approved:
-		p.Actions = append(p.Actions, v.button(admission.Apply, "", "Renew", address+"/renew"), v.button(admission.Apply, "", "Transfer", address+"/transfer"),
-			v.button(admission.Apply, ui.Bad, "End application", address+"/end"))
-	}
+	p.Actions = v.applicationActions(&a)
 	if a.AwaitsRights() {
 		p.Add(ui.Notice{
 			Tone: ui.Warn, Title: v.T("The rights are withheld"), Actions: []ui.Link{v.button(admission.Review, ui.Accent, "Approve", address+"/approve")},
 			Text: v.T("It was taken over without a review. Once authentication is required, the services of its owner can use it only if an operator approves."),
 		})
 	}
-	return p.Add(ui.Columns{
-		v.card("Request", ui.Facts{
-			v.fact("Owner", text(a.Owner)), v.fact("Purpose", text(a.Purpose)), v.fact("Messages per second", number(a.Rate)),
-			v.fact("Bytes per message", number(a.MessageBytes)), v.fact("Members", number(a.Members)), v.fact("Queues", number(a.Queues)),
-			v.fact("Retention in hours", number(a.RetentionHours)), v.fact("Broadcast", v.yesNo(a.Broadcast)),
-		}),
+	state := v.applicationState(&a)
+	if a.State == approval.Approved && a.Decision == approval.Rejected {
+		state.Note = v.T("The last change was rejected.")
+	}
+	return p.Add(v.reviewBlocks(&a)...).Add(ui.Columns{
+		v.requestCard(&a),
 		v.card("Review", ui.Facts{
-			v.fact("State", v.applicationState(&a)), v.fact("Applicant", text(a.Applicant)), v.fact("Reviewer", text(a.Reviewer)), v.fact("Comment", text(a.Comment)),
-			v.fact("Changed", text(stamp(a.Updated))), v.fact("Ends", text(stamp(a.Expires))),
+			v.fact("State", state), v.fact("Applicant", text(a.Applicant)), v.fact("Reviewer", text(a.Reviewer)), v.fact("Comment", prose(a.Comment)),
+			v.fact("Changed", text(stamp(a.Updated))), v.fact("Ends", text(stamp(a.Expires))), v.fact("Version", mono(a.Version)),
 		}),
-	}), nil
+	}, v.usageCard(&a)), nil
+}
+
+// applicationActions are those that the caller may perform on an application in its state.
+func (v *view) applicationActions(a *approval.Application) (links []ui.Link) {
+	address, mayChange := applicationAt(a.Kind, a.Name), v.Approval.MayChange(v.caller, a)
+	if closed := a.State == approval.Ended || a.State == approval.Rejected; mayChange || closed {
+		form := at("applications", "new")
+		if v.Approval.NeedsAdoption(a) {
+			form = at("applications", "adopt")
+		}
+		links = append(links, v.button(admission.Apply, "", "Apply again", with(form, "kind", string(a.Kind), "name", a.Name)))
+	}
+	end := v.button(admission.Apply, ui.Bad, "End application", address+"/end")
+	switch {
+	case !mayChange:
+	case a.State == approval.Pending && v.may(admission.Review):
+		links = append(links, v.button(admission.Review, ui.Bad, "Reject", address+"/reject"), v.button(admission.Review, ui.Accent, "Approve", address+"/approve"))
+	case a.State == approval.Pending:
+		links = append(links, end)
+	case a.State == approval.Ended:
+		links = append(links, v.button(admission.Apply, ui.Accent, "Renew", address+"/renew"))
+	case a.State == approval.Approved:
+		links = append(links, v.button(admission.Apply, "", "Renew", address+"/renew"), v.button(admission.Apply, "", "Transfer", address+"/transfer"), end)
+	}
+	return links
 }

@@ -47,18 +47,6 @@ func (v *view) decide(title, effect, undo phrase, do func(approval.Kind, string)
 	}, err
 }
 
-func (v *view) approve() (*action, error) {
-	return v.decide("Approve", "Creates what was applied for. The services of its owner can use it at once.", "End the application.", func(kind approval.Kind, name string) error {
-		return errorOf(v.Approval.Approve(v.ctx, v.caller, kind, name, v.param("comment")))
-	}, v.field("Comment", "comment", ""))
-}
-
-func (v *view) rejectApplication() (*action, error) {
-	return v.decide("Reject", "Refuses the application. The applicant sees your comment.", "Apply again.", func(kind approval.Kind, name string) error {
-		return errorOf(v.Approval.Reject(v.ctx, v.caller, kind, name, v.param("comment")))
-	}, v.field("Comment", "comment", "").Needed())
-}
-
 func (v *view) renew() (*action, error) {
 	return v.decide("Renew", "Gives the application a full new term.", "End the application.", func(kind approval.Kind, name string) error {
 		return errorOf(v.Approval.Renew(v.ctx, v.caller, kind, name))

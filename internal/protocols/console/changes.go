@@ -26,7 +26,7 @@ var (
 	changeKinds = map[string]phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction",
-		"shard": "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule",
+		"shard": "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
 	}
 )
 
@@ -38,8 +38,8 @@ func (v *view) changes() (*ui.Page, error) {
 	t := v.table("When", "Who", "Action", "Subject", "Before and after")
 	t.Empty = v.empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
-		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)),
-			text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)))
+		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)).To(at("changes", e.ID)),
+			text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
 	}
 	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
 	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil
@@ -47,6 +47,14 @@ func (v *view) changes() (*ui.Page, error) {
 
 // subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
 func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.Name, "/") }
+
+// shardOf names the shard of a change that concerns only one.
+func shardOf(e *audit.Event) string {
+	if e.Action == "reset offsets" || e.Action == "delete offsets" {
+		return e.Shard
+	}
+	return ""
+}
 
 // recentChanges are the newest changes of one thing, or of everything.
 func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
@@ -59,11 +67,11 @@ func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
 	}
 	var steps ui.Steps
 	for _, e := range list.Items {
-		step := ui.Step{Title: v.named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.relative(e.Time)}
-		if name == "" {
-			step.Title, step.URL = step.Title+" · "+v.named(changeKinds, e.Kind)+" "+subjectOf(&e), subjectAt(e.Kind, e.Name)
+		step := ui.Step{Title: v.named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.relative(e.Time), URL: at("changes", e.ID)}
+		if kind == "" {
+			step.Title += " · " + v.named(changeKinds, e.Kind) + " " + subjectOf(&e)
 		} else if e.Before != "" {
-			step.Text = difference(e.Before, e.After)
+			step.Text = strings.TrimSpace(shardOf(&e) + " " + difference(e.Before, e.After))
 		}
 		steps = append(steps, step)
 	}
@@ -73,19 +81,23 @@ func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.
 func difference(before, after string) string {
 	was, is := leaves(before), leaves(after)
-	paths := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
-	slices.Sort(paths)
 	var parts []string
-	for _, p := range slices.Compact(paths) {
+	for _, p := range differingPaths(was, is) {
 		change := cmp.Or(was[p], "–") + " → " + cmp.Or(is[p], "–")
 		if before == "" || after == "" {
 			change = was[p] + is[p]
 		}
-		if was[p] != is[p] && change != "false" && change != "0" {
+		if change != "false" && change != "0" {
 			parts = append(parts, strings.TrimPrefix(p+": ", ": ")+change)
 		}
 	}
 	return strings.Join(parts, ", ")
+}
+
+func differingPaths(was, is map[string]string) []string {
+	paths := slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))
+	slices.Sort(paths)
+	return slices.DeleteFunc(slices.Compact(paths), func(p string) bool { return was[p] == is[p] })
 }
 
 // leaves are the values in the nested objects of a JSON document, by their paths.

@@ -26,7 +26,7 @@ func (v *view) frame() *ui.Frame {
 		other.Text, other.URL = "English", prefer("language", string(english))
 	}
 	f := &ui.Frame{
-		Root: root, Language: string(v.language),
+		Root: root, Language: string(v.language), Environment: v.environmentBadge(),
 		Tools: []ui.Link{other, {Text: v.T("Dark"), Icon: "dark", URL: prefer("theme", "dark")}, {Text: v.T("Light"), Icon: "light", URL: prefer("theme", "light")}},
 		Words: ui.Words{
 			Skip: v.T("Skip to content"), Menu: v.T("Menu"), Search: v.T("Find a topic, group or message ID"), Copy: v.T("Copy"), Copied: v.T("Copied"),
@@ -59,7 +59,8 @@ func (v *view) menu() []ui.Section {
 		}},
 		{Title: v.T("Cluster"), Links: []ui.Link{v.entry("Clients", "clients"), v.entry("Nodes", "nodes")}},
 		{Title: v.T("Administration"), Links: []ui.Link{
-			v.entry("Applications", "applications"), v.entry("People and tokens", "people"), v.entry("Keys and rules", "keys"), v.entry("Changes", "changes"),
+			v.entry("Applications", "applications"), v.entry("People and tokens", "people"), v.entry("Keys and rules", "keys"),
+			v.entry("Environment", "environment"), v.entry("Changes", "changes"),
 		}},
 	}
 }

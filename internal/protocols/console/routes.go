@@ -41,6 +41,8 @@ var pages = map[string]page{
 	"keys/denials":               (*view).denials,
 	"account":                    (*view).account,
 	"changes":                    (*view).changes,
+	"changes/{name}":             (*view).change,
+	"environment":                (*view).environment,
 }
 
 const (
@@ -79,6 +81,9 @@ var actions = map[string]func(*view) (*action, error){
 	applicationPath + "/renew":                 (*view).renew,
 	applicationPath + "/transfer":              (*view).transfer,
 	applicationPath + "/end":                   (*view).endApplication,
+	"environment/edit":                         (*view).editEnvironment,
+	"environment/rules/new":                    (*view).addEnvironmentRule,
+	"environment/rules/remove":                 (*view).removeEnvironmentRule,
 	"people/new":                               (*view).addUser,
 	"people/{name}/edit":                       (*view).editUser,
 	"people/{name}/remove":                     (*view).removeUser,

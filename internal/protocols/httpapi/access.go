@@ -79,11 +79,18 @@ func (a *API) accessRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, q *audit.Query) (manage.Page[audit.Event], error) {
 			return a.opts.Manage.Changes(ctx, c, *q)
 		})
+	route(r, "GET /audit/{id}", "get-change", "Show a change with its whole state before and after", func(ctx context.Context, c *broker.Caller, in *changePath) (audit.Event, error) {
+		return a.opts.Manage.Change(ctx, c, in.ID)
+	})
 	userRoutes(r, s)
 	tokenRoutes(r, s)
 	keyRoutes(r, s)
 	accessRuleRoutes(r, s)
 	authenticationRoutes(r, a.opts.Manage)
+}
+
+type changePath struct {
+	ID string `path:"id"`
 }
 
 func userRoutes(r routes, s *access.Service) {

@@ -20,9 +20,7 @@ type (
 		ApplicationPath
 		Body T
 	}
-	verdict struct {
-		Comment string `json:"comment,omitempty"`
-	}
+	verdict  approval.Verdict
 	handover struct {
 		Owner string `json:"owner"`
 	}
@@ -32,12 +30,12 @@ type (
 	}
 )
 
-// text is the comment of a body that may be absent.
-func (v *verdict) text() string {
-	if v == nil {
-		return ""
+// verdictOf reads a body that may be absent.
+func verdictOf(body *verdict) approval.Verdict {
+	if body == nil {
+		return approval.Verdict{}
 	}
-	return v.Comment
+	return approval.Verdict(*body)
 }
 
 func (a *API) approvalRoutes(r routes) {
@@ -81,11 +79,11 @@ func applicationRoutes(r routes, s *approval.Service) {
 	})
 	route(r, "POST "+one+"/approve", "approve-application", "Approve a pending application",
 		func(ctx context.Context, c *broker.Caller, in *applicationAnd[*verdict]) (application, error) {
-			return s.Approve(ctx, c, in.Kind, in.Name, in.Body.text())
+			return s.Approve(ctx, c, in.Kind, in.Name, verdictOf(in.Body))
 		})
 	route(r, "POST "+one+"/reject", "reject-application", "Reject a pending application",
 		func(ctx context.Context, c *broker.Caller, in *applicationAnd[*verdict]) (application, error) {
-			return s.Reject(ctx, c, in.Kind, in.Name, in.Body.text())
+			return s.Reject(ctx, c, in.Kind, in.Name, verdictOf(in.Body))
 		})
 	route(r, "POST "+one+"/transfer", "transfer-application", "Hand an application over",
 		func(ctx context.Context, c *broker.Caller, in *applicationAnd[handover]) (application, error) {

@@ -148,6 +148,7 @@ var routeRules = map[string]routeRule{
 	"GET /openapi.json":         {action: admission.Public, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"GET /settings":             {action: admission.View, resource: admission.Cluster, repeatable: true, classic: true},
 	"GET /environment":          {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /audit/{id}":           {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /audit":                {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /history/{metric}":     {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /shards":               {action: admission.View, resource: admission.Shard, repeatable: true},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -21,17 +22,45 @@ import (
 func NewAudit() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "audit [KIND [NAME]]", Short: "List who changed what, newest first", GroupID: cli.GroupCheck,
-		Long:    "Lists changes. KIND is topic, group, setting, user, key, rule, token, application, environment and so on. --output json has before and after in full.",
+		Long: "Lists changes. KIND is topic, group, setting, user, key, rule, token, application, environment and so on.\n" +
+			"--id shows one change with its whole state before and after, which is what undoing it needs.",
 		Example: "  metaq audit topic orders\n  metaq audit --user team-shop --output json",
 	}
 	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
+	id := cmd.Flags().String("id", "", "show only the change with this `ID`, in full")
 	return cli.Calling(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {
+		if *id != "" {
+			return showChange(ctx, c, *id)
+		}
 		args := append(c.Args, "", "")
 		q := url.Values{"kind": args[:1], "name": args[1:2], "user": {*user}}
-		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE"}, func(e audit.Event) []any {
-			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.Name), cell(difference(e.Before, e.After))}
+		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE", "ID"}, func(e audit.Event) []any {
+			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.Name), cell(difference(e.Before, e.After)), e.ID}
 		})
 	})
+}
+
+// showChange prints one change without shortening it.
+func showChange(ctx context.Context, c cli.Call, id string) error {
+	var e audit.Event
+	if err := c.Do(ctx, http.MethodGet, "/audit/"+url.PathEscape(id), nil, &e); err != nil {
+		return err
+	}
+	if e.Cut {
+		cli.Done(c.Cmd, "the state was large, and only its beginning is still kept")
+	}
+	if c.Format != cli.FormatTable {
+		return cli.Print(c.Cmd, c.Format, e, cli.Grid{})
+	}
+	for _, line := range [][2]string{
+		{"time", cli.Moment(e.Time.UnixMilli())}, {"user", e.User}, {"from", e.Address}, {"shard", e.Shard}, {"change", e.Action + " " + e.Kind + " " + e.Name},
+		{"before", e.Before}, {"masked", e.Personal}, {"after", e.After},
+	} {
+		if line[1] != "" {
+			fmt.Fprintf(c.Cmd.OutOrStdout(), "%-7s %s\n", line[0], oneLine(line[1]))
+		}
+	}
+	return nil
 }
 
 // difference names the fields in which two JSON objects differ, and shows other values as they are.

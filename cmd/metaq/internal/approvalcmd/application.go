@@ -74,7 +74,7 @@ func kindAnd(more int) cobra.PositionalArgs {
 
 func pathOf(args []string) string { return "/applications/" + args[0] + "/" + url.PathEscape(args[1]) }
 
-var header = []any{"KIND", "NAME", "STATE", "OWNER", "RATE", "BYTES", "MEMBERS", "EXPIRES", "REVIEW FOR", "PURPOSE"}
+var header = []any{"KIND", "NAME", "STATE", "OWNER", "RATE", "BYTES", "MEMBERS", "EXPIRES", "REVIEW FOR", "PURPOSE", "DELIVERIES/S", "VERSION"}
 
 func row(a approval.Application) []any {
 	var rules []string
@@ -84,7 +84,10 @@ func row(a approval.Application) []any {
 	if a.AwaitsRights() {
 		rules = append(rules, "withheld rights")
 	}
-	return []any{a.Kind, a.Name, a.State, a.Owner, a.Rate, a.MessageBytes, a.Members, date(a.Expires), cli.OrDash(strings.Join(rules, ", ")), a.Purpose}
+	return []any{
+		a.Kind, a.Name, a.State, a.Owner, a.Rate, a.MessageBytes, a.Members, date(a.Expires), cli.OrDash(strings.Join(rules, ", ")), a.Purpose,
+		int64(a.Request.Cost().Deliveries), cli.OrDash(a.Version),
+	}
 }
 
 func date(t time.Time) string {
@@ -108,14 +111,42 @@ func show(ctx context.Context, c cli.Call, method, path string, in any) error {
 	if a.Comment != "" {
 		cli.Done(c.Cmd, "the reviewer says: %s", a.Comment)
 	}
+	for _, u := range a.Usage {
+		cli.Done(c.Cmd, "%s: %d approved, %.0f measured", u.Field, u.Declared, u.Measured)
+	}
+	approve := fmt.Sprintf("metaq approve %s '%s'", a.Kind, a.Name)
+	if a.Version != "" { // an older server has none
+		approve += " --if-version " + a.Version
+	}
 	if a.AwaitsRights() {
-		cli.Done(c.Cmd, "once authentication is required, the owner's services need an operator's approval to use it: metaq approve %s '%s'", a.Kind, a.Name)
+		cli.Done(c.Cmd, "once authentication is required, the owner's services need an operator's approval to use it: %s", approve)
 	}
 	if a.State == approval.Pending {
-		for _, f := range a.Findings {
-			cli.Done(c.Cmd, "%v", f)
-		}
-		cli.Done(c.Cmd, "it waits for an operator: metaq approve %s '%s'", a.Kind, a.Name)
+		describeReview(c, &a)
+		cli.Done(c.Cmd, "it waits for an operator: %s", approve)
 	}
 	return err
+}
+
+// describeReview says what a reviewer has to know: the request with its cost, what has changed, and what the rules have found.
+func describeReview(c cli.Call, a *approval.Application) {
+	cost := a.Request.Cost()
+	request := fmt.Sprintf("rate %d, message_bytes %d, members %d", a.Rate, a.MessageBytes, a.Members)
+	switch a.Kind {
+	case approval.Topic:
+		request += fmt.Sprintf(", queues %d, retention_hours %d (0: as it is, or the default)", a.Queues, a.RetentionHours)
+	case approval.Group:
+		request += fmt.Sprintf(", broadcast %t", a.Broadcast)
+	}
+	cli.Done(c.Cmd, "request: %s", request)
+	cli.Done(c.Cmd, "cost: %.0f deliveries and %.1f MiB a second", cost.Deliveries, cost.Bytes/(1<<20))
+	if list := a.DifferencesFrom(a.Superseded); len(list) > 0 {
+		cli.Done(c.Cmd, "changed while it waited: %s", approval.DescribeDifferences(list))
+	}
+	if list := a.DifferencesFrom(a.Previous); len(list) > 0 {
+		cli.Done(c.Cmd, "changes to what is approved: %s", approval.DescribeDifferences(list))
+	}
+	for _, f := range a.Findings {
+		cli.Done(c.Cmd, "%v", f)
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -27,10 +28,10 @@ func NewApply() *cobra.Command {
 	f.StringVar(&r.Owner, "owner", "", "`USER` who answers for it, and gets its rights and alarms (default: you)")
 	f.StringVar(&r.Purpose, "purpose", "", "what it is for (required)")
 	f.Int64Var(&r.Rate, "rate", 0, "expected messages a second (required)")
-	f.Int64Var(&r.MessageBytes, "message-bytes", 0, "expected size of a message (default 1024)")
+	cli.SizeVar(f, &r.MessageBytes, "message-bytes", 0, "expected size of a message (default 1024)")
 	f.Int64Var(&r.Members, "members", 0, "expected number of clients (default 1)")
 	f.Int64Var(&r.Queues, "queues", 0, "queues of the topic on each shard (default: the server's)")
-	f.Int64Var(&r.RetentionHours, "retention-hours", 0, "how long the topic keeps messages (default: the server's)")
+	cli.DurationInVar(f, &r.RetentionHours, "retention-hours", 0, time.Hour, "how long the topic keeps messages (default: the server's)")
 	f.BoolVar(&r.Broadcast, "broadcast", false, "each member of the group gets every message; needs --members")
 	adopt := f.Bool("adopt", false, "it exists already, and keeps its configuration")
 	return cli.Calling(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error {
@@ -49,9 +50,15 @@ func NewApply() *cobra.Command {
 func NewApprove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "approve [KIND NAME]", Short: "Approve or reject an application, or list those that wait", GroupID: cli.GroupAdmin,
-		Example: "  metaq approve\n  metaq approve group shop-caches\n  metaq approve topic logs --reject --comment 'Use the log cluster'",
+		Long: "Decides on the version of an application that you have seen. On a terminal, the command shows the application and asks.\n" +
+			"Elsewhere, --if-version names the version that `metaq approve` or `metaq application show` has printed.\n" +
+			"Without it, an application that was changed while it waited is not approved.",
+		Example: "  metaq approve\n  metaq approve group shop-caches --if-version 5b1d3c0a7e9f2d44\n  metaq approve topic logs --reject --comment 'Use the log cluster'",
 	}
-	reject, comment := cmd.Flags().Bool("reject", false, "turn it down"), cmd.Flags().String("comment", "", "for the applicant")
+	var v approval.Verdict
+	reject, yes := cmd.Flags().Bool("reject", false, "turn it down"), cli.YesFlag(cmd)
+	cmd.Flags().StringVar(&v.Comment, "comment", "", "for the applicant")
+	cmd.Flags().StringVar(&v.Version, "if-version", "", "decide only if the application still has this `VERSION`")
 	args := func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 && !*reject {
 			return nil
@@ -62,10 +69,30 @@ func NewApprove() *cobra.Command {
 		if len(c.Args) == 0 {
 			return list(ctx, c, url.Values{"state": {string(approval.Pending)}})
 		}
-		verdict := "/approve"
-		if *reject {
-			verdict = "/reject"
+		if cmd.Flags().Changed("if-version") && v.Version == "" {
+			return cli.Usagef("--if-version is empty: `metaq application show` prints the version")
 		}
-		return show(ctx, c, http.MethodPost, pathOf(c.Args)+verdict, map[string]string{"comment": *comment})
+		verb := "approve"
+		if *reject {
+			verb = "reject"
+		}
+		if v.Version == "" && !*yes && cli.CanConfirm(cmd, false, verb) == nil {
+			var err error
+			if v.Version, err = confirmDecision(ctx, c, verb); err != nil {
+				return err
+			}
+		}
+		return show(ctx, c, http.MethodPost, pathOf(c.Args)+"/"+verb, v)
 	})
+}
+
+// confirmDecision shows an application, asks the reviewer, and returns the version that it has shown.
+func confirmDecision(ctx context.Context, c cli.Call, verb string) (version string, err error) {
+	var a approval.Application
+	if err := c.Do(ctx, http.MethodGet, pathOf(c.Args), nil, &a); err != nil || !a.AwaitsReview() { // the server says why nothing can be decided
+		return a.Version, err
+	}
+	cli.Done(c.Cmd, "%s %s of %s: %s", a.Kind, a.Name, a.Owner, a.Purpose)
+	describeReview(c, &a)
+	return a.Version, cli.Confirm(c.Cmd, false, verb+" it")
 }

@@ -39,9 +39,10 @@ func newEnvironmentSet() *cobra.Command {
 	f := cmd.Flags()
 	file := f.StringP("file", "f", "", "YAML or JSON `FILE` with the whole environment; with --dry-run it is checked without a server")
 	name, link := f.String("name", "", "what it is called, like production"), f.String("url", "", "`URL` at which people reach this server, for links in refusals")
+	production := f.Bool("production", false, "show it in the colour of production (default: if it is controlled, or its name begins with prod)")
 	yes, dryRun := cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
-		if len(c.Args) == 0 && *file+*name+*link == "" {
+		if len(c.Args) == 0 && *file+*name+*link == "" && !f.Changed("production") {
 			return cli.Usagef("nothing to set: give a mode (open, trial or controlled) or --file")
 		}
 		e, err := baseEnvironment(ctx, c, *file)
@@ -49,6 +50,9 @@ func newEnvironmentSet() *cobra.Command {
 			return err
 		}
 		e.Mode, e.Name, e.URL = append(c.Args, e.Mode)[0], cmp.Or(*name, e.Name), cmp.Or(*link, e.URL)
+		if f.Changed("production") {
+			e.Production = production
+		}
 		if e, err = e.Checked(); err != nil {
 			return cli.Usagef("%s: %w", cmp.Or(*file, "environment"), err)
 		}

@@ -48,6 +48,14 @@ type Frame struct {
 	Menu     []Section
 	Tools    []Link
 	Words    Words
+
+	Environment Environment
+}
+
+// Environment says where the reader is. Production has a colour of its own.
+type Environment struct {
+	Name, Label string
+	Production  bool
 }
 
 // Section is a part of the menu.

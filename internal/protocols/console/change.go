@@ -1,0 +1,129 @@
+package console
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// Bounds of the page of a change, which keep it under 100 KiB.
+const (
+	stateBytes   = 16 << 10
+	undoCommands = 100
+)
+
+// undoHints say how to undo a change, by "KIND/ACTION", "/ACTION" or "KIND/".
+var undoHints = map[string]phrase{
+	"/create":              "Delete it.",
+	"/delete":              "Create it again with the values before.",
+	"topic/delete":         "Create it again with the values before. Its messages cannot be brought back.",
+	"group/delete":         "Create it again with the values before. Each shard has its offsets in a change of its own.",
+	"user/delete":          "Create it again with the values before. Passwords and secrets are not kept, so they have to be new.",
+	"receiver/":            "Set the values before. Secrets and the paths of addresses are not kept: enter them again.",
+	"/revoke":              "A secret cannot be brought back: create a new one.",
+	"/set password":        "A secret cannot be brought back: create a new one.",
+	"/reset offsets":       "Reset each queue to its offset before. Other shards have changes of their own.",
+	"/delete offsets":      "Reset each queue to its offset before. Other shards have changes of their own.",
+	"application/approve":  "End the application, or apply again with the values before.",
+	"application/end":      "Renew the application.",
+	"application/expire":   "Renew the application.",
+	"application/refuse":   "Nothing was changed.",
+	"transaction/":         "This cannot be undone.",
+	"timer/":               "Find the message by its ID, and send it again.",
+	"shard/":               "This cannot be undone.",
+	"node/":                "Run the opposite command of `metaq cluster`. A shard cannot be removed again, and a recovery cannot be undone.",
+	"/resend dead letter":  "This cannot be undone.",
+	"/resend dead letters": "This cannot be undone.",
+	"/consume directly":    "This cannot be undone.",
+	"/sign out everywhere": "The user signs in again.",
+	"/expire":              "See the deletion that follows this change.",
+}
+
+func (v *view) undoHint(e *audit.Event) string {
+	if hint := cmp.Or(undoHints[e.Kind+"/"+e.Action], undoHints[e.Kind+"/"], undoHints["/"+e.Action]); hint != "" {
+		return v.T(hint)
+	}
+	if e.Before == "" {
+		return v.T("Remove what the change has set.")
+	}
+	return v.T("Set the values before.")
+}
+
+// change shows one event of the audit trail with all that it has.
+func (v *view) change() (*ui.Page, error) {
+	e, err := v.Manage.Change(v.ctx, v.caller, v.name())
+	if err != nil {
+		return nil, err
+	}
+	facts := ui.Facts{
+		v.fact("Subject", text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind))), v.fact("When", v.when(e.Time)),
+		v.fact("Who", text(cmp.Or(e.User, e.Address)).Noting(strings.TrimSpace(e.Address+" "+e.Protocol))), v.fact("Shard", text(e.Shard)),
+		v.fact("To undo", prose(v.undoHint(&e))),
+	}
+	p := &ui.Page{Title: v.named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.link("Changes", at("changes"))}
+	if p.Add(panel(facts)); e.Cut {
+		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("The state was large, and only its beginning is still kept.")})
+	}
+	if commands := resetCommands(&e); len(commands) > 0 {
+		p.Add(v.card("Commands that undo it", ui.Code(strings.Join(head(commands, undoCommands), "\n")), ui.Note(v.leftOut(len(commands)-undoCommands))))
+	}
+	return p.Add(v.changedFields(&e), ui.Columns{v.state("Before", e.Before, &e), v.state("After", e.After, &e)}), nil
+}
+
+// changedFields lists the values in which the states of an event differ, also those that are false or 0.
+func (v *view) changedFields(e *audit.Event) ui.Block {
+	if e.Before == "" && e.After == "" {
+		return nil
+	}
+	was, is := leaves(e.Before), leaves(e.After)
+	if e.Personal != "" {
+		maps.Copy(was, leaves(e.Personal))
+	}
+	t := v.table("Field", "Before", "After")
+	t.Empty = v.empty("No value differs.", "")
+	for _, path := range paged(v, t, "page", pageRows, differingPaths(was, is)) {
+		t.Add(mono(path), mono(was[path]), mono(is[path]))
+	}
+	return v.card("Before and after", t)
+}
+
+// state shows a whole state as JSON, for copying.
+func (v *view) state(title phrase, document string, e *audit.Event) ui.Block {
+	if document == "" {
+		return nil
+	}
+	shown, cut := ui.Cut(stateBytes, document)
+	card := v.card(title, ui.Code(shown))
+	if cut {
+		card.Blocks = append(card.Blocks, v.note("This command prints all of it:"), ui.Code("metaq audit --id '"+e.ID+"' --output json"))
+	}
+	return card
+}
+
+// resetCommands returns the commands that restore the offsets which an event has changed or deleted.
+func resetCommands(e *audit.Event) (commands []string) {
+	var before map[string]map[int32]int64
+	if e.Action != "reset offsets" && e.Action != "delete offsets" || json.Unmarshal([]byte(e.Before), &before) != nil {
+		return nil
+	}
+	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+	for _, key := range slices.Sorted(maps.Keys(before)) {
+		topic, _, _ := strings.Cut(key, "@")
+		group, member, _ := strings.Cut(e.Name+key[len(topic):], "@")
+		whose := "--group " + quote(group)
+		if member != "" {
+			whose += " --member " + quote(member)
+		}
+		for _, queue := range slices.Sorted(maps.Keys(before[key])) {
+			commands = append(commands, fmt.Sprintf("metaq offset reset %s --topic %s --broker %s --queue %d --to %d --yes",
+				whose, quote(topic), quote(e.Shard), queue, before[key][queue]))
+		}
+	}
+	return commands
+}
