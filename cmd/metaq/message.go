@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"unicode/utf8"
@@ -9,6 +10,9 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
+	"github.com/metaqio/metaq/internal/base/gbk"
+	"github.com/metaqio/metaq/message"
 )
 
 func newMessage() *cobra.Command {
@@ -18,11 +22,11 @@ func newMessage() *cobra.Command {
 		Short:   "Send, get, follow and trace messages",
 		Example: "  metaq message send --topic orders --body hello\n  metaq message get --topic orders\n  metaq message tail --topic orders",
 	})
-	cmd.AddCommand(newMessageSend(), newMessageGet(), newMessageTail(), newMessageTrack(), newMessageTrace(), newMessagePush(), newMessageResend())
+	cmd.AddCommand(newMessageSend(), newMessageGet(), newMessageTail(), newMessageTrack(), newMessageTrace(), newMessagePush(), lettercmd.NewResend("message"))
 	return cmd
 }
 
-// shownMessage is a message as JSON: its body is text, or base64 if it is no UTF-8.
+// shownMessage is a message as JSON: its body is text, or base64 if it is no UTF-8; then with its text if that is GBK.
 type shownMessage struct{ admin.Message }
 
 // MarshalJSON implements json.Marshaler.
@@ -32,12 +36,16 @@ func (m shownMessage) MarshalJSON() ([]byte, error) {
 		plain
 		Body       *string `json:"body,omitempty"`
 		BodyBase64 string  `json:"body_base64,omitempty"`
+		BodyGBK    string  `json:"body_gbk,omitempty"`
 	}{plain: plain(m.Message)}
 	if utf8.Valid(m.Body) {
 		text := string(m.Body)
 		out.Body = &text
 	} else {
 		out.BodyBase64 = base64.StdEncoding.EncodeToString(m.Body)
+		if text, ok := gbk.Text(m.Body, false); ok && m.Packed == "" {
+			out.BodyGBK = string(text)
+		}
 	}
 	return json.Marshal(out)
 }
@@ -52,13 +60,16 @@ func shown(messages []admin.Message) []shownMessage {
 
 // bodyText shows a body in a line of a table.
 func bodyText(m *admin.Message, limit int) string {
+	body, isGBK := gbk.Text(m.Body, false)
 	switch {
 	case m.Packed != "":
 		return "(compressed: " + m.Packed + ")"
-	case !utf8.Valid(m.Body):
+	case utf8.Valid(m.Body):
+		body = m.Body
+	case !isGBK:
 		return "(binary)"
 	}
-	text := []rune(string(m.Body))
+	text := []rune(string(body))
 	cut := len(text) > limit
 	if cut {
 		text = text[:limit]
@@ -80,6 +91,27 @@ func messageGrid(messages []admin.Message) cli.Grid {
 	for i := range messages {
 		m := &messages[i]
 		g.Add(m.Broker, m.Queue.ID, m.Offset, cli.Moment(m.Stored), m.Tag, m.Keys, len(m.Body), bodyText(m, 60))
+	}
+	return g
+}
+
+// deadLetterGrid is messageGrid for dead letters.
+func deadLetterGrid(messages []admin.Message) cli.Grid {
+	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "STORED", "ID", "REASON", "TOPIC", "TAG", "KEYS", "SIZE", "BODY"}}
+	for i := range messages {
+		m := &messages[i]
+		g.Add(m.Broker, m.Queue.ID, m.Offset, cli.Moment(m.Stored), cmp.Or(m.ID, m.OffsetID), cli.OrDash(m.Properties[message.PropertyDLQReason]),
+			cli.OrDash(m.Properties[message.PropertyRetryTopic]), m.Tag, m.Keys, len(m.Body), bodyText(m, 40))
+	}
+	return g
+}
+
+// topicsGrid is messageGrid for messages of several topics.
+func topicsGrid(messages []admin.Message) cli.Grid {
+	g := messageGrid(messages)
+	g.Header = append([]any{"TOPIC", "ID"}, g.Header...)
+	for i, m := range messages {
+		g.Rows[i] = append([]any{m.Topic, cmp.Or(m.ID, m.OffsetID)}, g.Rows[i]...)
 	}
 	return g
 }

@@ -3,21 +3,28 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/message"
 )
 
 // getFlags say which messages are wanted.
 type getFlags struct {
 	topic, tag, key, from string
-	queue                 int32
+	only                  *cli.Queues
+	contains              string
+	maxSearch             int64
 	count                 int
 	raw                   bool
 	end                   string
@@ -26,52 +33,76 @@ type getFlags struct {
 func newMessageGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get [ID]",
-		Short: "Get messages by ID, key, offset or time",
+		Short: "Get messages by ID, key, offset, time or text",
 		Long: "Without an id, gets messages of a topic: the newest ones, or those from a place on.\n" +
-			"An id is an offset id, or a unique key, for which --topic is needed. Nothing is committed.",
-		Example: "  metaq message get --topic orders\n" +
+			"An id is an offset id or a unique key. MetaQ finds an id or a key in all topics; other servers need --topic. Nothing is committed.",
+		Example: "  metaq message get --topic orders\n  metaq message get --key order-17\n  metaq message get --topic orders --contains timeout --from 2h\n" +
 			"  metaq message get --topic orders --queue 3 --from 1200 --count 5 --output json\n" +
 			"  metaq message get 7F00000100002A9F0000000000003F29 --raw > body",
 		Args: cli.Args(cobra.MaximumNArgs(1)),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
-	f := &getFlags{}
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
+	f := &getFlags{only: cli.QueueFlags(cmd)}
 	flags := cmd.Flags()
 	flags.StringVarP(&f.topic, "topic", "t", "", "`TOPIC`")
-	flags.Int32VarP(&f.queue, "queue", "q", -1, "only the queue of that number; -1: all")
 	flags.StringVar(&f.from, "from", "", "the first ones from a `PLACE` on: earliest, an offset, a date, or how long ago; otherwise the newest")
 	flags.IntVarP(&f.count, "count", "c", 10, "how many")
 	flags.StringVar(&f.tag, "tag", "*", "only with a tag; several are joined by ||")
 	flags.StringVarP(&f.key, "key", "k", "", "only with that key")
+	flags.StringVar(&f.contains, "contains", "", "only with a `TEXT` in the body, the oldest first; needs MetaQ")
+	flags.Int64Var(&f.maxSearch, "max-search", 1_000_000, "with --contains, stop after about so many messages")
 	flags.BoolVar(&f.raw, "raw", false, "print only bodies, byte for byte as their producers gave them")
 	flags.StringVar(&f.end, "terminator", "", "with --raw, `TEXT` to print after each body; by default a line break if there are several, else nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if f.topic == "" && len(args) == 0 {
-			return cli.Usagef("an id or --topic is needed")
+		if err := f.check(cmd, args); err != nil {
+			return err
 		}
-		if f.count < 1 || f.count > 100_000 {
-			return cli.Usagef("--count must be 1 to 100000")
-		}
-		place, err := parsePlace(cmp.Or(f.from, "latest"), time.Now())
+		place, err := cli.ParsePlace(cmp.Or(f.from, "latest"), time.Now())
 		if err != nil {
 			return err
 		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if len(args) == 1 {
-				m, err := c.ByID(ctx, f.topic, args[0])
+		return server.Run(cmd, func(ctx context.Context, c *admin.Client) (err error) {
+			var found []admin.Message
+			switch finder := (finder{server, c}); {
+			case len(args) == 1:
+				m, err := finder.byID(ctx, f.topic, args[0])
 				if err != nil {
 					return err
 				}
 				return f.print(cmd, *output, []admin.Message{m}, true)
+			case f.contains != "":
+				found, err = finder.inBodies(ctx, cmd, f)
+			case f.topic == "":
+				found, err = finder.byKey(ctx, f)
+			default:
+				found, err = f.find(ctx, c, place)
 			}
-			found, err := f.find(ctx, c, place)
 			if err != nil {
 				return err
 			}
-			return f.print(cmd, *output, found, false)
+			return f.print(cmd, *output, slices.DeleteFunc(found, func(m admin.Message) bool { return !f.only.Has(m.Queue) }), false)
 		})
 	}
 	return cmd
+}
+
+func (f *getFlags) check(cmd *cobra.Command, args []string) error {
+	switch contains := cmd.Flags().Changed("contains"); {
+	case f.topic+f.key == "" && len(args) == 0:
+		return cli.Usagef("an id, --key or --topic is needed")
+	case contains && (f.contains == "" || f.topic == "" || len(args) > 0):
+		return cli.Usagef("--contains needs a text and --topic, and no id")
+	case f.count < 1 || f.count > 100_000:
+		return cli.Usagef("--count must be 1 to 100000")
+	case f.maxSearch < 1:
+		return cli.Usagef("--max-search must be at least 1")
+	case f.topic == "" && len(args) == 0 && (f.count > manage.MaxLimit || f.tag != "*"):
+		return cli.Usagef("--tag, and a --count above %d, need --topic", manage.MaxLimit)
+	}
+	if err := search.CheckKeys(f.key); err != nil {
+		return cli.Usagef("--key: %w", err)
+	}
+	return nil
 }
 
 // find finds messages by key or place, the oldest first.
@@ -80,15 +111,15 @@ func (f *getFlags) find(ctx context.Context, c *admin.Client, place admin.Place)
 		return c.ByKey(ctx, f.topic, f.key, false, f.count)
 	}
 	r, err := c.Route(ctx, f.topic)
+	if group, dead := strings.CutPrefix(f.topic, message.DLQPrefix); dead && errors.Is(err, admin.ErrNotThere) {
+		return nil, fmt.Errorf("group %s has no dead letters: there is no topic %s", group, f.topic)
+	}
 	if err != nil {
 		return nil, err
 	}
-	queues := r.ReadQueues()
-	if f.queue >= 0 {
-		queues = onlyQueue(queues, f.queue)
-	}
-	if len(queues) == 0 {
-		return nil, fmt.Errorf("topic %s has no such queue that may be read", f.topic)
+	queues, err := f.only.Select(f.topic, r.ReadQueues(), "read")
+	if err != nil {
+		return nil, err
 	}
 	var found []admin.Message
 	for _, q := range queues {
@@ -178,7 +209,13 @@ func (f *getFlags) print(cmd *cobra.Command, output cli.Format, found []admin.Me
 		cli.Done(cmd, "no messages")
 		return nil
 	}
-	return cli.Print(cmd, output, shown(found), messageGrid(found))
+	grid := messageGrid
+	if message.IsDLQTopic(f.topic) {
+		grid = deadLetterGrid
+	} else if f.topic == "" {
+		grid = topicsGrid
+	}
+	return cli.Print(cmd, output, shown(found), grid(found))
 }
 
 func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
@@ -193,7 +230,7 @@ func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
 		if m.Packed != "" {
 			cli.Done(cmd, "warning: message %s is printed as it is stored: its compression (%s) cannot be undone", m.OffsetID, m.Packed)
 		}
-		if _, err := cmd.OutOrStdout().Write(append(m.Body, end...)); err != nil {
+		if err := cli.WriteRaw(cmd.OutOrStdout(), append(m.Body, end...)); err != nil {
 			return err
 		}
 	}

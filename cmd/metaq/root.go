@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/benchcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -47,6 +48,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		clustercmd.New(),
 		newCompletion(),
 		accesscmd.NewContext(),
+		lettercmd.New(),
 		newDoctor(),
 		approvalcmd.NewEnvironment(),
 		newGroup(),

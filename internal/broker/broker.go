@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/lite"
 	"github.com/metaqio/metaq/internal/broker/longpoll"
 	"github.com/metaqio/metaq/internal/broker/metrics"
@@ -109,6 +110,7 @@ type Broker struct {
 	senders      *clients.Senders
 	sending      *sending.Service
 	retries      *retries.Service
+	letters      *letters.Ledger
 	replies      *replies.Service
 	pulling      *pulling.Service
 	popping      *popping.Service
@@ -193,7 +195,8 @@ func (b *Broker) assemble(o *Options) {
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
-	b.retries = retries.New(st, reg, b.Clients, b.sending, m)
+	b.letters = letters.NewLedger(st, b.Records)
+	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters)
 	b.replies = replies.New(st, b.Clients, b.sending, m)
 	b.popping = popping.New(st, reg, b.Clients, b.sending, b.retries, m, b.pops)
 	b.lite = lite.New(lite.Sources{
@@ -204,11 +207,12 @@ func (b *Broker) assemble(o *Options) {
 	b.retention = retention.New(st, reg, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
-		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite, Scheduled: b.scheduled,
+		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
+		Letters: b.letters, Scheduled: b.scheduled,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
-		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Windows: b.windows, Audit: b.Audit,
+		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Letters: b.letters, Windows: b.windows, Audit: b.Audit,
 	}
 }
 
@@ -286,7 +290,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.lite.Run}
+	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.lite.Run, b.letters.Run}
 }
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.

@@ -41,7 +41,7 @@ func (n *Server) openAPI() {
 	}
 	n.router = leader.New(o)
 	n.manage = manage.New(n.router, admin)
-	n.closers = append(n.closers, n.router.Close, n.manage.Close)
+	n.closers = append(n.closers, n.router.Close)
 	leader.Handle(n.router, sampleOp, n.serveSample)
 	n.openPeople()
 	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle})

@@ -343,6 +343,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
 	g.Add("expiry", n.approval.Run)
+	g.Add("resends", n.manage.RunResends)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty

@@ -3,6 +3,7 @@ package admin
 import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/lite"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/popping"
@@ -31,6 +32,7 @@ type Features struct {
 	Transactions *transactions.Service
 	Retention    *retention.Service
 	Retries      *retries.Service
+	Letters      *letters.Ledger
 	Audit        *audit.Trail
 	Windows      *dedup.View
 }

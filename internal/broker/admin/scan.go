@@ -3,11 +3,13 @@ package admin
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"sort"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/waiters"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/filter"
@@ -31,6 +33,8 @@ type Scan struct {
 	FromTime                int64               // ms
 	Backward                bool                // from the newest; only Queues and UntilOffset count
 	Filter                  filter.Filter
+	State                   letters.State // unless empty, only the dead letters that have it in Letters; others cost nothing
+	Letters                 letters.Set
 	Max                     int           // messages that are examined
 	Wait                    time.Duration // for one to arrive, if there is none
 }
@@ -182,12 +186,29 @@ func (a *Admin) scanEntries(ctx context.Context, s *Scan) ([]queue.Entry, error)
 	return found.trim(), nil
 }
 
-func (a *Admin) gatherBackward(w *store.Window, _ *Scan, found *nearest) error {
+// spans yields the ranges of a queue that a scan wants, in its direction. Going forward, they begin at an offset.
+func (s *Scan) spans(w *store.Window, at message.QueueOffset) iter.Seq2[message.QueueOffset, message.QueueOffset] {
+	switch id := int(w.Queue.ID()); {
+	case s.State == "":
+		return func(yield func(from, until message.QueueOffset) bool) { yield(at, w.High) }
+	case id >= len(s.Letters):
+		return func(func(from, until message.QueueOffset) bool) {}
+	case s.Backward:
+		return s.Letters[id].Backward(s.State)
+	default:
+		return s.Letters[id].From(at, s.State)
+	}
+}
+
+func (a *Admin) gatherBackward(w *store.Window, s *Scan, found *nearest) error {
 	var room [scanBlock]queue.Entry
-	for end := w.High; end > max(w.Low, w.High-scanBack); end -= scanBlock {
-		block, err := a.between(w, max(w.Low, end-scanBlock), end, room[:])
-		if err != nil || !found.add(block) {
-			return err
+	for from, until := range s.spans(w, w.Low) {
+		from, until = max(from, w.Low), min(until, w.High)
+		for end := until; end > max(from, until-scanBack); end -= scanBlock {
+			block, err := a.between(w, max(from, end-scanBlock), end, room[:min(scanBlock, end-from)])
+			if err != nil || !found.add(block) {
+				return err
+			}
 		}
 	}
 	return nil
@@ -211,18 +232,42 @@ func (a *Admin) between(w *store.Window, from, until message.QueueOffset, room [
 
 func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearest) error {
 	var room [scanBlock]queue.Entry
-	for at := a.scanStart(w, s); at < w.High; {
-		block, err := a.between(w, at, w.High, room[:])
-		if err != nil || len(block) == 0 {
-			return err
-		}
-		last := block[len(block)-1]
-		at = last.Offset + 1
-		if !found.add(slices.DeleteFunc(block, func(e queue.Entry) bool { return e.Position < s.From || e.Position >= s.Until })) || last.Position >= s.Until {
-			break
+	for from, until := range s.spans(w, a.scanStart(w, s)) {
+		for at, end := from, min(until, w.High); at < end; {
+			block, err := a.between(w, at, end, room[:min(scanBlock, end-at)])
+			if err != nil {
+				return err
+			}
+			if len(block) == 0 {
+				break
+			}
+			last := block[len(block)-1]
+			at = last.Offset + 1
+			if !found.add(slices.DeleteFunc(block, func(e queue.Entry) bool { return e.Position < s.From || e.Position >= s.Until })) || last.Position >= s.Until {
+				return nil
+			}
 		}
 	}
 	return nil
+}
+
+// Ahead counts the messages that a forward scan has still to examine. until is a time in ms that it ends at; 0: none.
+func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ error) {
+	for _, b := range a.Bounds(s.Topic) {
+		w, ok := a.f.Store.Window(s.Topic, b.Queue)
+		if !ok || len(s.Queues) > 0 && !slices.Contains(s.Queues, b.Queue) {
+			continue
+		}
+		if w.High = min(w.High, s.UntilOffset); until > 0 {
+			end, err := a.f.Store.SearchOffset(ctx, s.Topic, b.Queue, until, false)
+			if err != nil {
+				return 0, err
+			}
+			w.High = min(w.High, end)
+		}
+		n += int64(max(w.High-a.scanStart(&w, s), 0))
+	}
+	return n, nil
 }
 
 // scanStart finds where a scan begins in a queue, or an offset before that. It searches from the end, where who follows a topic is.

@@ -26,6 +26,7 @@ type Stats struct {
 	TimersUnread             stats.Counter                  // times that a record of one could not be read
 	Late                     stats.Histogram
 	SendBacks, DeadLetters   stats.Counter
+	Resent, Dismissed        stats.Counter                   // dead letters
 	Checks                   stats.Counter                   // of transactions, sent to producers
 	Ended                    [entry.Resume + 1]stats.Counter // transactions by decision
 	Replies                  stats.Counter                   // given to who asked

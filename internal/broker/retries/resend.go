@@ -2,11 +2,14 @@ package retries
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -17,42 +20,94 @@ var ofAttempts = []string{
 	message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes, message.PropertyFirstPopTime, message.PropertyDelayLevel,
 }
 
-// Resend gives a group its dead letter at a position again, with all its attempts anew. It returns the retry topic that has
-// the copy, which no other group reads. The dead letter stays.
+// Resend gives a group its dead letter at a position again, with all its attempts anew, whatever the letter's state is. It returns the retry topic that
+// has the copy, which no other group reads. The dead letter stays, in the state resent.
 func (s *Service) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
-	if why := s.store.Refusing.Load(); why != nil {
-		return "", why
-	}
-	if _, ok := s.store.Group(group); !ok {
-		return "", refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
-	}
-	_, rec, err := s.store.RecordAt(pos)
+	u, err := s.beginResend(ctx, group)
 	if err != nil {
 		return "", err
+	}
+	defer u.End()
+	c, err := s.prepare(ctx, u, group, pos)
+	if err != nil {
+		return "", err
+	}
+	if err := u.Commit(ctx, func(tx *store.Tx) error { return c.add(s.sending.In(tx), u) }); err != nil {
+		return "", err
+	}
+	s.meters.Stats.Resent.Add(1)
+	return c.route.To, nil
+}
+
+func (s *Service) beginResend(ctx context.Context, group string) (*letters.Update, error) {
+	if why := s.store.Refusing.Load(); why != nil {
+		return nil, why
+	}
+	if _, ok := s.store.Group(group); !ok {
+		return nil, refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
+	}
+	return s.letters.Begin(ctx, group)
+}
+
+// letterCopy is the copy of a dead letter for a retry topic.
+type letterCopy struct {
+	send    *sending.Request // nil: the letter is skipped
+	problem error            // why it is skipped; nil: it is not wanted any more
+	letter  letters.Letter
+	listed  bool // its queue still has the letter, so it has a state
+	route   letters.ResendRoute
+}
+
+// size is an upper bound of the copy's size in an entry.
+func (c *letterCopy) size() int {
+	if c.send == nil {
+		return 0
+	}
+	return len(c.send.Body) + len(c.send.Properties) + sending.CopyRoom
+}
+
+// add puts the copy into the entry of a pass, and marks the letter.
+func (c *letterCopy) add(pass *sending.Pass, u *letters.Update) error {
+	_, err := pass.Send(c.send)
+	if errors.Is(err, store.ErrCold) {
+		return refusal.New(refusal.TopicNotFound, "topic %s was deleted during the resend", c.route.To)
+	}
+	if err == nil && c.listed {
+		u.Mark(c.letter, letters.Resent)
+	}
+	return err
+}
+
+// prepare reads a dead letter, and makes its copy and the topic for that.
+func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, pos message.Position) (c letterCopy, err error) {
+	_, rec, err := s.store.RecordAt(pos)
+	if err != nil {
+		return c, err
 	}
 	origin, ok := message.Property(rec.Properties, message.PropertyRetryTopic)
 	switch {
 	case string(rec.Topic) != message.DLQTopic(group):
-		return "", refusal.New(refusal.InvalidParameter, "the message at position %d is in topic %s: it is no dead letter of group %s", pos, rec.Topic, group)
+		return c, refusal.New(refusal.InvalidParameter, "the message at position %d is in topic %s: it is no dead letter of group %s", pos, rec.Topic, group)
 	case !ok:
-		return "", refusal.New(refusal.InvalidParameter, "the dead letter at position %d does not name its topic (%s)", pos, message.PropertyRetryTopic)
+		return c, refusal.New(refusal.InvalidParameter, "the dead letter at position %d does not name its topic (%s)", pos, message.PropertyRetryTopic)
 	}
 	if name, _ := message.Property(rec.Properties, message.PropertyLiteTopic); len(s.store.Committed(group, queue.LiteQueue(string(origin), string(name)))) > 0 {
-		return "", refusal.New(refusal.Unsupported, "the dead letter at position %d is from lite topic %s, and lite consumers read no retry topic: "+
+		return c, refusal.New(refusal.Unsupported, "the dead letter at position %d is from lite topic %s, and lite consumers read no retry topic: "+
 			"send the message to the lite topic again", pos, name)
 	}
-	if topic, err = s.ensureResendTopic(ctx, group, string(origin), &rec); err != nil {
-		return "", err
+	c.letter, c.route.Topic = letters.LetterOf(&rec), string(origin)
+	if c.route.To, err = s.ensureResendTopic(ctx, group, c.route.Topic, &rec); err != nil {
+		return c, err
 	}
-	retry, _ := s.store.Topic(topic)
-	send := sending.NextAttempt(&rec, topic)
-	send.Arrived, send.Reconsumed, send.Properties = true, 0, rec.Properties
-	send.QueueID = rand.Int32N(max(min(retry.ReadQueues, retry.WriteQueues), 1))
+	retry, _ := s.store.Topic(c.route.To)
+	c.send = sending.NextAttempt(&rec, c.route.To)
+	c.send.Arrived, c.send.Reconsumed, c.send.Properties = true, 0, rec.Properties
+	c.send.QueueID = rand.Int32N(max(min(retry.ReadQueues, retry.WriteQueues), 1))
 	for _, name := range ofAttempts {
-		send.Properties = message.AppendWithout(nil, send.Properties, name)
+		c.send.Properties = message.AppendWithout(nil, c.send.Properties, name)
 	}
-	_, err = s.sending.Send(ctx, send)
-	return topic, err
+	c.listed, err = s.letters.Has(u.Set, c.letter)
+	return c, err
 }
 
 // ensureResendTopic makes the retry topic from which a group gets messages of a topic, and names it.

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
@@ -25,11 +26,12 @@ type Service struct {
 	clients  *clients.Table
 	sending  *sending.Service
 	meters   *metrics.Meters
+	letters  *letters.Ledger
 }
 
 // New makes the service.
-func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, m *metrics.Meters) *Service {
-	return &Service{store: st, registry: reg, clients: t, sending: send, meters: m}
+func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, m *metrics.Meters, l *letters.Ledger) *Service {
+	return &Service{store: st, registry: reg, clients: t, sending: send, meters: m, letters: l}
 }
 
 // Request says that a group could not consume a message.
@@ -133,6 +135,11 @@ func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record
 	dlq := message.DLQTopic(r.Group)
 	if err := s.registry.EnsureQueue(ctx, dlq); err != nil {
 		return err
+	}
+	if g, ok := s.store.Group(r.Group); ok {
+		if member := s.clients.RetryMember(&g, r.Client); member != "" { // a resend goes to this member
+			rec.Properties = message.AppendProperty(message.AppendWithout(nil, rec.Properties, clients.PropertyMember), clients.PropertyMember, member)
+		}
 	}
 	s.meters.Stats.DeadLetters.Add(1)
 	_, err := s.sending.Send(ctx, s.DeadCopy(r.Group, rec, reason, r.clientName()))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -12,10 +13,10 @@ import (
 // maxProperty bounds what is kept of a dead letter's properties, in bytes.
 const maxProperty = 255
 
-// dead is the newest dead letter of a topic that had got so much.
+// dead is the newest of the new dead letters of a topic that had got so much, and had so many new ones.
 type dead struct {
-	in, inBytes int64
-	letter      sample.DeadLetter
+	in, inBytes, unhandled int64
+	letter                 sample.DeadLetter
 }
 
 // readFailures counts retries and dead letters by their topics. That covers every way in which they come about, and outlasts a restart.
@@ -37,12 +38,17 @@ func (c *census) readFailures(r *sample.Reading) {
 		if g == nil {
 			continue
 		}
-		if g.DeadLetters, g.Died = t.Stored, t.In; (d.in != t.In || d.inBytes != t.InBytes) && c.ages.mayRead() {
-			if letter := c.newest(t); letter.Stored != 0 {
-				d = dead{t.In, t.InBytes, letter}
+		g.DeadLetters, g.Died = t.Stored, t.In
+		set, err := c.Letters.Read(name)
+		if err == nil { // else all count as new
+			g.DeadLetters = set.Counts().New
+		}
+		if (d.in != t.In || d.inBytes != t.InBytes || d.unhandled != g.DeadLetters) && g.DeadLetters > 0 && c.ages.mayRead() {
+			if letter := c.newest(t.Name, set); letter.Stored != 0 {
+				d = dead{t.In, t.InBytes, g.DeadLetters, letter}
 			}
 		}
-		if d.letter.Stored != 0 && t.Stored > 0 {
+		if d.letter.Stored != 0 && g.DeadLetters > 0 {
 			d.letter.Age = c.ages.since(d.letter.Stored)
 			g.LastDead, c.dead[t.Name] = &d.letter, d
 		}
@@ -60,14 +66,15 @@ func retrying(r *sample.Reading, name string) *sample.Group {
 	return nil
 }
 
-// newest reads the last message of a dead-letter topic; the zero value if it cannot.
-func (c *census) newest(t *sample.Topic) (d sample.DeadLetter) {
-	for id := range int32(t.Queues) {
-		w, ok := c.Store.Window(t.Name, id)
-		if !ok || w.Low >= w.High {
+// newest reads the last new letter of a dead-letter topic; the zero value if it cannot.
+func (c *census) newest(topic string, set letters.Set) (d sample.DeadLetter) {
+	for id := range set {
+		q := &set[id]
+		last, ok := q.Last(letters.New)
+		if !ok {
 			continue
 		}
-		found, err := c.Store.Entries(w.Queue, w.High-1, make([]queue.Entry, 1))
+		found, err := c.Store.Entries(q.Queue, last, make([]queue.Entry, 1))
 		if err != nil || len(found) == 0 {
 			continue
 		}
@@ -83,8 +90,12 @@ func (c *census) newest(t *sample.Topic) (d sample.DeadLetter) {
 			Stored: rec.StoreTime, Burst: 1, Topic: property(message.PropertyRetryTopic), Reason: property(message.PropertyDLQReason),
 			Attempts: property(message.PropertyDLQAttempts), Client: property(message.PropertyDLQClient),
 		}
-		if first, err := c.Store.SearchOffset(context.Background(), t.Name, id, d.Stored-sample.Recent.Milliseconds(), false); err == nil {
-			d.Burst = max(int64(w.High-first), 1)
+		if first, err := c.Store.SearchOffset(context.Background(), topic, int32(id), d.Stored-sample.Recent.Milliseconds(), false); err == nil {
+			var recent int64
+			for from, until := range q.From(first, letters.New) {
+				recent += int64(until - from)
+			}
+			d.Burst = max(recent, 1)
 		}
 	}
 	return d

@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -33,6 +34,7 @@ type Sources struct {
 	Pulling   *pulling.Service
 	Pops      *pop.View
 	Lite      LiteSubscriptions
+	Letters   *letters.Ledger
 	Scheduled func(*sample.Replica) // fills in timers and transactions
 }
 

@@ -180,6 +180,16 @@ func timerFamilies() []family {
 			func(s *metrics.Stats) *stats.Counter { return &s.SendBacks }),
 		count(aboutTimers, "metaq_dead_letters_total", "Messages that consumers sent back for the last time: they went to a dead-letter topic.",
 			func(s *metrics.Stats) *stats.Counter { return &s.DeadLetters }),
+		count(aboutTimers, "metaq_dead_letters_resent_total", "Dead letters that were sent to their groups again.",
+			func(s *metrics.Stats) *stats.Counter { return &s.Resent }),
+		count(aboutTimers, "metaq_dead_letters_dismissed_total", "Dead letters that were dismissed.",
+			func(s *metrics.Stats) *stats.Counter { return &s.Dismissed }),
+		now(aboutTimers, "metaq_dead_letters_new", "Stored dead letters that are neither sent again nor dismissed.", func(s *scrape) (n float64) {
+			for i := range s.reading.Groups {
+				n += float64(s.reading.Groups[i].DeadLetters)
+			}
+			return n
+		}),
 	}
 }
 

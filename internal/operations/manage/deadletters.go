@@ -12,20 +12,49 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
 
 // DeadLetterCount is how many dead letters a group has.
 type DeadLetterCount struct {
-	Group  string    `json:"group"`
-	Count  int64     `json:"count"`
-	Newest time.Time `json:"newest,omitzero"`
+	Group     string    `json:"group"`
+	Count     int64     `json:"count" doc:"New ones."`
+	Resent    int64     `json:"resent"`
+	Dismissed int64     `json:"dismissed"`
+	Newest    time.Time `json:"newest,omitzero" doc:"Of the new ones."`
 }
 
-var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard, _ struct{}) (groups []string, _ error) {
+// DeadLetterGroupQuery asks for groups with dead letters.
+type DeadLetterGroupQuery struct {
+	NameQuery
+	State string `query:"state" enum:"new,resent,dismissed,all" doc:"Groups that have dead letters in this state; new unless given."`
+}
+
+// stateOrNew checks the state in a request.
+func stateOrNew(state string) (string, error) {
+	switch letters.State(state) {
+	case "", letters.New, letters.Resent, letters.Dismissed, AllStates:
+		return cmp.Or(state, string(letters.New)), nil
+	}
+	return "", invalid("state is %.20q: it is new, resent, dismissed or all", state)
+}
+
+// inState is the input of deadGroupsOp. Older releases leave it empty, which stands for all states.
+type inState struct{ State letters.State }
+
+var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard, in inState) (groups []string, _ error) {
 	for _, topic := range s.admin().TopicNames() {
-		if group, ok := strings.CutPrefix(topic, message.DLQPrefix); ok && stored(s.admin().Bounds(topic)) > 0 {
+		group, ok := strings.CutPrefix(topic, message.DLQPrefix)
+		if !ok {
+			continue
+		}
+		set, err := s.admin().Letters().Read(group)
+		if err != nil {
+			return nil, err
+		}
+		if set.Counts().Of(in.State) > 0 {
 			groups = append(groups, group)
 		}
 	}
@@ -36,27 +65,43 @@ var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard,
 type deadCounts struct {
 	Shard         string
 	End           int64
-	Count, Newest []int64
+	Count, Newest []int64          // Count includes all states
+	States        []letters.Counts // older releases have none
+}
+
+// of returns the counts of the group with an index.
+func (d *deadCounts) of(i int) letters.Counts {
+	if len(d.States) == 0 {
+		return letters.Counts{New: d.Count[i]}
+	}
+	return d.States[i]
 }
 
 var deadCountsOp = Define("dead-letter-counts", func(_ context.Context, s Shard, groups []string) (deadCounts, error) {
 	d := deadCounts{Shard: s.Name, End: int64(s.Broker.Shard().Applied())}
 	for _, group := range groups {
-		queues, newest := s.admin().Bounds(message.DLQTopic(group)), int64(0)
-		for _, q := range queues {
-			newest = max(newest, s.admin().StoredAt(message.DLQTopic(group), q.Queue, q.Max-1))
+		set, err := s.admin().Letters().Read(group)
+		if err != nil {
+			return d, err
 		}
-		d.Count, d.Newest = append(d.Count, stored(queues)), append(d.Newest, newest)
+		counts, newest := set.Counts(), int64(0)
+		for id := range set {
+			if last, ok := set[id].Last(letters.New); ok {
+				newest = max(newest, s.admin().StoredAt(message.DLQTopic(group), int32(id), last))
+			}
+		}
+		d.Count, d.Newest, d.States = append(d.Count, counts.Of(AllStates)), append(d.Newest, newest), append(d.States, counts)
 	}
 	return d, nil
 })
 
 // DeadLetterGroups lists the groups that have dead letters, by name.
-func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q NameQuery) (page Page[DeadLetterCount], _ error) {
-	if err := m.Admit(c, admission.View, admission.Group.Any()); err != nil {
+func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q DeadLetterGroupQuery) (page Page[DeadLetterCount], _ error) {
+	state, err := stateOrNew(q.State)
+	if err := cmp.Or(m.Admit(c, admission.View, admission.Group.Any()), err); err != nil {
 		return page, err
 	}
-	groups, _, err := deadGroupsOp.All(ctx, m, c, struct{}{})
+	groups, _, err := deadGroupsOp.All(ctx, m, c, inState{letters.State(state)})
 	if err != nil {
 		return page, err
 	}
@@ -67,19 +112,23 @@ func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q Name
 	parts, page.Missing, err = deadCountsOp.All(ctx, m, c, names.Items)
 	for _, p := range parts {
 		for i := range page.Items {
-			d := &page.Items[i]
-			d.Count, d.Newest = d.Count+p.Count[i], moment(max(d.Newest.UnixMilli(), p.Newest[i]))
+			d, n := &page.Items[i], p.of(i)
+			d.Count, d.Resent, d.Dismissed = d.Count+n.New, d.Resent+n.Resent, d.Dismissed+n.Dismissed
+			d.Newest = moment(max(d.Newest.UnixMilli(), p.Newest[i]))
 		}
 	}
 	return page, err
 }
 
-// Reasons says why the newest dead letters of a group have died.
+// Reasons says why the newest of a group's new dead letters have died.
 type Reasons struct {
-	Reasons  []ReasonCount `json:"reasons" doc:"The most frequent first."`
-	Examined int64         `json:"examined" doc:"Up to 4,096 in each shard."`
-	Total    int64         `json:"total"`
-	Missing  []string      `json:"missing,omitempty" doc:"Shards that did not answer."`
+	Reasons   []ReasonCount `json:"reasons" doc:"The most frequent first."`
+	Examined  int64         `json:"examined" doc:"Up to 4,096 in each shard."`
+	Total     int64         `json:"total" doc:"New ones."`
+	Resent    int64         `json:"resent"`
+	Dismissed int64         `json:"dismissed"`
+	AsOf      string        `json:"as_of" doc:"Limits a later request to the dead letters that this one has seen."`
+	Missing   []string      `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
 // ReasonCount is how many messages of a topic have died for a reason.
@@ -99,29 +148,45 @@ func (r *Reasons) add(n ReasonCount) {
 }
 
 var reasonsOp = Define("dead-letter-reasons", func(ctx context.Context, s Shard, topic string) (Reasons, error) {
-	found := Reasons{Total: stored(s.admin().Bounds(topic))}
-	_, err := s.admin().Scan(ctx, &admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, Max: maxExamined}, func(r *message.Record) bool {
+	end := cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
+	set, err := s.admin().Letters().Read(strings.TrimPrefix(topic, message.DLQPrefix))
+	if err != nil {
+		return Reasons{}, err
+	}
+	counts := set.Counts()
+	found := Reasons{Total: counts.New, Resent: counts.Resent, Dismissed: counts.Dismissed, AsOf: end.String()}
+	scan := admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: maxExamined}
+	_, err = s.admin().Scan(ctx, &scan, func(r *message.Record) bool {
 		found.add(ReasonCount{property(r, message.PropertyDLQReason), property(r, message.PropertyRetryTopic), 1})
 		return len(found.Reasons) < MaxLimit
 	})
 	return found, err
 })
 
-// DeadLetterReasons counts a group's dead letters by reason and topic.
+// DeadLetterReasons counts a group's new dead letters by reason and topic.
 func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group string) (Reasons, error) {
 	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return Reasons{}, err
 	}
 	parts, missing, err := reasonsOp.All(ctx, m, c, message.DLQTopic(group))
-	all := Reasons{Reasons: []ReasonCount{}, Missing: missing}
+	all, ends := Reasons{Reasons: []ReasonCount{}, Missing: missing}, cursor{}
 	for _, p := range parts {
-		all.Total += p.Total
+		all.Total, all.Resent, all.Dismissed = all.Total+p.Total, all.Resent+p.Resent, all.Dismissed+p.Dismissed
+		end, _ := parseCursor(p.AsOf) // the shard has made it
+		maps.Copy(ends, end)
 		for _, n := range p.Reasons {
 			all.add(n)
 		}
 	}
+	all.AsOf = ends.String()
 	slices.SortStableFunc(all.Reasons, func(a, b ReasonCount) int { return cmp.Compare(b.Count, a.Count) })
 	return all, m.unlessNoneDied(group, err)
+}
+
+// HasGroup reports whether a group exists. Its dead letters can outlast it.
+func (m *Service) HasGroup(name string) bool {
+	_, ok := m.catalog.Group(name)
+	return ok
 }
 
 // unlessNoneDied drops the error that a group has no topic of dead letters.
@@ -143,12 +208,22 @@ type DeadLetter struct {
 	Client      string `json:"client,omitempty" doc:"Who had it last."`
 }
 
-func deadLetter(m Message) DeadLetter {
-	return DeadLetter{m, m.Properties[message.PropertyDLQReason], m.Properties[message.PropertyRetryTopic], m.Properties[message.PropertyDLQClient]}
+// deadLetters describes what a scan has found. An older release knows no states and reports all letters, which then count as new.
+func (q *scan) deadLetters(found []Message) []DeadLetter {
+	list := make([]DeadLetter, 0, len(found))
+	for _, m := range found {
+		if m.State = cmp.Or(m.State, letters.New); q.onlyState() == "" || q.onlyState() == m.State {
+			p := m.Properties
+			list = append(list, DeadLetter{m, p[message.PropertyDLQReason], p[message.PropertyRetryTopic], p[message.PropertyDLQClient]})
+		}
+	}
+	return list
 }
 
 // DeadLetterFilter chooses dead letters.
 type DeadLetterFilter struct {
+	State  string `json:"state,omitempty" query:"state" enum:"new,resent,dismissed,all" doc:"New unless given."`
+	AsOf   string `json:"as_of,omitempty" query:"as_of" maxLength:"8000" example:"e30" doc:"From an earlier answer: leaves out the dead letters that have come since."`
 	Reason string `json:"reason,omitempty" query:"reason" maxLength:"255"`
 	Topic  string `json:"topic,omitempty" query:"topic" maxLength:"255" doc:"From which they came."`
 	ID     string `json:"id,omitempty" query:"id" maxLength:"255"`
@@ -156,6 +231,12 @@ type DeadLetterFilter struct {
 	Tag    string `json:"tag,omitempty" query:"tag" maxLength:"1000"`
 	From   string `json:"from,omitempty" query:"from" maxLength:"64" example:"2h" doc:"When they died: an RFC 3339 time, or an age."`
 	Until  string `json:"until,omitempty" query:"until" maxLength:"64" example:"latest"`
+}
+
+// DeadLetterSelection chooses dead letters to change.
+type DeadLetterSelection struct {
+	DeadLetterFilter
+	Letters []Ref `json:"letters,omitempty" minItems:"1" maxItems:"1000" doc:"Only these, as far as they match the rest."`
 }
 
 // DeadLetterQuery asks for dead letters.
@@ -170,7 +251,13 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
 	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: q.Topic}
-	return s, err
+	var errs [2]error
+	if s.State, errs[0] = stateOrNew(q.State); q.AsOf != "" {
+		if s.Before, errs[1] = parseCursor(q.AsOf); errs[1] != nil {
+			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
+		}
+	}
+	return s, cmp.Or(err, errs[0], errs[1])
 }
 
 // DeadLetters lists a group's dead letters, the oldest first.
@@ -180,28 +267,84 @@ func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group strin
 		return Page[DeadLetter]{}, err
 	}
 	page, err := m.nextPage(ctx, c, s)
-	return convert(page, deadLetter), m.unlessNoneDied(group, err)
+	return Page[DeadLetter]{Items: s.deadLetters(page.Items), Next: page.Next, Missing: page.Missing}, m.unlessNoneDied(group, err)
 }
 
-// allDead prepares a walk through the dead letters that a group has now, and counts them. Those that die again meanwhile are not among them.
-func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter, bodyLimit int) (s *scan, total int64, err error) {
-	if s, err = m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f, BodyLimit: bodyLimit}); err != nil {
-		return nil, 0, err
+// allDead prepares a walk through the dead letters that a group has now, and returns the counts of the shards. Those that die meanwhile are not among them.
+func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter) (*scan, []deadCounts, error) {
+	s, err := m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f})
+	if err != nil {
+		return nil, nil, err
 	}
 	if _, err := s.at(Shard{Broker: m.catalog}); err != nil { // its filter is wrong
-		return nil, 0, err
+		return nil, nil, err
 	}
 	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
-	s.Before = cursor{}
+	ends, total := cursor{}, int64(0)
 	for _, p := range parts {
-		if p.Count[0] > 0 {
-			s.Before[p.Shard], total = mark{p.End}, total+p.Count[0]
+		if total += p.Count[0]; s.Before != nil {
+			p.End = min(p.End, s.Before[p.Shard][0])
+		}
+		if p.End > 0 && p.of(0).Of(s.onlyState()) > 0 {
+			ends[p.Shard] = mark{p.End}
 		}
 	}
 	if _, ok := m.catalog.Group(group); !ok && total == 0 {
 		err = cmp.Or(err, noGroup(group))
 	}
-	return s, total, whole(missing, err)
+	s.Before = ends
+	return s, parts, whole(missing, err)
+}
+
+// selectDead is allDead for a change of states. total is how many letters the walk examines at most.
+func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection) (_ *scan, total int64, _ error) {
+	if sel.Letters != nil && len(sel.Letters) == 0 || len(sel.Letters) > MaxLimit {
+		return nil, 0, invalid("%d dead letters are selected: it is at least 1, and the limit is %d", len(sel.Letters), MaxLimit)
+	}
+	s, parts, err := m.allDead(ctx, c, group, sel.DeadLetterFilter)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, ref := range sel.Letters {
+		if ref.Shard, err = m.router.Resolve(ref.Shard); err != nil {
+			return nil, 0, err
+		}
+		s.Letters = append(s.Letters, ref)
+	}
+	for _, p := range parts {
+		if len(p.States) == 0 {
+			return nil, 0, &refusal.Error{
+				Reason: refusal.Unsupported, Text: "the leader of shard " + p.Shard + " runs an older release, which keeps no states of dead letters",
+				Next: "finish the upgrade; until then, `metaq message resend` sends dead letters one by one",
+			}
+		}
+		total += p.of(0).Of(s.onlyState())
+	}
+	if len(s.Letters) > 0 {
+		total = int64(len(s.Letters))
+	}
+	return s, total, nil
+}
+
+// pinned returns the selection of a scan in a form that means the same letters at any later time.
+func (q *scan) pinned(sel DeadLetterSelection) DeadLetterSelection {
+	if sel.AsOf, sel.Letters = q.Before.String(), q.Letters; q.Begin.Kind == atTime {
+		sel.From = moment(q.Begin.At).Format(time.RFC3339Nano)
+	}
+	if q.End.Kind == atTime {
+		sel.Until = moment(q.End.At).Format(time.RFC3339Nano)
+	}
+	return sel
+}
+
+// countDead counts the letters of a selection, and reads them only if it has a filter.
+func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *scan, sel DeadLetterSelection, total int64) (n int64, _ error) {
+	if len(sel.Letters) == 0 && sel.DeadLetterFilter == (DeadLetterFilter{State: sel.State}) {
+		return total, nil
+	}
+	s.Limit, s.BodyLimit = MaxLimit, 1
+	err := m.walk(ctx, c, s, func(p part[Message]) error { n += int64(len(p.Items)); return nil })
+	return n, err
 }
 
 // walk calls each with all that such a scan finds, shard by shard.

@@ -15,12 +15,12 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 )
 
-var exportColumns = []string{"id", "shard", "position", "died", "reason", "topic", "attempts", "client", "tag", "keys", "body", "body_base64"}
+var exportColumns = []string{"id", "shard", "position", "died", "reason", "topic", "attempts", "client", "tag", "keys", "body", "body_base64", "state"}
 
 // ExportDeadLetters writes a group's dead letters as "jsonl", which is exact, or as "csv", which is safe to open in a spreadsheet. A request that
 // is refused writes nothing.
 func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter, format string, w io.Writer) error {
-	s, _, err := m.allDead(ctx, c, group, f, 0)
+	s, _, err := m.allDead(ctx, c, group, f)
 	if err != nil {
 		return err
 	}
@@ -31,15 +31,15 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 	case "csv":
 		write = func(d DeadLetter) error {
 			return writeRow(out, d.ID, d.Shard, strconv.FormatInt(d.Position, 10), d.Stored.Format(time.RFC3339Nano), d.Reason, d.OriginTopic,
-				strconv.Itoa(int(d.Attempts)), d.Client, d.Tag, strings.Join(d.Keys, " "), d.Body, base64.StdEncoding.EncodeToString(d.BodyBase64))
+				strconv.Itoa(int(d.Attempts)), d.Client, d.Tag, strings.Join(d.Keys, " "), d.Body, base64.StdEncoding.EncodeToString(d.BodyBase64), string(d.State))
 		}
 		_ = writeRow(out, exportColumns...) // it stays in the buffer
 	default:
 		return invalid("format is %.20q: it is jsonl or csv", format)
 	}
 	err = m.walk(ctx, c, s, func(p part[Message]) error {
-		for _, found := range p.Items {
-			if err := write(deadLetter(found)); err != nil {
+		for _, letter := range s.deadLetters(p.Items) {
+			if err := write(letter); err != nil {
 				return err
 			}
 		}

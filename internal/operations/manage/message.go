@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"compress/zlib"
 	"context"
-	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -15,10 +13,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -49,6 +47,8 @@ type Message struct {
 	Compression string            `json:"compression,omitempty" doc:"Set if the body is still compressed, because it is damaged or would be too large."`
 	Body        string            `json:"body,omitempty" doc:"If it is UTF-8."`
 	BodyBase64  []byte            `json:"body_base64,omitempty" doc:"If it is not."`
+	BodyGBK     string            `json:"body_gbk,omitempty" doc:"The text of body_base64, if that looks like GBK. Only searches and lookups have it."`
+	State       letters.State     `json:"state,omitempty" enum:"new,resent,dismissed" doc:"Of a dead letter, in the routes for those and for one position."`
 }
 
 // Bytes is the body.
@@ -82,7 +82,8 @@ func Describer() func(shard string, r *message.Record) Message {
 type reader struct {
 	shard     string
 	bodyLimit int
-	size      int // so far
+	decodes   bool // GBK
+	size      int  // so far
 }
 
 func (d *reader) full() bool { return d.size >= maxUnpacked }
@@ -107,12 +108,19 @@ func (d *reader) message(r *message.Record) Message {
 		for n > max(d.bodyLimit-utf8.UTFMax+1, 0) && !utf8.RuneStart(body[n]) { // text stays text
 			n--
 		}
+		if !utf8.RuneStart(body[n]) || !utf8.Valid(body[:n]) { // not UTF-8
+			n = d.bodyLimit
+		}
 		body = body[:n]
 	}
 	if d.size += len(body) + len(r.Properties); utf8.Valid(body) {
 		m.Body = string(body)
 	} else {
 		m.BodyBase64 = bytes.Clone(body)
+	}
+	if d.decodes && m.BodyBase64 != nil && m.Compression == "" {
+		text, _ := gbk.Text(body, m.Truncated)
+		m.BodyGBK, d.size = string(text), d.size+len(text)
 	}
 	return m
 }
@@ -158,37 +166,12 @@ var messageOp = Define("message", func(_ context.Context, s Shard, position int6
 	if err != nil {
 		return Message{}, err
 	}
-	return MessageOf(s.Name, r, 0), nil
+	m := (&reader{shard: s.Name, decodes: true}).message(r)
+	m.State, err = s.stateOf(r)
+	return m, err
 })
 
 // Message reads a message.
 func (m *Service) Message(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
 	return messageOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
-}
-
-// FindMessage finds the newest message with an id in a topic. Without a topic, it has to be an offset id.
-func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic string) (Message, error) {
-	var page Page[Message]
-	_, position, notOffsetID := message.ParseOffsetID(id)
-	err := m.Admit(c, admission.View, admission.Topic.Named(topic))
-	switch {
-	case err != nil || id == "":
-	case topic != "":
-		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
-	case notOffsetID == nil:
-		page.Items, page.Missing, err = messageOp.All(ctx, m, c, int64(position))
-		page.Items = slices.DeleteFunc(page.Items, func(found Message) bool {
-			stored, at, err := message.ParseOffsetID(found.OffsetID)
-			return err != nil || !search.SameOffsetID(id, stored, at, m.router.Clustered())
-		})
-	}
-	if len(page.Items) > 0 {
-		return page.Items[0], nil
-	}
-	if err := whole(page.Missing, err); err != nil && !is(err, refusal.NoMessage) {
-		return Message{}, err
-	}
-	return Message{}, &refusal.Error{
-		Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "name its topic, and check how long that keeps messages",
-	}
 }

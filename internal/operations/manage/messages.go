@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/message"
 )
@@ -41,11 +42,15 @@ type scan struct {
 	Before     cursor            // where the logs ended when a long piece of work began
 	Equal      map[string]string // properties that a message has to have, unless they are empty here
 	Wait       time.Duration
+	Body       string // a text that the body has to contain
+	State      string // of dead letters, or AllStates; empty for other messages
+	Letters    []Ref  // if there are any, only these dead letters
 }
 
 func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan, error) {
 	s := &scan{MessageQuery: q, Topic: topic}
-	var errs [3]error
+	var errs [4]error
+	errs[3] = search.CheckKeys(q.Key)
 	s.Begin, errs[0] = m.parsePlace("from", q.From)
 	s.End, errs[1] = m.parsePlace("until", q.Until)
 	s.At, errs[2] = parseCursor(q.Cursor)
@@ -69,7 +74,7 @@ func Expression(tag, sql string) (kind, text []byte, err error) {
 // at is the scan in a shard.
 func (q *scan) at(s Shard) (*admin.Scan, error) {
 	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.limit(), Wait: q.Wait}
-	if q.ID+q.Key+q.Tag+q.SQL != "" || len(q.Equal) > 0 {
+	if q.ID+q.Key+q.Tag+q.SQL+q.Body != "" || len(q.Equal) > 0 {
 		a.Max = maxExamined
 	}
 	from, resumed := q.At[s.Name]
@@ -113,22 +118,19 @@ func property(r *message.Record, name string) string {
 }
 
 // scanOp reads queues. The Total of its result is how many messages it has examined.
-var scanOp = Define("scan", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
-	p, d := part[Message]{Shard: s.Name}, reader{shard: s.Name, bodyLimit: q.BodyLimit}
-	a, err := q.at(s)
-	if err != nil {
-		return p, err
-	}
-	ended := false
-	res, err := s.admin().Scan(ctx, a, func(r *message.Record) bool {
-		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; !ended && q.wants(s, r) {
-			p.Items = append(p.Items, d.message(r))
-		}
-		return !ended && len(p.Items) < q.limit() && !d.full()
+var scanOp = Define("scan", scanShard)
+
+func scanShard(ctx context.Context, s Shard, q *scan) (part[Message], error) {
+	p, d := part[Message]{Shard: s.Name}, reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
+	res, err := q.read(ctx, s, func(r *message.Record, state letters.State) bool {
+		m := d.message(r)
+		m.State = state
+		p.Items = append(p.Items, m)
+		return len(p.Items) < q.limit() && !d.full()
 	})
-	p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More && !ended, res.Examined
+	p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More, res.Examined
 	return p, err
-})
+}
 
 // lookUpOp asks the index of keys for the newest messages.
 var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p part[Message], _ error) {
@@ -147,7 +149,7 @@ var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p 
 		query.End = max(q.End.At-1, 1)
 	}
 	found, err := s.admin().Query(ctx, &query)
-	d := reader{shard: s.Name, bodyLimit: q.BodyLimit}
+	d := reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
 	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
 		var r message.Record
 		n, err = r.Parse(rest)
@@ -186,13 +188,12 @@ func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q 
 		return found, err
 	}
 	parts, missing, err := op.some(ctx, m, c, q.Shard, s)
-	all := []Message{}
+	var all []Message
 	for _, p := range parts {
 		all = append(all, p.Items...)
 		found.Examined, found.GaveUp = found.Examined+p.Total, found.GaveUp || p.More && len(p.Items) < q.limit()
 	}
-	slices.SortFunc(all, func(a, b Message) int { return cmp.Or(a.Stored.Compare(b.Stored), cmp.Compare(a.Position, b.Position)) })
-	found.Items, found.Missing = all[max(len(all)-q.limit(), 0):], missing
+	found.Items, found.Missing = newest(all, q.limit()), missing
 	return found, err
 }
 

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
-
-	"golang.org/x/time/rate"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/letters"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -37,90 +36,53 @@ const (
 
 // ResendRequest says which dead letters a group is to get again.
 type ResendRequest struct {
-	DeadLetterFilter
+	DeadLetterSelection
 	Rate   int  `json:"rate,omitempty" minimum:"1" maximum:"10000" doc:"Messages a second, at most; 100 unless given."`
 	DryRun bool `json:"dry_run,omitempty" doc:"Only count them, before the answer."`
 }
 
-// Resend is the progress of such a request. It lives in the memory of the control shard's leader.
+// Resend is the progress of such a request. It is kept in the log of the control shard, whose leader runs it.
 type Resend struct {
-	ID       string        `json:"id"`
-	Group    string        `json:"group"`
-	State    string        `json:"state" enum:"running,done,cancelled,failed"`
-	By       string        `json:"by"`
-	Problem  string        `json:"problem,omitempty" doc:"The last error."`
-	Request  ResendRequest `json:"request"`
-	Total    int64         `json:"total" doc:"The group's dead letters at the start."`
-	Examined int64         `json:"examined" doc:"How many of them were sent or passed over."`
-	Sent     int64         `json:"sent" doc:"In a dry run, how many would be."`
-	Failed   int64         `json:"failed"`
-	Started  time.Time     `json:"started"`
+	ID       string                `json:"id"`
+	Group    string                `json:"group"`
+	State    string                `json:"state" enum:"running,done,cancelled,failed"`
+	By       string                `json:"by"`
+	Problem  string                `json:"problem,omitempty" doc:"The last error."`
+	Waiting  string                `json:"waiting,omitempty" doc:"Why a shard cannot go on at the moment."`
+	Request  ResendRequest         `json:"request"`
+	AsOf     string                `json:"as_of" doc:"Limits a later request to the dead letters that this one has seen."`
+	Total    int64                 `json:"total" doc:"The group's dead letters in the requested state at the start, or the number of selected ones."`
+	Examined int64                 `json:"examined" doc:"How many of them were sent or passed over."`
+	Sent     int64                 `json:"sent" doc:"In a dry run, how many would be."`
+	Failed   int64                 `json:"failed"`
+	Routes   []letters.ResendRoute `json:"routes,omitempty" doc:"The retry topics that have the copies, for up to 16 topics."`
+	Started  time.Time             `json:"started"`
 }
 
-// resends are those that run, and the last ones that have ended.
-type resends struct {
-	running sync.WaitGroup
-
-	mu     sync.Mutex // guards the following, and the progress of each
-	list   []*resending
-	closed bool
-}
-
-type resending struct {
+// resendJob is the record of a resend.
+type resendJob struct {
 	Resend
-	cancel context.CancelFunc
+	// From and Until are those of the request, with ages turned into times.
+	From  string `json:"from"`
+	Until string `json:"until,omitempty"`
+	// Shards has what each shard has reported last. The shard's own record may be one step ahead.
+	Shards map[string]letters.Progress `json:"shards,omitempty"`
 }
 
-func (j *resending) runs() bool { return j.State == ResendRunning }
-
-func (r *resends) locked(f func()) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	f()
-}
-
-// add admits a resend. It has to be ended with running.Done.
-func (r *resends) add(job *resending) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	running := slices.DeleteFunc(slices.Clone(r.list), func(j *resending) bool { return !j.runs() })
-	switch {
-	case r.closed:
-		return refusal.New(refusal.Unavailable, "the server is shutting down")
-	case slices.ContainsFunc(running, func(j *resending) bool { return j.Group == job.Group }):
-		return &refusal.Error{Reason: refusal.Conflict, Text: "dead letters of group " + job.Group + " are being sent again", Next: "wait for that, or cancel it"}
-	case len(running) >= maxResending:
-		return refusal.New(refusal.Busy, "too many resends are running, the limit is %d", maxResending)
-	case len(r.list) >= maxResends:
-		i := slices.IndexFunc(r.list, func(j *resending) bool { return !j.runs() })
-		r.list = slices.Delete(r.list, i, i+1)
-	}
-	r.list = append(r.list, job)
-	r.running.Add(1)
-	return nil
-}
-
-func (r *resends) close() {
-	r.locked(func() {
-		r.closed = true
-		for _, j := range r.list {
-			j.cancel()
-		}
-	})
-	r.running.Wait()
-}
+// resendTable has the resends that run, and the last ones that have ended, by ID.
+const resendTable records.Table[resendJob] = "resends"
 
 var resendOp = Define("resend", func(ctx context.Context, s Shard, in named[int64]) (topic string, _ error) {
 	return s.admin().Resend(ctx, in.Name, message.Position(in.Request))
 })
 
-// ResendDeadLetter gives a group one of its dead letters again. The dead letter stays.
+// ResendDeadLetter gives a group one of its dead letters again, whatever its state is.
 func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at Ref) error {
 	_, err := resendOp.admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, named[int64]{group, at.Position})
 	return err
 }
 
-// StartResend begins to give a group its dead letters again. It is audited once, not for each message.
+// StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
 	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
 		return Resend{}, err
@@ -128,71 +90,64 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	if r.Rate = cmp.Or(r.Rate, defaultResendRate); r.Rate < 1 || r.Rate > maxResendRate {
 		return Resend{}, invalid("rate is %d: it is at least 1, and the limit is %d", r.Rate, maxResendRate)
 	}
-	s, total, err := m.allDead(ctx, c, group, r.DeadLetterFilter, 1)
+	s, total, err := m.selectDead(ctx, c, group, r.DeadLetterSelection)
 	if err != nil {
 		return Resend{}, err
 	}
-	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, Total: total, Started: time.Now().UTC()}
+	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, AsOf: s.Before.String(), Total: total, Started: time.Now().UTC()}
 	if r.DryRun {
-		s.Limit = MaxLimit
-		err = m.walk(ctx, c, s, func(p part[Message]) error { begun.Sent += int64(len(p.Items)); return nil })
 		begun.Examined = total
+		begun.Sent, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return begun, err
 	}
+	if _, ok := m.catalog.Group(group); !ok {
+		return Resend{}, noGroup(group)
+	}
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning
-	life, cancel := context.WithCancel(context.Background())
-	job := &resending{begun, cancel}
-	if err := m.resends.add(job); err != nil {
-		cancel()
+	r.DeadLetterSelection = s.pinned(r.DeadLetterSelection)
+	begun.Request.Letters = r.Letters
+	m.startingResend.Lock()
+	defer m.startingResend.Unlock()
+	changes, err := m.admitResend(group)
+	if err == nil {
+		err = m.audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
+	}
+	if err == nil {
+		err = m.catalog.Records.Write(ctx, append(changes, resendTable.Put(begun.ID, resendJob{Resend: begun, From: r.From, Until: r.Until}))...)
+	}
+	if err != nil {
 		return Resend{}, err
 	}
-	if err := m.audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r}); err != nil {
-		m.resends.end(job, err)
-		return Resend{}, err
-	}
-	go func() { m.resends.end(job, m.resend(life, job, s)) }()
 	return begun, nil
 }
 
-func (m *Service) resend(ctx context.Context, job *resending, s *scan) error {
-	itself := &broker.Caller{Identity: broker.Identity{Protocol: job.By}}
-	pace := rate.NewLimiter(rate.Limit(job.Request.Rate), 1+job.Request.Rate/100)
-	return m.walk(ctx, itself, s, func(p part[Message]) error {
-		for _, letter := range p.Items {
-			if err := pace.Wait(ctx); err != nil {
-				return err
-			}
-			if !m.router.Leader(m.Control()).Here { // nobody could watch or cancel it any more
-				return errors.New("another node has taken the lead")
-			}
-			_, err := resendOp.On(ctx, m, itself, p.Shard, named[int64]{job.Group, letter.Position})
-			if err != nil && !is(err, refusal.InvalidParameter, refusal.MessageIllegal, refusal.NoMessage) {
-				return err
-			}
-			m.resends.locked(func() {
-				if job.Examined++; err != nil {
-					job.Failed, job.Problem = job.Failed+1, err.Error()
-				} else {
-					job.Sent++
-				}
-			})
+// admitResend checks the limits for another resend, and returns the changes that forget the oldest ones. REQUIRES: m.startingResend.
+func (m *Service) admitResend(group string) (forget []records.Change, _ error) {
+	all, running := m.resends(), 0
+	for _, r := range slices.Backward(all) {
+		switch {
+		case r.State == ResendRunning && r.Group == group:
+			return nil, &refusal.Error{Reason: refusal.Conflict, Text: "dead letters of group " + group + " are being sent again", Next: "wait for that, or cancel it"}
+		case r.State == ResendRunning:
+			running++
+		case len(all)-len(forget) >= maxResends:
+			forget = append(forget, resendTable.Delete(r.ID))
 		}
-		m.resends.locked(func() { job.Examined += int64(p.Total - len(p.Items)) })
-		return nil
-	})
+	}
+	if running >= maxResending {
+		return nil, refusal.New(refusal.Busy, "too many resends are running, the limit is %d", maxResending)
+	}
+	return forget, nil
 }
 
-func (r *resends) end(job *resending, err error) {
-	defer r.running.Done()
-	r.locked(func() {
-		switch job.cancel(); {
-		case !job.runs():
-		case err != nil:
-			job.State, job.Problem = ResendFailed, err.Error()
-		default:
-			job.State, job.Examined = ResendDone, job.Total
-		}
-	})
+// resends lists all, the newest first.
+func (m *Service) resends() []Resend {
+	list := []Resend{}
+	for row := range resendTable.Ascend(m.catalog.Records, "") {
+		list = append(list, row.Value.Resend)
+	}
+	slices.SortStableFunc(list, func(a, b Resend) int { return b.Started.Compare(a.Started) })
+	return list
 }
 
 // Resends lists those of a group ("": of all), the newest first.
@@ -200,39 +155,68 @@ func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]
 	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return nil, err
 	}
-	list := []Resend{}
-	m.resends.locked(func() {
-		for _, j := range slices.Backward(m.resends.list) {
-			if group == "" || group == j.Group {
-				list = append(list, j.Resend)
-			}
-		}
-	})
-	return list, nil
+	return slices.DeleteFunc(m.resends(), func(r Resend) bool { return group != "" && group != r.Group }), nil
 }
 
 // Resend tells how far one has come.
-func (m *Service) Resend(ctx context.Context, c *broker.Caller, id string) (Resend, error) {
-	list, err := m.Resends(ctx, c, "")
-	if i := slices.IndexFunc(list, func(r Resend) bool { return r.ID == id }); i >= 0 {
-		return list[i], nil
+func (m *Service) Resend(_ context.Context, c *broker.Caller, id string) (Resend, error) {
+	row, ok := resendTable.Get(m.catalog.Records, id)
+	if err := m.Admit(c, admission.View, admission.Group.Named(row.Value.Group)); err != nil {
+		return Resend{}, err
 	}
-	return Resend{}, cmp.Or(err, refusal.New(refusal.NotFound, "there is no resend %.40q: a restart or a new leader ends them, and the last %d are kept", id, maxResends))
+	if !ok {
+		return Resend{}, refusal.New(refusal.NotFound, "there is no resend %.40q: the last %d are kept", id, maxResends)
+	}
+	return row.Value.Resend, nil
 }
 
-// CancelResend stops one, unless it has ended.
+// AwaitResend is [Service.Resend] once the resend has ended, or after a time.
+func (m *Service) AwaitResend(ctx context.Context, c *broker.Caller, id string, wait time.Duration) (Resend, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		changed := resendTable.Changed(m.catalog.Records)
+		r, err := m.Resend(ctx, c, id)
+		if err != nil || r.State != ResendRunning {
+			return r, err
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return r, nil
+		}
+	}
+}
+
+// CancelResend stops one, unless it has ended. A step that is under way is completed, and counted.
 func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string) error {
 	r, err := m.Resend(ctx, c, id)
 	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(r.Group)), err); err != nil || r.State != ResendRunning {
 		return err
 	}
-	m.resends.locked(func() {
-		for _, j := range m.resends.list {
-			if j.ID == id && j.runs() {
-				j.State = ResendCancelled
-				j.cancel()
-			}
-		}
-	})
+	if err := m.changeResend(ctx, id, func(j *resendJob) { j.end(ResendCancelled) }); err != nil {
+		return err
+	}
 	return m.audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
+}
+
+// end gives a running resend its final state.
+func (j *resendJob) end(state string) {
+	if j.State == ResendRunning {
+		j.State, j.Waiting = state, ""
+	}
+}
+
+// changeResend changes the record of a resend, if there is one.
+func (m *Service) changeResend(ctx context.Context, id string, change func(*resendJob)) error {
+	for {
+		row, ok := resendTable.Get(m.catalog.Records, id)
+		if !ok {
+			return nil
+		}
+		change(&row.Value)
+		if err := m.catalog.Records.Write(ctx, resendTable.Put(id, row.Value).If(row.Version)); !errors.Is(err, records.ErrConflict) {
+			return err
+		}
+	}
 }

@@ -3,6 +3,7 @@ package manage
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -26,7 +27,8 @@ type Service struct {
 	router   *leader.Router
 	catalog  *broker.Broker // this node's broker of the control shard
 	changing chan struct{}  // taken by who reads a configuration to change it
-	resends  resends
+
+	startingResend sync.Mutex // held from checking the limits of resends until the new one is stored
 }
 
 // New makes a service, and adds its operations to the router.
@@ -36,12 +38,6 @@ func New(router *leader.Router, o Options) *Service {
 		define(m)
 	}
 	return m
-}
-
-// Close ends what runs in the background. It may be called twice.
-func (m *Service) Close() error {
-	m.resends.close()
-	return nil
 }
 
 // shards names them all, the control shard first.

@@ -74,7 +74,7 @@ type Group struct {
 
 	OutRate, RetryRate float64
 
-	DeadLetters int64 // stored now
+	DeadLetters int64 // stored, and neither sent again nor dismissed
 	Died        int64 // dead letters, ever
 	LastDead    *DeadLetter
 	Jump        *Jump
@@ -105,7 +105,7 @@ type MemberLag struct {
 	Lag                  int64
 }
 
-// DeadLetter is the newest dead letter of a group.
+// DeadLetter is the newest of a group's new dead letters.
 type DeadLetter struct {
 	Stored                          int64 // ms since 1970
 	Age                             time.Duration

@@ -18,7 +18,7 @@ var (
 		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
 		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke",
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
-		"resend dead letters": "Send again", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
+		"resend dead letters": "Send again", "dismiss dead letters": "Dismiss", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
 		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
 		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
 		"recover shard": "Recover shard",

@@ -3,8 +3,11 @@ package console
 import (
 	"cmp"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/journey"
@@ -19,30 +22,50 @@ var reasons = map[string]phrase{
 	"timeout": "The handler took too long",
 }
 
+var (
+	letterStates = map[string]phrase{"new": "New", "resent": "Sent again", "dismissed": "Dismissed", manage.AllStates: "All"}
+	letterTones  = map[letters.State]ui.Tone{letters.New: ui.Warn, letters.Resent: ui.Good, letters.Dismissed: ui.Neutral}
+)
+
+func (v *view) letterBadge(state letters.State) ui.Cell {
+	return ui.Cell{Text: v.named(letterStates, string(state)), Tone: letterTones[state]}
+}
+
+// letterState is the state that the page is about.
+func (v *view) letterState() string { return cmp.Or(v.param("state"), string(letters.New)) }
+
+func inState(r *manage.Reasons, state string) int64 {
+	return letters.Counts{New: r.Total, Resent: r.Resent, Dismissed: r.Dismissed}.Of(letters.State(state))
+}
+
 func (v *view) deadLetterGroups() (*ui.Page, error) {
-	list, err := v.Manage.DeadLetterGroups(v.ctx, v.caller, manage.NameQuery{Paging: v.paging(), Search: v.param("q")})
+	list, err := v.Manage.DeadLetterGroups(v.ctx, v.caller, manage.DeadLetterGroupQuery{
+		NameQuery: manage.NameQuery{Paging: v.paging(), Search: v.param("q")}, State: v.param("state"),
+	})
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Group", "Owner", "Last message", "Dead letters")
-	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group create billing --retry-max 5", "q")
+	t := v.table("Group", "Owner", "Last new one", "New", "Sent again", "Dismissed")
+	t.Empty = v.empty("There are no new dead letters. A message becomes one when a group has used up its retries.", "metaq group create billing --retry-max 5", "q")
 	for _, g := range list.Items {
 		t.Add(text(g.Group).To(at("dead-letters", g.Group)), text(v.Approval.Owner(approval.Group, g.Group)), v.when(g.Newest),
-			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), amount))
+			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), amount), number(g.Resent), number(g.Dismissed))
 	}
-	return v.livePage("Dead letters", "Messages that a group could not consume.").
-		Add(v.missing(list.Missing, t), panel(v.filters(v.field("Group", "q", "")), v.continued(t, list.Next, list.Total))), nil
+	p := v.livePage("Dead letters", "Messages that a group could not consume.")
+	p.Tabs = []ui.Link{v.variant("New", "state", ""), v.variant("All", "state", manage.AllStates)}
+	return p.Add(v.missing(list.Missing, t), panel(v.filters(v.field("Group", "q", ""), v.hidden("state")), v.continued(t, list.Next, list.Total))), nil
 }
 
 func (v *view) deadLetterFilter() manage.DeadLetterFilter {
 	return manage.DeadLetterFilter{
-		Reason: v.param("reason"), Topic: v.param("topic"), Key: v.param("key"), Tag: v.param("tag"), From: v.place("from"), Until: v.place("until"),
+		State: v.param("state"), Reason: v.param("reason"), Topic: v.param("topic"), ID: v.param("id"), Key: v.param("key"), Tag: v.param("tag"),
+		From: v.place("from"), Until: v.place("until"),
 	}
 }
 
 func (v *view) deadLetterForm() ui.Form {
-	return v.filters(v.anyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.field("Topic", "topic", ""), v.field("Key", "key", ""),
-		v.field("Tag", "tag", ""), v.field("From position", "from", ""), v.field("Until position", "until", ""))
+	return v.filters(v.anyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.topicField(), v.field("Message ID", "id", ""),
+		v.field("Key", "key", ""), v.field("Tag", "tag", ""), v.placeField("From position", "from"), v.placeField("Until position", "until"), v.hidden("state"))
 }
 
 func (v *view) deadLetters() (*ui.Page, error) {
@@ -51,42 +74,71 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	filtered := func(verb, format string) string {
-		return with(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "format", format)
+	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.link("Dead letters", at("dead-letters"))}
+	if v.Manage.HasGroup(group) {
+		p.Actions = []ui.Link{v.link("Open group", at("groups", group))}
 	}
-	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.link("Dead letters", at("dead-letters")), Actions: []ui.Link{v.link("Open group", at("groups", group))}}
 	t := v.table("Reason", "Topic", "Dead letters")
 	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(group)+" --retry-max 5")
-	if p.Add(v.missing(counts.Missing, t)); counts.Total == 0 {
+	if p.Add(v.missing(counts.Missing, t)); inState(&counts, manage.AllStates) == 0 {
 		return p.Add(panel(t)), nil
 	}
-	p.Actions = append(p.Actions, v.link("Export CSV", filtered("export", "csv")),
-		v.link("Export JSON", filtered("export", "jsonl")), v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
-	for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
-		t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), topicLink(r.Topic), number(r.Count))
+	running := v.resending(group)
+	if p.Add(v.resends(group)); running {
+		p.Refresh = tailRefresh
 	}
-	if counts.Examined < counts.Total {
-		t.Summary += " " + v.T("Counted in %s of %s dead letters.", count(counts.Examined), count(counts.Total))
+	if counts.Total > 0 && v.letterState() == string(letters.New) {
+		for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
+			t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), topicLink(r.Topic), number(r.Count))
+		}
+		if counts.Examined < counts.Total {
+			t.Summary += " " + v.T("Counted in %s of %s dead letters.", count(counts.Examined), count(counts.Total))
+		}
+		p.Add(v.card("New ones by reason", t))
 	}
-	return p.Add(v.resends(p, group), v.card("By reason", t), v.deadLetterList(group)), nil
+	var tabs ui.Links
+	for _, state := range []string{string(letters.New), string(letters.Resent), string(letters.Dismissed), manage.AllStates} {
+		address := v.here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
+		tabs = append(tabs, ui.Link{Text: v.named(letterStates, state) + " · " + count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
+	}
+	return p.Add(v.card("Messages", append([]ui.Block{tabs, v.deadLetterForm()}, v.deadLetterList(p, group, running)...)...)), nil
 }
 
-func (v *view) deadLetterList(group string) ui.Block {
+// deadLetterList shows a page of letters, and gives the page the buttons that can act on them.
+func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Block {
 	list, err := v.Manage.DeadLetters(v.ctx, v.caller, group, manage.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
 	if err != nil {
-		return v.card("Messages", v.deadLetterForm(), v.trouble(err))
+		return []ui.Block{v.trouble(err)}
 	}
-	t := v.table("Stored at", "Topic", "Reason", "Keys", "Body")
-	t.Empty = v.empty("Nothing matches. Try a wider filter.", "")
+	t := v.table("Stored at", "State", "Topic", "Reason", "Keys", "Body")
+	t.Empty = v.empty("No dead letter is in this state.", "", "reason", "topic", "id", "key", "tag", "from", "until")
+	t.Selection = ui.Selection{Name: "letter", All: v.T("Select all on this page"), Fields: []ui.Field{v.hidden("state"), {Name: "selected", Value: "1"}}}
 	for i := range list.Items {
 		d := &list.Items[i]
-		t.Add(v.messageLink(&d.Message), text(d.OriginTopic), text(v.named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)), keysOf(&d.Message), preview(&d.Message))
+		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), text(d.OriginTopic), text(v.named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
+			keysOf(&d.Message), preview(&d.Message))
+		t.Selection.Rows = append(t.Selection.Rows, ui.Option{Value: letterName(d.Ref), Text: v.T("Select %s", ui.Clip(previewBytes, cmp.Or(d.ID, d.OffsetID)))})
 	}
-	return v.card("Messages", v.deadLetterForm(), v.missing(list.Missing, t), v.continued(t, list.Next, 0))
+	filtered := func(verb, format string) string {
+		return with(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "reasons", "", "resends", "", "format", format)
+	}
+	if len(list.Items) > 0 || list.Next != "" {
+		p.Actions = append(p.Actions, v.link("Export CSV", filtered("export", "csv")), v.link("Export JSON", filtered("export", "jsonl")))
+		changes := v.may(admission.Redeliver) && len(list.Missing) == 0
+		if changes && v.letterState() == string(letters.New) {
+			p.Actions = append(p.Actions, v.link("Dismiss", filtered("dismiss", "")))
+			t.Selection.Buttons = append(t.Selection.Buttons, v.link("Dismiss selected", at("dead-letters", group, "dismiss")))
+		}
+		if changes && !resending && v.Manage.HasGroup(group) {
+			p.Actions = append(p.Actions, v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
+			t.Selection.Buttons = append(t.Selection.Buttons, v.link("Send selected again", at("dead-letters", group, "resend")))
+		}
+	}
+	return []ui.Block{v.missing(list.Missing, t), v.continued(t, list.Next, 0)}
 }
 
-// resends shows the progress of a group's latest resends, and has the page follow those that run.
-func (v *view) resends(p *ui.Page, group string) ui.Block {
+// resends shows the progress of a group's latest resends.
+func (v *view) resends(group string) ui.Block {
 	jobs, err := v.Manage.Resends(v.ctx, v.caller, group)
 	if err != nil {
 		return v.trouble(err)
@@ -100,46 +152,21 @@ func (v *view) resends(p *ui.Page, group string) ui.Block {
 		switch j.State {
 		case manage.ResendRunning:
 			state, stop = v.badge(ui.Accent, "Running"), v.button(admission.Redeliver, "", "Stop sending", with(at("dead-letters", group, "stop"), "id", j.ID))
-			p.Refresh = tailRefresh
 		case manage.ResendDone:
 			share, state = 1, v.badge(ui.Good, "Done")
 		case manage.ResendCancelled:
 			state = v.badge(ui.Neutral, "Stopped")
 		}
-		t.Add(text(v.relative(j.Started)).Noting(j.By), state.Noting(j.Problem), ui.Cell{Text: percent(share), Share: &share}, number(j.Sent), number(j.Failed), buttons(stop))
+		t.Add(text(v.relative(j.Started)).Noting(j.By), state.Noting(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: percent(share), Share: &share},
+			number(j.Sent), number(j.Failed), buttons(stop))
 	}
 	return v.card("Sending again", t)
 }
 
-func (v *view) resendDeadLetters() (*action, error) {
-	group, request := v.name(), manage.ResendRequest{DeadLetterFilter: v.deadLetterFilter(), Rate: int(v.whole("rate"))}
-	counts, err := v.Manage.DeadLetterReasons(v.ctx, v.caller, group)
-	scope := ui.Facts{v.fact("Dead letters of the group", number(counts.Total))}
-	for _, f := range v.deadLetterForm().Fields {
-		if f.Value != "" {
-			scope = append(scope, ui.Fact{Label: v.T("Only with: %s", f.Label), Value: mono(f.Value)})
-		}
-	}
-	if err == nil && len(counts.Missing) == 0 && counts.Examined == counts.Total { // else counting fails, or could take longer than a page may
-		var dry manage.Resend
-		dry, err = v.Manage.StartResend(v.ctx, v.caller, group, manage.ResendRequest{DeadLetterFilter: request.DeadLetterFilter, DryRun: true})
-		scope = append(scope, v.fact("To be sent", number(dry.Sent)))
-	}
-	return &action{
-		title: v.T("Send again"), subject: group, back: at("dead-letters", group), preview: []ui.Block{v.missing(counts.Missing), panel(scope)},
-		effect: v.T("Gives these dead letters to the group again, with all their retries. No other group gets them. They stay in the list, so a second run sends them twice."),
-		undo:   v.T("You can stop while it runs. What is sent cannot be taken back."),
-		fields: []ui.Field{v.numberField("Messages per second", "rate", 100)},
-		do:     func() error { return errorOf(v.Manage.StartResend(v.ctx, v.caller, group, request)) },
-	}, err
-}
-
-func (v *view) stopResend() (*action, error) {
-	return &action{
-		title: v.T("Stop sending"), subject: v.name(), back: at("dead-letters", v.name()),
-		effect: v.T("Sends no further dead letters of this run."), undo: v.T("Start again, with a filter that leaves out what was sent."),
-		do: func() error { return v.Manage.CancelResend(v.ctx, v.caller, v.param("id")) },
-	}, nil
+// resending reports whether a resend of a group runs, so that another one would be refused.
+func (v *view) resending(group string) bool {
+	jobs, _ := v.Manage.Resends(v.ctx, v.caller, group) // resends shows the error
+	return slices.ContainsFunc(jobs, func(j manage.Resend) bool { return j.State == manage.ResendRunning })
 }
 
 func (v *view) exportDeadLetters() (*ui.Page, error) {

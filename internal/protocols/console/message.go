@@ -7,7 +7,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
@@ -41,17 +43,42 @@ func (v *view) message() (*ui.Page, error) {
 		}
 		p.Actions = []ui.Link{v.button(admission.Redeliver, "", "Consume directly", address+"/consume"), v.button(sender, "", "Send again", address+"/resend")}
 	}
+	group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix)
+	if dead && (!v.Manage.HasGroup(group) || v.resending(group)) {
+		p.Actions = p.Actions[:1]
+	}
+	if m.State == letters.New {
+		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", with(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
+	}
 	details := ui.Facts{
 		v.fact("Topic", topicLink(m.Topic)), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),
 		v.fact("Tag", text(m.Tag)), v.fact("Keys", keysOf(&m)), v.fact("Stored at", text(stamp(m.Stored))),
 		v.fact("Size", text(size(float64(m.Size)))), v.fact("Offset ID", mono(m.OffsetID)),
 	}
-	viewers := ui.Links{v.variant("Automatic", "as", ""), v.variant("Text", "as", "text"), v.variant("JSON", "as", "json"), v.variant("Hex", "as", "hex")}
-	body, remark := v.body(m.Bytes(), v.param("as"))
-	p.Add(v.card("Body", viewers, body, remark).With(v.link("Download", address+"/body")))
+	if m.State != "" {
+		details = append(details, v.fact("Dead letter", v.letterBadge(m.State).To(with(at("dead-letters", group), "state", string(m.State)))))
+	}
+	viewers := ui.Links{
+		v.variant("Automatic", "as", ""), v.variant("Text", "as", "text"), v.variant("JSON", "as", "json"), v.variant("GBK", "as", "gbk"), v.variant("Hex", "as", "hex"),
+	}
+	content, charset := v.decoded(&m)
+	body, remark := v.body(content, v.param("as"))
+	p.Add(v.card("Body", viewers, body, charset, remark).With(v.link("Download", address+"/body")))
 	properties := v.card("Properties", v.properties(m.Properties), v.note("Long values are cut. The download has the whole message.")).
 		With(v.link("Download JSON", address+"/json"))
 	return p.Add(v.journey(m.Ref), ui.Columns{v.card("Details", details), properties}), nil
+}
+
+// decoded returns a body as the chosen viewer wants it: converted from GBK if the reader asks for that, or if it looks like GBK. The remark may be nil.
+func (v *view) decoded(m *manage.Message) (body []byte, remark ui.Block) {
+	converted := v.note("Converted from GBK. The download has the bytes as they were sent.")
+	switch viewer := v.param("as"); {
+	case viewer == "gbk":
+		return gbk.Decode(m.Bytes()), converted
+	case viewer != "hex" && m.BodyGBK != "":
+		return []byte(m.BodyGBK), converted
+	}
+	return m.Bytes(), nil
 }
 
 // body shows the start of a body in a viewer, or in the one that suits it. The remark may be nil.
@@ -110,8 +137,7 @@ func (v *view) resend() (*action, error) {
 	m, err := v.chosenMessage()
 	a := &action{title: v.T("Send again"), subject: m.ID, back: messageAt(m.Ref), undo: v.T("This cannot be undone.")}
 	if group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix); dead {
-		a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", group)
-		a.do = func() error { return v.Manage.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
+		v.resendLetter(a, group, &m)
 		return a, err
 	}
 	a.effect = v.T("Stores a copy with a new ID in %s. Every group that subscribes to the topic gets it.", m.Topic)

@@ -64,6 +64,7 @@ var actions = map[string]func(*view) (*action, error){
 	messagePath + "/resend":                    (*view).resend,
 	messagePath + "/consume":                   (*view).consumeNow,
 	"dead-letters/{name}/resend":               (*view).resendDeadLetters,
+	"dead-letters/{name}/dismiss":              (*view).dismissDeadLetters,
 	"dead-letters/{name}/stop":                 (*view).stopResend,
 	"delayed/{shard}/{position}/recall":        (*view).recall,
 	"transactions/{shard}/{position}/commit":   (*view).commit,
@@ -110,6 +111,7 @@ func (o *Options) routes() *http.ServeMux {
 		mux.Handle(post+path, o.serve(admission.View, acting(a)))
 	}
 	mux.HandleFunc(get+"assets/{name}", ui.ServeAsset)
+	mux.Handle(get+"suggestions/topics", o.serve(admission.View, (*view).suggestTopics))
 	mux.Handle(get+"preferences", o.serve(admission.Public, (*view).preferences))
 	mux.Handle(get+"sign-in", o.serve(admission.Public, (*view).signIn))
 	mux.Handle(post+"sign-in", o.serve(admission.Public, (*view).signIn))

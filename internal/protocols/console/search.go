@@ -2,10 +2,12 @@ package console
 
 import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"strings"
 )
 
-// search looks for topics and groups by a part of their names, and for a message by its offset ID.
+// search looks for topics and groups by a part of their names, and for a message by its ID or key.
 func (v *view) search() (*ui.Page, error) {
 	names, err := v.Manage.Names(v.ctx, v.caller)
 	if err != nil {
@@ -24,9 +26,18 @@ func (v *view) search() (*ui.Page, error) {
 	if refusal.Of(err).Reason != refusal.NoMessage { // a shard that did not answer may have it
 		return p.Add(v.fail(err)), nil
 	}
-	byID := v.filters(v.field("Topic", "topic", "").Needed(), v.field("Message ID", "id", q))
-	byID.URL = at("messages")
-	return p.Add(v.card("Not found", v.note("No topic or group has such a name. To find a message by the ID that its producer gave it, name its topic."), byID)), nil
+	if q != "" && !strings.Contains(q, " ") {
+		found, err := v.Manage.FindMessages(v.ctx, v.caller, manage.FindQuery{Key: q, Limit: 1, BodyLimit: 1})
+		if err != nil {
+			return p.Add(v.fail(err)), nil
+		}
+		if len(found.Items)+len(found.Missing) > 0 {
+			return v.redirect(with(at("messages"), "key", q))
+		}
+	}
+	inBodies := v.filters(v.topicField().Needed(), v.field("Text in the body", "text", q))
+	inBodies.URL = at("messages")
+	return p.Add(v.card("Not found", v.note("No topic or group has such a name, and no message has such an ID or key. To search in bodies, name a topic."), inBodies)), nil
 }
 
 func (v *view) matches(list string, names []string) *ui.Table {

@@ -22,12 +22,20 @@ func (a *API) deadLetterRoutes(r routes) {
 		manage.DeadLetterFilter
 		Format string `query:"format" enum:"jsonl,csv" default:"jsonl"`
 	}
-	route(r, "GET /dead-letters", "count-dead-letters", "List the groups that have dead letters", direct(m.DeadLetterGroups))
+	type dismissal struct {
+		GroupName
+		Body manage.DismissRequest
+	}
+	route(r, "POST /dead-letters/{group}/dismiss", "dismiss-dead-letters", "Dismiss new dead letters",
+		func(ctx context.Context, c *broker.Caller, in *dismissal) (manage.Dismissal, error) {
+			return m.DismissDeadLetters(ctx, c, in.Group, in.Body)
+		})
+	route(r, "GET /dead-letters", "count-dead-letters", "List the groups that have new dead letters", direct(m.DeadLetterGroups))
 	route(r, "GET /dead-letters/{group}", "list-dead-letters", "List a group's dead letters",
 		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[manage.DeadLetter], error) {
 			return m.DeadLetters(ctx, c, in.Group, in.DeadLetterQuery)
 		})
-	route(r, "GET /dead-letters/{group}/reasons", "count-reasons", "Count dead letters by reason and topic",
+	route(r, "GET /dead-letters/{group}/reasons", "count-reasons", "Count new dead letters by reason and topic",
 		func(ctx context.Context, c *broker.Caller, in *GroupName) (manage.Reasons, error) {
 			return m.DeadLetterReasons(ctx, c, in.Group)
 		})

@@ -24,8 +24,17 @@ func (a *API) messageRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[manage.Message], error) {
 			return m.Messages(ctx, c, in.Topic, in.MessageQuery)
 		})
+	type inBodies struct {
+		TopicName
+		manage.BodyQuery
+	}
+	route(r, "GET /topics/{topic}/search", "search-bodies", "Search for a text in bodies",
+		func(ctx context.Context, c *broker.Caller, in *inBodies) (manage.BodyMatches, error) {
+			return m.SearchBodies(ctx, c, in.Topic, in.BodyQuery)
+		})
+	route(r, "GET /messages", "find-messages", "Find messages by ID or key in all topics", direct(m.FindMessages))
 	streamRoute(r, "GET /topics/{topic}/events", "follow-topic", "Follow a topic", a.follow, eventsType)
-	route(r, "GET /messages/{id}", "find-message", "Find a message by its offset ID, or its unique key and topic",
+	route(r, "GET /messages/{id}", "find-message", "Find a message by its ID",
 		func(ctx context.Context, c *broker.Caller, in *byID) (manage.Message, error) {
 			return m.FindMessage(ctx, c, in.ID, in.Topic)
 		})

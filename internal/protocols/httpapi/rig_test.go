@@ -50,11 +50,11 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 	for _, f := range change {
 		f(&o)
 	}
+	running.Go(func() { o.Manage.RunResends(t.Context()) })
 	r.b, r.api = b, New(o)
 	r.server = httptest.NewServer(r.api)
 	t.Cleanup(func() {
 		r.server.Close()
-		o.Manage.Close()
 		running.Wait()
 		require.NoError(t, b.Close())
 	})

@@ -29,6 +29,7 @@ var floors = []room{
 	{path: "internal/base/stats", floor: 0},
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/base/period", floor: 0},
+	{path: "internal/base/gbk", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
@@ -87,6 +88,7 @@ var floors = []room{
 	{path: "internal/broker/search", floor: 5, step: 4},
 	{path: "internal/testing/storetest", floor: 5, step: 4, onlyBy: "nobody"}, // tests only
 	{path: "internal/broker/audit", floor: 5, step: 5},
+	{path: "internal/broker/letters", floor: 5, step: 5},
 	{path: "internal/broker/sending", floor: 5, step: 5},
 	{path: "internal/broker/pulling", floor: 5, step: 5},
 	{path: "internal/broker/retention", floor: 5, step: 5, onlyBy: "internal/broker"},

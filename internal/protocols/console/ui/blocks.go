@@ -78,11 +78,21 @@ type Step struct {
 
 // Table has rows of cells. Without rows it shows Empty.
 type Table struct {
-	Columns []Column
-	Rows    [][]Cell
-	Empty   Empty
-	Summary string // which rows these are, and what is left out
-	Pages   []Link
+	Columns   []Column
+	Rows      [][]Cell
+	Empty     Empty
+	Summary   string // which rows these are, and what is left out
+	Pages     []Link
+	Selection Selection
+}
+
+// Selection gives each row of a table a checkbox, if it has buttons. A button opens its address with the values of the ticked rows.
+type Selection struct {
+	Name    string   // of the parameter
+	All     string   // labels the checkbox that ticks all
+	Rows    []Option // the value and the label for each row
+	Fields  []Field  // further parameters
+	Buttons []Link
 }
 
 // Add appends a row, which has a cell for each column.
@@ -149,6 +159,9 @@ type Field struct {
 	Autocomplete       string
 	Required           bool
 	Options            []Option
+	Suggestions        []Option // offered while any text may be typed
+	SuggestURL         string   // the script asks it for suggestions that fit the text, as a JSON list
+	Calendar           string   // labels a button that picks a time
 }
 
 // Option is a choice of a field.

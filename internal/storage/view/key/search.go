@@ -48,6 +48,23 @@ func (s *Search) Each(h Hash, begin, end int64, f func(message.Position) bool) e
 	return nil
 }
 
+// Narrow keeps only some hashes in memory, so that Each does not pass over all other keys once for each of them.
+func (s *Search) Narrow(hashes []Hash) {
+	wanted := make(map[Hash]bool, len(hashes))
+	for _, h := range hashes {
+		wanted[h] = true
+	}
+	var kept []item
+	for _, items := range s.items {
+		for _, i := range items {
+			if wanted[i.hash] {
+				kept = append(kept, i)
+			}
+		}
+	}
+	s.items = blocks{kept}
+}
+
 // Close ends the search.
 func (s *Search) Close() (err error) {
 	for _, r := range s.runs {

@@ -1,4 +1,4 @@
-// Pages work without this script. It reloads what moves, and adds copy buttons and the key "/" for the search.
+// Pages work without this script. It reloads what moves, and adds copy buttons, pickers, selection and the key "/" for the search.
 
 const blocks = document.getElementById("blocks");
 const pause = document.getElementById("pause");
@@ -25,7 +25,7 @@ function addCopyButtons() {
 
 // Nothing is replaced under somebody who types, selects or clicks.
 function busy() {
-  return paused || document.hidden || !getSelection().isCollapsed || blocks.querySelector(":active, form :focus");
+  return paused || document.hidden || !getSelection().isCollapsed || blocks.querySelector(":active, form :focus, .selection :checked");
 }
 
 async function reload() {
@@ -64,6 +64,25 @@ document.addEventListener("keydown", (event) => {
   event.preventDefault();
   document.getElementById("search")?.focus();
 });
+
+async function suggest(field) {
+  const typed = field.value;
+  const response = await fetch(`${field.dataset.suggest}?q=${encodeURIComponent(typed)}`);
+  const names = await response.json();
+  if (field.value === typed) field.list.replaceChildren(...names.map((name) => new Option("", name)));
+}
+
+// The listeners are on the container, because a reload replaces its content.
+blocks.addEventListener("input", ({ target }) => {
+  if (target.dataset.suggest) {
+    suggest(target).catch(() => {}); // the name can still be typed
+  } else if (target.matches(".with-calendar [type=datetime-local]")) {
+    target.parentElement.firstElementChild.value = target.value.replace("T", " ");
+  } else if (target.matches(".selection [data-all]")) {
+    for (const box of target.form.querySelectorAll("[type=checkbox]")) box.checked = target.checked;
+  }
+});
+blocks.addEventListener("click", ({ target }) => target.closest(".with-calendar button")?.nextElementSibling.showPicker());
 
 addCopyButtons();
 if (pause) keepFresh();

@@ -1,0 +1,164 @@
+package lettercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/letters"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+)
+
+var errNoStates = errors.New("this needs a MetaQ server that keeps the states of dead letters, and the right to view them; " +
+	"`metaq message get --topic %DLQ%GROUP` shows all dead letters of a group")
+
+// choice is the flags and arguments that choose dead letters.
+type choice struct {
+	group string
+	ids   []string
+	manage.DeadLetterFilter
+}
+
+func choiceFlags(cmd *cobra.Command) *choice {
+	c, flags := &choice{}, cmd.Flags()
+	flags.StringVarP(&c.group, "group", "g", "", "consumer `GROUP`")
+	flags.StringVar(&c.From, "from", "", "those from a `PLACE` on: earliest, an offset, a date, or how long ago")
+	flags.StringVar(&c.Until, "until", "", "those before a `PLACE`")
+	flags.StringVarP(&c.Topic, "topic", "t", "", "only those that came from a `TOPIC`")
+	flags.StringVar(&c.Reason, "reason", "", "only with a `REASON`: MAX_ATTEMPTS, GIVEN_UP or NO_ROOM")
+	flags.StringVarP(&c.Key, "key", "k", "", "only with that key")
+	flags.StringVar(&c.Tag, "tag", "", "only with a tag; several are joined by ||")
+	return c
+}
+
+func (c *choice) stateFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&c.State, "state", string(letters.New), "only in a `STATE`: new, resent, dismissed, or all")
+}
+
+// parse checks the flags, and turns ages into times.
+func (c *choice) parse(ids []string) (err error) {
+	c.ids, c.State = ids, cmp.Or(c.State, string(letters.New))
+	if !slices.Contains([]letters.State{letters.New, letters.Resent, letters.Dismissed, manage.AllStates}, letters.State(c.State)) {
+		return cli.Usagef("--state is %q: it is new, resent, dismissed or all", c.State)
+	}
+	if slices.Contains(ids, "") {
+		return cli.Usagef("an id is empty")
+	}
+	for _, place := range []*string{&c.From, &c.Until} {
+		if *place != "" && err == nil {
+			*place, err = cli.PlaceText(*place, time.Now())
+		}
+	}
+	return err
+}
+
+// parseForChange is parse for a command that must not take all letters by default.
+func (c *choice) parseForChange(ids []string) error {
+	if c.group == "" || (c.From == "") == (len(ids) == 0) {
+		return cli.Usagef("--group is needed, and either ids or --from; --from earliest takes all")
+	}
+	return c.parse(ids)
+}
+
+func (c *choice) path(verb ...any) string {
+	return cli.Path(append([]any{"dead-letters", c.group}, verb...)...)
+}
+
+// list gets up to limit letters (0: all) that pass a filter, with the start of their bodies.
+func (c *choice) list(ctx context.Context, api *cli.UseCases, f manage.DeadLetterFilter, bodyLimit, limit int) ([]manage.DeadLetter, error) {
+	query := url.Values{"limit": {fmt.Sprint(min(cmp.Or(limit, manage.MaxLimit), manage.MaxLimit))}, "body_limit": {fmt.Sprint(bodyLimit)}}
+	for name, value := range map[string]string{
+		"state": f.State, "as_of": f.AsOf, "id": f.ID, "from": f.From, "until": f.Until, "topic": f.Topic, "reason": f.Reason, "key": f.Key, "tag": f.Tag,
+	} {
+		if value != "" {
+			query.Set(name, value)
+		}
+	}
+	return apiclient.All[manage.DeadLetter](ctx, api, c.path()+"?"+query.Encode(), limit)
+}
+
+// find gets the chosen letters. A message that has died several times has one ID: with onlyNewest, only its last letter is taken.
+func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (found []manage.DeadLetter, _ error) {
+	if len(c.ids) == 0 {
+		return c.list(ctx, api, c.DeadLetterFilter, 1, 0)
+	}
+	for _, id := range c.ids {
+		f := c.DeadLetterFilter
+		f.ID, f.State, f.AsOf = id, manage.AllStates, ""
+		all, err := c.list(ctx, api, f, 1, 0)
+		if err != nil {
+			return nil, err
+		}
+		if len(all) == 0 {
+			return nil, fmt.Errorf("group %s has no dead letter with the id %s that passes the filters", c.group, id)
+		}
+		last := all[len(all)-1]
+		if onlyNewest {
+			all = all[len(all)-1:]
+		}
+		if all = slices.DeleteFunc(all, func(d manage.DeadLetter) bool { return c.State != manage.AllStates && c.State != string(d.State) }); len(all) == 0 {
+			return nil, fmt.Errorf("dead letter %s of group %s is %s, not %s; `metaq dead-letter resend --state %[3]s` sends it again", id, c.group, last.State, c.State)
+		}
+		for _, d := range all {
+			if !slices.ContainsFunc(found, func(o manage.DeadLetter) bool { return o.Ref == d.Ref }) {
+				found = append(found, d)
+			}
+		}
+	}
+	return found, nil
+}
+
+// selections returns the requests that cover the letters which find has returned.
+func (c *choice) selections(found []manage.DeadLetter) (list []manage.DeadLetterSelection) {
+	if len(c.ids) == 0 && len(found) > 0 {
+		return []manage.DeadLetterSelection{{DeadLetterFilter: c.DeadLetterFilter}}
+	}
+	for some := range slices.Chunk(found, manage.MaxLimit) {
+		sel := manage.DeadLetterSelection{DeadLetterFilter: manage.DeadLetterFilter{State: c.State}}
+		for _, d := range some {
+			sel.Letters = append(sel.Letters, d.Ref)
+		}
+		list = append(list, sel)
+	}
+	return list
+}
+
+// pin limits the choice to the letters that exist now, so that a confirmation covers no others. It returns errNoStates if the server cannot.
+func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
+	if api == nil {
+		return errNoStates
+	}
+	request := manage.ResendRequest{DryRun: true}
+	request.State = c.State
+	var dry manage.Resend
+	err := api.Do(ctx, http.MethodPost, c.path("resend"), request, &dry)
+	switch {
+	case cli.Unserved(err):
+		return errNoStates
+	case cli.ProblemCode(err) == "group-not-found":
+		return fmt.Errorf("group %s has no dead letters: %w", c.group, err)
+	}
+	c.AsOf = dry.AsOf
+	return err
+}
+
+// nowIn returns those of some letters that are now in a state.
+func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []manage.DeadLetter, state letters.State) ([]manage.DeadLetter, error) {
+	f := c.DeadLetterFilter
+	f.State, f.AsOf = string(state), ""
+	now, err := c.list(ctx, api, f, 1, 0)
+	has := map[manage.Ref]bool{}
+	for _, d := range now {
+		has[d.Ref] = true
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(d manage.DeadLetter) bool { return !has[d.Ref] }), err
+}

@@ -1,0 +1,2 @@
+// Package lettercmd has the commands for dead letters: list, resend and dismiss.
+package lettercmd

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+)
+
+// finder runs the searches that only a MetaQ server has: without a topic, and in bodies.
+type finder struct {
+	server *cli.Admin
+	client *admin.Client
+}
+
+// byID finds a message by its offset id, or by its unique key in any topic.
+func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, error) {
+	m, err := f.client.ByID(ctx, topic, id)
+	if err == nil || topic != "" {
+		return m, err
+	}
+	found, searchErr := f.anywhere(ctx, url.Values{"id": {id}})
+	switch {
+	case cli.Unserved(searchErr):
+		return m, err
+	case searchErr != nil:
+		return m, fmt.Errorf("%w; in all topics: %w", err, searchErr)
+	case len(found) == 0:
+		return m, fmt.Errorf("no message has the id %s, in any topic that you may read", id)
+	}
+	original := manage.Original(found)
+	return f.client.ByID(ctx, original.Topic, original.OffsetID)
+}
+
+// byKey finds the newest messages with a key in any topic.
+func (f finder) byKey(ctx context.Context, flags *getFlags) ([]admin.Message, error) {
+	from, err := cli.PlaceText(cmp.Or(flags.from, "earliest"), time.Now())
+	if err != nil {
+		return nil, err
+	}
+	found, err := f.anywhere(ctx, url.Values{"key": {flags.key}, "from": {from}, "limit": {strconv.Itoa(flags.count)}})
+	if cli.Unserved(err) {
+		return nil, fmt.Errorf("this server does not search all topics for you, so --topic is needed: %w", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f.whole(ctx, found)
+}
+
+func (f finder) anywhere(ctx context.Context, query url.Values) ([]manage.Message, error) {
+	api, err := f.server.AnyBroker(ctx, f.client)
+	if err != nil {
+		return nil, err
+	}
+	query.Set("body_limit", "1")
+	return apiclient.All[manage.Message](ctx, api, "/messages?"+query.Encode(), 0)
+}
+
+// whole reads the messages that a search has named, with all that the classic protocol tells of them.
+func (f finder) whole(ctx context.Context, found []manage.Message) (list []admin.Message, _ error) {
+	for _, ref := range found {
+		m, err := f.client.ByID(ctx, ref.Topic, ref.OffsetID)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, m)
+	}
+	return list, nil
+}
+
+// inBodies searches a topic for a text, until it has --count matches or has examined --max-search messages.
+func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlags) ([]admin.Message, error) {
+	api, err := f.server.AnyBroker(ctx, f.client)
+	if err != nil {
+		return nil, err
+	}
+	query, err := flags.searchQuery()
+	if err != nil {
+		return nil, err
+	}
+	status := cli.NewStatusLine(cmd)
+	defer status.Clear()
+	var found []manage.Message
+	var page manage.BodyMatches
+	for more := true; more; more = page.Next != "" && len(found) < flags.count && page.Searched < flags.maxSearch {
+		query.Set("limit", strconv.Itoa(min(flags.count-len(found), manage.MaxLimit)))
+		query.Set("bound", strconv.FormatInt(min(flags.maxSearch-page.Searched, 50_000), 10))
+		query.Set("cursor", page.Next)
+		page = manage.BodyMatches{}
+		switch err := api.Do(ctx, http.MethodGet, cli.Path("topics", flags.topic, "search")+"?"+query.Encode(), nil, &page); {
+		case cli.Unserved(err):
+			return nil, fmt.Errorf("--contains needs a MetaQ server that searches in bodies, and the right to view the topic: %w", err)
+		case err != nil:
+			return nil, err
+		case len(page.Missing) > 0:
+			return nil, fmt.Errorf("no answer from shard %s: see `metaq cluster status`", strings.Join(page.Missing, ", "))
+		}
+		found = append(found, page.Items...)
+		status.Set("%s %d found", cli.Bar(float64(page.Searched)/float64(max(page.Searched+page.Remaining, 1))), len(found))
+	}
+	if status.Clear(); page.Next != "" {
+		cli.Done(cmd, "searched %s of %s; raise --count or --max-search, or set --from, to find more", cli.Thousands(float64(page.Searched)),
+			cli.Counted(page.Searched+page.Remaining, "message"))
+	}
+	return f.whole(ctx, found)
+}
+
+func (f *getFlags) searchQuery() (url.Values, error) {
+	from, err := cli.PlaceText(cmp.Or(f.from, "earliest"), time.Now())
+	query := url.Values{"text": {f.contains}, "from": {from}, "tag": {f.tag}, "key": {f.key}, "shard": {f.only.Broker}, "body_limit": {"1"}}
+	if f.only.ID >= 0 {
+		query.Set("queue", fmt.Sprint(f.only.ID))
+	}
+	return query, err
+}

@@ -1,0 +1,33 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/message"
+)
+
+// QueryAll looks for messages by ID or key in all topics that the caller may read, the newest first. q.Topic is ignored.
+func (a *Admin) QueryAll(ctx context.Context, q *search.Query, visit func(*message.Record) bool) error {
+	var topics []string
+	for _, topic := range a.TopicNames() {
+		// Delayed messages and retries are checked one by one, by the topic that they were sent to.
+		byRecord := topic == message.TopicTimer || topic == message.TopicSchedule || message.IsRetryTopic(topic)
+		if byRecord || !message.IsSystemTopic(topic) && a.mayRead([]byte(topic)) {
+			topics = append(topics, topic)
+		}
+	}
+	return a.f.Search.QueryAll(ctx, q, topics, func(r *message.Record) bool { return a.mayRead(topicOfReaders(r)) }, visit)
+}
+
+// mayRead is the check of readableRecord. It does not count as a denied request.
+func (a *Admin) mayRead(topic []byte) (yes bool) {
+	if a.caller.Key == "" {
+		return true
+	}
+	a.f.Store.WithAdmission(func(s *admission.State) {
+		yes = admission.Permits(s, &a.caller.Identity, admission.ReadMessages, admission.Resource{Kind: admission.Topic, Name: topic})
+	})
+	return yes
+}

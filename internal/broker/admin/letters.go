@@ -1,0 +1,23 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/letters"
+	"github.com/metaqio/metaq/internal/broker/retries"
+)
+
+// Letters reads and changes the states of dead letters.
+func (a *Admin) Letters() *letters.Ledger { return a.f.Letters }
+
+// ResendStep takes a step of a resend, which the caller has audited.
+func (a *Admin) ResendStep(ctx context.Context, group string, step retries.Step) (letters.Progress, error) {
+	return a.f.Retries.ResendStep(ctx, group, step)
+}
+
+// Dismiss dismisses those of some dead letters that are new, and counts them. The caller audits it.
+func (a *Admin) Dismiss(ctx context.Context, group string, list []letters.Letter) (int64, error) {
+	n, err := a.f.Letters.Dismiss(ctx, group, list)
+	a.f.Meters.Stats.Dismissed.Add(n)
+	return n, err
+}

@@ -1,0 +1,113 @@
+package manage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/gbk"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/message"
+)
+
+// Bounds of one request for a search in bodies. Both are checked after each round, in which a shard examines up to maxExamined messages.
+const (
+	defaultSearchBound = 100_000
+	searchTime         = 3 * time.Second
+)
+
+// BodyQuery asks for the messages of a topic whose bodies contain a text.
+type BodyQuery struct {
+	MessageQuery
+	Text  string `query:"text" maxLength:"1000" doc:"Case matters. Bodies are decompressed, and GBK text is decoded."`
+	Bound int    `query:"bound" minimum:"1" maximum:"1000000" default:"100000" doc:"Answer after about so many messages; after 3 s in any case."`
+}
+
+// BodyMatches is a page of such messages, with the progress of the search.
+type BodyMatches struct {
+	Page[Message]
+	Searched  int64 `json:"searched" doc:"Messages before the cursor, in all pages so far."`
+	Remaining int64 `json:"remaining" doc:"Messages after it."`
+}
+
+// bodyFilter looks for a text in bodies. Without a text, all match.
+type bodyFilter struct {
+	text     []byte
+	unpacked int // bytes
+}
+
+func (f *bodyFilter) matches(r *message.Record) bool {
+	if len(f.text) == 0 {
+		return true
+	}
+	body := r.Body
+	if r.SysFlag&message.FlagCompressed != 0 {
+		var d reader
+		body, _ = d.unpack(r)
+		f.unpacked += len(body) + d.size
+	}
+	if text, ok := gbk.Text(body, false); ok {
+		body = text
+	}
+	return bytes.Contains(body, f.text)
+}
+
+// spent reports whether a scan has decompressed as much as it may.
+func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked }
+
+// searchBodiesOp is scanOp under a name that older releases refuse: they would ignore the text.
+var searchBodiesOp = Define("search-bodies", scanShard)
+
+// aheadOp counts the messages that a scan has still to examine: from its beginning, and from its cursor.
+var aheadOp = Define("scan-ahead", func(ctx context.Context, s Shard, q *scan) (counts [2]int64, _ error) {
+	var until int64
+	if q.End.Kind == atTime {
+		until = q.End.At
+	}
+	fromStart := *q
+	fromStart.At = nil
+	for i, q := range []*scan{&fromStart, q} {
+		a, err := q.at(s)
+		if err == nil {
+			counts[i], err = s.admin().Ahead(ctx, a, until)
+		}
+		if err != nil {
+			return counts, err
+		}
+	}
+	return counts, nil
+})
+
+// SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.
+func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic string, q BodyQuery) (found BodyMatches, _ error) {
+	q.From = cmp.Or(q.From, earliest)
+	s, err := m.newScan(c, topic, q.MessageQuery)
+	if err != nil {
+		return found, err
+	}
+	if s.Body = q.Text; q.Text == "" {
+		return found, invalid("a text is needed to search in bodies")
+	}
+	found.Items = []Message{}
+	for began, bound, size := time.Now(), cmp.Or(q.Bound, defaultSearchBound), 0; ; {
+		s.Limit = q.limit() - len(found.Items)
+		parts, missing, err := searchBodiesOp.some(ctx, m, c, s.Shard, s)
+		if err != nil {
+			return found, err
+		}
+		page := merge(parts, missing, s.At, s.Limit, (*Message).place)
+		for i := range page.Items {
+			size += len(page.Items[i].Body) + len(page.Items[i].BodyBase64)
+		}
+		found.Items, found.Next, found.Missing, bound = append(found.Items, page.Items...), page.Next, missing, bound-page.Total
+		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.limit() || bound <= 0 || size >= maxUnpacked || time.Since(began) > searchTime {
+			break
+		}
+	}
+	counts, _, err := aheadOp.some(ctx, m, c, s.Shard, s)
+	for _, n := range counts {
+		found.Searched, found.Remaining = found.Searched+max(n[0]-n[1], 0), found.Remaining+n[1]
+	}
+	return found, err
+}

@@ -1,0 +1,88 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/letters"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+// DismissRequest says which new dead letters need no further attention.
+type DismissRequest struct {
+	DeadLetterSelection
+	DryRun bool `json:"dry_run,omitempty" doc:"Only count them."`
+}
+
+// Dismissal is the result of such a request.
+type Dismissal struct {
+	Dismissed int64  `json:"dismissed" doc:"In a dry run, how many would be."`
+	AsOf      string `json:"as_of" doc:"Limits a later request to the dead letters that this one has seen."`
+}
+
+// dismissOp dismisses the next letters of a scan. The Total of its result is how many.
+var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in named[*scan]) (part[struct{}], error) {
+	var list []letters.Letter
+	res, err := in.Request.read(ctx, s, func(r *message.Record, _ letters.State) bool {
+		list = append(list, letters.LetterOf(r))
+		return true
+	})
+	if err != nil {
+		return part[struct{}]{}, err
+	}
+	n, err := s.admin().Dismiss(ctx, in.Name, list)
+	return part[struct{}]{Next: mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
+})
+
+// DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.
+func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, group string, r DismissRequest) (done Dismissal, _ error) {
+	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
+		return done, err
+	}
+	if r.State != "" && r.State != string(letters.New) {
+		return done, invalid("state is %.20q: only new dead letters can be dismissed", r.State)
+	}
+	s, total, err := m.selectDead(ctx, c, group, r.DeadLetterSelection)
+	if err != nil {
+		return done, err
+	}
+	if done.AsOf = s.Before.String(); r.DryRun {
+		done.Dismissed, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
+		return done, err
+	}
+	done.Dismissed, err = m.dismiss(ctx, c, group, s)
+	if done.Dismissed > 0 || refusal.OutcomeUnknown(err) {
+		after := struct {
+			Dismissed int64 `json:"dismissed"`
+			DeadLetterSelection
+		}{done.Dismissed, s.pinned(r.DeadLetterSelection)}
+		err = cmp.Or(err, m.audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
+	}
+	if err != nil && done.Dismissed > 0 {
+		return done, &refusal.Error{
+			Reason: refusal.Unavailable, Text: fmt.Sprintf("stopped after at least %d dead letters: %v", done.Dismissed, err),
+			Next: "repeat the request: it skips those that are dismissed",
+		}
+	}
+	return done, err
+}
+
+func (m *Service) dismiss(ctx context.Context, c *broker.Caller, group string, s *scan) (dismissed int64, _ error) {
+	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
+		for more := true; more; {
+			p, err := dismissOp.On(ctx, m, c, name, named[*scan]{group, s})
+			if dismissed += int64(p.Total); err != nil {
+				return dismissed, err
+			}
+			s.At[name], more = p.Next, p.More
+		}
+	}
+	return dismissed, nil
+}

@@ -1,0 +1,144 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/message"
+)
+
+// FindQuery asks for messages of any topic.
+type FindQuery struct {
+	ID        string `query:"id" maxLength:"1000" doc:"A unique key or an offset ID."`
+	Key       string `query:"key" maxLength:"1000"`
+	From      string `query:"from" maxLength:"64" example:"2h" doc:"An RFC 3339 time, or an age like 90m or 2d."`
+	Until     string `query:"until" maxLength:"64" example:"latest" doc:"The same; it is excluded."`
+	Limit     int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	BodyLimit int    `query:"body_limit" minimum:"0" doc:"Cut bodies at so many bytes."`
+}
+
+// findOp asks the index of keys for the newest messages in all topics.
+var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found []Message, _ error) {
+	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: q.Begin.At, Max: q.limit()}
+	if q.ID != "" {
+		query.Kind = search.UniqueKey
+	}
+	if q.End.Kind == atTime {
+		query.End = max(q.End.At-1, 1)
+	}
+	d := reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
+	err := s.admin().QueryAll(ctx, &query, func(r *message.Record) bool {
+		if q.wants(s, r) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
+			found = append(found, d.message(r))
+		}
+		return !d.full()
+	})
+	return found, err
+})
+
+// FindMessages lists the newest messages with an ID or key, the oldest first, in all topics that the caller may read. They include retries, dead letters and
+// delayed messages.
+func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (page Page[Message], err error) {
+	if c.Key == "" { // the shards apply the rules of a key to each topic
+		if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
+			return page, err
+		}
+	}
+	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}}
+	var errs [3]error
+	errs[2] = search.CheckKeys(q.Key)
+	s.Begin, errs[0] = m.parsePlace("from", q.From)
+	s.End, errs[1] = m.parsePlace("until", q.Until)
+	switch err := cmp.Or(errs[:]...); {
+	case err != nil:
+		return page, err
+	case q.ID+q.Key == "":
+		return page, invalid("an id or a key is needed to find messages without their topic")
+	case s.Begin.Kind == atOffset || s.Begin.Kind == latest || s.End.Kind == atOffset || s.End.Kind == earliest:
+		return page, invalid("without a topic, from and until are times or ages")
+	}
+	parts, missing, err := findOp.All(ctx, m, c, s)
+	return Page[Message]{Items: newest(slices.Concat(parts...), s.limit()), Missing: missing}, err
+}
+
+// newest returns the last messages in the order of their times.
+func newest(all []Message, limit int) []Message {
+	slices.SortFunc(all, func(a, b Message) int { return cmp.Or(a.Stored.Compare(b.Stored), cmp.Compare(a.Position, b.Position)) })
+	return append([]Message{}, all[max(len(all)-limit, 0):]...)
+}
+
+// FindMessage finds the newest message with an ID in a topic. Without a topic, it prefers the message that a producer has sent to its copies.
+func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic string) (Message, error) {
+	var page Page[Message]
+	var err error
+	if topic != "" && id != "" {
+		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
+	} else if page, err = m.findAnywhere(ctx, c, id); len(page.Items) > 0 {
+		return Original(page.Items), nil
+	}
+	if len(page.Items) > 0 {
+		return page.Items[0], nil
+	}
+	if err := whole(page.Missing, err); err != nil && !is(err, refusal.NoMessage) {
+		return Message{}, err
+	}
+	return Message{}, &refusal.Error{
+		Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "check the ID, and how long its topic keeps messages",
+	}
+}
+
+// findAnywhere tries an ID as an offset ID first, which needs no index, and which older releases serve too.
+func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, id string) (page Page[Message], err error) {
+	if id == "" {
+		return page, m.Admit(c, admission.View, admission.Topic.Any())
+	}
+	if _, position, err := message.ParseOffsetID(id); err == nil && m.catalog.Permits(c, admission.View, admission.Topic.Any()) {
+		found, _, _ := messageOp.All(ctx, m, c, int64(position)) // the search by ID meets the same errors
+		page.Items = slices.DeleteFunc(found, func(found Message) bool {
+			stored, at, err := message.ParseOffsetID(found.OffsetID)
+			return err != nil || !search.SameOffsetID(id, stored, at, m.router.Clustered())
+		})
+		if len(page.Items) > 0 {
+			return page, nil
+		}
+	}
+	return m.FindMessages(ctx, c, FindQuery{ID: id, Limit: DefaultLimit})
+}
+
+// Original chooses among messages with one ID, given the oldest first: the newest that is not a retry, a dead letter or waiting for its time; else the oldest.
+func Original(found []Message) Message {
+	for _, m := range slices.Backward(found) {
+		if !message.IsRetryTopic(m.Topic) && !message.IsDLQTopic(m.Topic) && !message.IsSystemTopic(m.Topic) {
+			return m
+		}
+	}
+	return found[0]
+}
+
+// SuggestTopics returns some names of topics that contain a text, those that begin with it first. The server's own topics are offered only for their prefix.
+func (m *Service) SuggestTopics(c *broker.Caller, part string, limit int) ([]string, error) {
+	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
+		return nil, err
+	}
+	system := m.SystemTopics()
+	var first, others []string
+	part = strings.ToLower(part)
+	for _, name := range m.catalog.Admin(c).TopicNames() {
+		switch at := strings.Index(strings.ToLower(name), part); {
+		case at < 0, system(name) && (at > 0 || part == ""):
+		case at == 0:
+			first = append(first, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	names := append(distinct(first), distinct(others)...)
+	return names[:min(len(names), limit)], nil
+}

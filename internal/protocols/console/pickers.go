@@ -1,0 +1,45 @@
+package console
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// suggestedTopics is how many names a topic picker offers. The script asks for others as the reader types.
+const suggestedTopics = 30
+
+// topicField is the input "topic", with a list to pick from.
+func (v *view) topicField() ui.Field {
+	f := v.field("Topic", "topic", "")
+	names, _ := v.Manage.SuggestTopics(v.caller, "", suggestedTopics) // a name can still be typed
+	for _, name := range names {
+		f.Suggestions = append(f.Suggestions, ui.Option{Value: name})
+	}
+	f.SuggestURL = at("suggestions", "topics")
+	return f
+}
+
+// suggestTopics answers the script of a topic picker.
+func (v *view) suggestTopics() (*ui.Page, error) {
+	names, err := v.Manage.SuggestTopics(v.caller, v.param("q"), suggestedTopics)
+	if err == nil {
+		v.w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(v.w).Encode(names) // the browser notices
+	}
+	return nil, err
+}
+
+// placeField is an input for [view.place], with common ages to pick from and a calendar.
+func (v *view) placeField(label phrase, name string) ui.Field {
+	f := v.field(label, name, "")
+	for _, age := range []struct {
+		text   string
+		length time.Duration
+	}{{"15m", 15 * time.Minute}, {"3h", 3 * time.Hour}, {"24h", 24 * time.Hour}, {"7d", 7 * 24 * time.Hour}} {
+		f.Suggestions = append(f.Suggestions, ui.Option{Value: age.text, Text: v.T("%s ago", v.duration(age.length.Seconds()))})
+	}
+	f.Calendar = v.T("Pick a time")
+	return f
+}
