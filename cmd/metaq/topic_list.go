@@ -12,11 +12,11 @@ import (
 func newTopicList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
-		Short:   "List topics",
+		Short:   "List topics with their sizes",
 		Example: "  metaq topic list\n  metaq topic list --all --output json",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	all := cmd.Flags().Bool("all", false, "also topics of the servers, retry topics and dead letters")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
@@ -30,21 +30,22 @@ func newTopicList() *cobra.Command {
 					shown = append(shown, t)
 				}
 			}
-			return cli.Print(cmd, *output, shown, topicGrid(shown))
+			measured := measureTopics(ctx, cmd, server, c, shown, "")
+			return cli.Print(cmd, *output, measured, topicGrid(measured))
 		})
 	}
 	return cmd
 }
 
 // topicGrid has a row for each topic on each broker.
-func topicGrid(topics []admin.Topic) cli.Grid {
-	g := cli.Grid{Header: []any{"TOPIC", "BROKER", "READ", "WRITE", "PERM", "KIND"}}
+func topicGrid(topics []measuredTopic) cli.Grid {
+	g := cli.Grid{Header: []any{"TOPIC", "BROKER", "READ", "WRITE", "PERM", "KIND", "BYTES"}}
 	for _, t := range topics {
 		for _, b := range t.Brokers {
-			g.Add(t.Name, b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), topicKind(t, b))
+			g.Add(t.Name, b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), topicKind(t.Topic, b), t.bytesOn(b.Broker))
 		}
 		if len(t.Brokers) == 0 {
-			g.Add(t.Name, "-", "-", "-", "-", topicKind(t, admin.TopicConfig{}))
+			g.Add(t.Name, "-", "-", "-", "-", topicKind(t.Topic, admin.TopicConfig{}), "-")
 		}
 	}
 	return g

@@ -15,20 +15,24 @@ import (
 func newTopicShow() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show TOPIC",
-		Short:   "Show where a topic is and how it is configured",
+		Short:   "Show where a topic is, how it is configured and how large it is",
 		Example: "  metaq topic show orders",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
+	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			t, err := c.Topic(ctx, args[0])
+			found, err := c.Topic(ctx, args[0])
 			if err != nil {
 				return err
 			}
-			g := cli.Grid{Header: []any{"BROKER", "READ", "WRITE", "PERM", "ORDERED", "MULTI TAG", "ATTRIBUTES"}}
+			t := measureTopics(ctx, cmd, server, c, []admin.Topic{found}, found.Name)[0]
+			g := cli.Grid{Header: []any{"BROKER", "READ", "WRITE", "PERM", "ORDERED", "MULTI TAG", "ATTRIBUTES", "BYTES"}}
 			for _, b := range t.Brokers {
-				g.Add(b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), b.Order, b.MultiTag, attributesText(b.Attributes))
+				g.Add(b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), b.Order, b.MultiTag, attributesText(b.Attributes), t.bytesOn(b.Broker))
+			}
+			if t.TopicUsage != nil && t.Warnings.LargeBodies > 0 {
+				cli.Done(cmd, "note: messages with a body above 16 KiB: %d; the largest had %d bytes", t.Warnings.LargeBodies, t.Warnings.LargestBody)
 			}
 			return cli.Print(cmd, *output, t, g)
 		})

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console"
 )
 
-// openConsole makes the console, and the history that its charts and the API show.
+// openConsole makes the console, and returns it with the history that its charts show.
 func (n *Server) openConsole(messages *messaging.Service) (http.Handler, *history.History) {
-	past := new(history.History)
-	n.samples.OnSample(past.Add)
+	n.openHistory()
+	past := &n.history.History
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
 		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Samples: &n.samples, History: past,

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/exporter"
+	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
@@ -20,6 +21,7 @@ import (
 type monitor struct {
 	metrics *exporter.Exporter
 	samples sample.Feed
+	history *history.Keeper
 	alarms  *alarm.Service
 	counts  chan chan<- map[string]*sample.Reading // requests for runCounts
 }
@@ -85,6 +87,7 @@ func (n *Server) externalURL() string {
 func (n *Server) runMonitor(ctx context.Context) error {
 	var g daemon.Group
 	g.Add("samples", n.runCounts)
+	g.Add("history", n.runHistory)
 	g.Add("alarms", n.runAlarms)
 	if s := n.opts.Settings; s.OTLPEndpoint != "" {
 		g.Add("metrics", func(ctx context.Context) error {

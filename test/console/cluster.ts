@@ -73,12 +73,16 @@ export class Cluster {
     return new Cluster(await eventually(freeAddresses), folder);
   }
 
+  dataFolder(node: string): string {
+    return `${this.folder}/data-${this.nodes.indexOf(node) + 1}`;
+  }
+
   /** Starts the nodes that do not run, and waits until all are ready. Settings are kept for later starts. */
   async start(settings = this.settings): Promise<void> {
     this.settings = settings;
     for (const [i, node] of this.nodes.entries()) {
       if (this.running.has(node)) continue;
-      const own = [`data=${this.folder}/data-${i + 1}`, `broker-port=${node.split(":")[1]}`];
+      const own = [`data=${this.dataFolder(node)}`, `broker-port=${node.split(":")[1]}`];
       const flags = [...own, ...settings].map((setting) => `--set=${setting}`);
       this.running.set(node, run(`metaq-${i + 1}`, metaq, "server", "--join", this.nodes.join(), ...flags));
     }

@@ -54,6 +54,8 @@ type Meters struct {
 	store   *store.Store
 	history history
 
+	warnings warnings
+
 	mu      sync.Mutex // guards the following
 	tallies map[meterKey]*tally
 	meters  map[meterKey]*stats.Meter
@@ -99,6 +101,7 @@ func statKey(topic, group string) string { return topic + "@" + group }
 // Tick takes readings of everything.
 func (m *Meters) Tick() {
 	m.sample()
+	m.forgetWarnings()
 	now := m.store.Now()
 	totals := m.totals(now)
 	m.mu.Lock()

@@ -19,7 +19,8 @@ const perLock = 256
 // census reads all topics and groups. It remembers what it has sorted, and what it has read from the disk.
 type census struct {
 	Sources
-	base *counted // the last periodic reading
+	base  *counted // the last periodic reading
+	sizes *sizes
 
 	tables [2]int64 // their changes, when the names were sorted
 	topics []topic
@@ -63,6 +64,7 @@ func (c *census) take(r *sample.Reading) int {
 	c.list()
 	c.ages.begin(c.Store)
 	c.readTopics(r)
+	c.readUsage(r)
 	subscriptions := c.listGroups(r)
 	jumps := c.Meters.Jumps()
 	for i := range r.Groups {

@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 const (
@@ -43,6 +44,7 @@ type Sampler struct {
 	src    Sources
 	census chan *census // holds the only one while nobody uses it
 	latest atomic.Pointer[counted]
+	sizes  *sizes
 
 	mu      sync.Mutex // guards the following
 	before  totals     // at the last call of Health
@@ -69,7 +71,8 @@ type totals struct {
 // New makes a sampler.
 func New(src Sources) *Sampler {
 	s := &Sampler{src: src, census: make(chan *census, 1)}
-	s.census <- &census{Sources: src}
+	s.sizes = &sizes{store: src.Store, topics: map[*queue.Topic][]queueSize{}}
+	s.census <- &census{Sources: src, sizes: s.sizes}
 	s.before = s.totals()
 	s.latest.Store(&counted{Reading: &sample.Reading{}})
 	return s

@@ -88,6 +88,9 @@ func (p *Pass) Send(r *Request) (Ticket, error) {
 	if r.BornTime == 0 && !r.internal {
 		r.BornTime = p.store.Now()
 	}
+	if len(r.Body) > LargeBody {
+		return p.sendLarge(r, d, queueID)
+	}
 	if r.Batch {
 		return p.sendBatch(r, d, queueID)
 	}

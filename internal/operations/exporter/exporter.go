@@ -38,6 +38,8 @@ type Options struct {
 	Links func() (encrypted, plain int)
 	// CertificateExpires is when the certificate for clients ends; zero without one from a file.
 	CertificateExpires func() time.Time
+	// History reports the size of the files with the history of the charts, and the errors of the disk. It may be nil.
+	History func() (diskBytes, errors int64)
 	// Version and Started describe the process.
 	Version string
 	Started time.Time

@@ -34,8 +34,12 @@ import (
 
 func fill(t testing.TB, b *broker.Broker, topic string, messages int) {
 	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: topic, ReadQueues: 4, WriteQueues: 4, Perm: 6}))
-	for range messages {
-		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte(topic), Body: []byte("x"), MaxReconsume: -1})
+	for i := range messages {
+		body := []byte("x")
+		if topic == "A" && i == 0 {
+			body = make([]byte, sending.LargeBody+1)
+		}
+		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte(topic), Body: body, MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 }
@@ -76,6 +80,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	}
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
 	e.opts.Brokers, e.opts.GRPC = slices.Values(brokers), oneCall{}
+	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
 	text := ask(e).Body.String()
 	for _, f := range families {
 		require.Contains(t, text, "# HELP "+f.name+" ")
@@ -90,6 +95,8 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			`rocketmq_consumer_lag_messages{.*group=".other.".*node_id="%s".*} 5`,
 			`rocketmq_send_to_dlq_messages_total{.*group="GA".*node_id="%s".*} 1`,
 			`rocketmq_consumer_connections{.*group=".other.".*node_id="%s".*} 3`,
+			`metaq_topic_large_bodies_total{shard="%s",topic="A"} 1`,
+			`metaq_topic_stored_bytes{shard="%s",topic="[^"]+"} 1\d{4}`,
 			`metaq_group_lag_left_out_messages{shard="%s"} 5`,
 			`metaq_group_delivery_latency_seconds_count{group="GA",shard="%s"} 1`,
 			`metaq_group_ack_latency_seconds_count{group=".other.",shard="%s"} 2`,

@@ -1,5 +1,6 @@
-// Package history keeps the last hour of rates, lags and sizes in memory, for charts.
+// Package history keeps the last 24 hours of rates, lags and sizes, for charts.
 //
-// All series share one time axis of at most 64 points. When it is full, the two closest points become one that keeps their
-// higher value: a young server shows every sample, an old one about one a minute, and no peak is lost.
+// A point has the highest value of each series in a span of time. The leader of the control shard makes a point of every few samples, and merges
+// points as they age, so no peak is lost. Each point is a file that every node keeps. A file is named by its span and is obsolete once another
+// covers that span, so nodes agree by exchanging the files that they lack. Only the leader has points in memory.
 package history

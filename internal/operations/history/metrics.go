@@ -25,6 +25,7 @@ const (
 	TopicOut           Metric = "topic-out"
 	TopicInBytes       Metric = "topic-in-bytes"
 	TopicStored        Metric = "topic-stored"
+	TopicBytes         Metric = "topic-bytes"
 	GroupOut           Metric = "group-out"
 	GroupLag           Metric = "group-lag"
 	GroupLagAge        Metric = "group-lag-age" // seconds
@@ -83,6 +84,7 @@ func measure(s *sample.Sample, put func(m Metric, subject string, value float64)
 		put(TopicOut, t.Name, t.OutRate)
 		put(TopicInBytes, t.Name, t.InByteRate)
 		put(TopicStored, t.Name, float64(t.Stored))
+		put(TopicBytes, t.Name, float64(t.Size.Bytes))
 	}
 	for i := range s.Groups {
 		for _, sub := range s.Groups[i].Topics {

@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/sampling"
+	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -25,6 +28,29 @@ type TopicSummary struct {
 	Queues   int32    `json:"queues" doc:"In all shards."`
 	Messages int64    `json:"messages" doc:"That are stored."`
 	System   bool     `json:"system,omitempty"`
+	TopicUsage
+}
+
+// TopicUsage is the space that a topic takes, and the warnings about its sends.
+type TopicUsage struct {
+	sample.Size
+	ShardSizes map[string]sample.Size `json:"shard_sizes,omitempty" doc:"By shard. A shard whose leader runs an older release is missing, here and in bytes."`
+	Warnings   sample.SendWarnings    `json:"warnings" doc:"Counted by the leaders of the shards since their start."`
+}
+
+func (s Shard) topicUsage(u sampling.Usage) TopicUsage {
+	return TopicUsage{u.Size, map[string]sample.Size{s.Name: u.Size}, u.Warnings}
+}
+
+// add adds the answer of a shard that has the topic.
+func (u *TopicUsage) add(shard TopicUsage) {
+	if u.ShardSizes == nil {
+		u.ShardSizes = map[string]sample.Size{}
+	}
+	maps.Copy(u.ShardSizes, shard.ShardSizes)
+	u.Add(shard.Size)
+	u.Warnings.Add(shard.Warnings)
+	u.Estimated = u.Estimated || shard.ShardSizes == nil // an older release
 }
 
 func stored(queues []admin.QueueStats) (messages int64) {
@@ -41,10 +67,11 @@ func (s Shard) hosted(name string) (entry.Topic, bool) {
 }
 
 var topicSizesOp = Define("topic-sizes", func(_ context.Context, s Shard, names []string) ([]TopicSummary, error) {
-	list := make([]TopicSummary, len(names))
+	list, usage := make([]TopicSummary, len(names)), s.Sampler.Usage(names...)
 	for i, name := range names {
 		if t, ok := s.hosted(name); ok {
 			list[i] = TopicSummary{Shards: []string{s.Name}, Queues: max(t.ReadQueues, t.WriteQueues), Messages: stored(s.admin().Bounds(name))}
+			list[i].TopicUsage = s.topicUsage(usage[i])
 		}
 	}
 	return list, nil
@@ -64,6 +91,9 @@ func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 		for i, p := range list {
 			t := &page.Items[i]
 			t.Shards, t.Queues, t.Messages = append(t.Shards, p.Shards...), t.Queues+p.Queues, t.Messages+p.Messages
+			if len(p.Shards) > 0 {
+				t.add(p.TopicUsage)
+			}
 		}
 	}
 	return page, err
@@ -82,6 +112,7 @@ type Topic struct {
 	Groups        []string               `json:"groups" doc:"That consume it."`
 	Senders       []string               `json:"senders" doc:"The hosts from which its newest messages came."`
 	Missing       []string               `json:"missing,omitempty" doc:"Shards that did not answer."`
+	TopicUsage
 }
 
 // ConfigOn returns the configuration on a shard; Config if the shards do not differ, or if the shard does not have the topic.
@@ -110,6 +141,7 @@ var topicOp = Define("topic", func(ctx context.Context, s Shard, name string) (T
 	bounds := a.Bounds(name)
 	t := Topic{
 		Name: name, Config: topicConfig(&found), Shards: []string{s.Name}, Messages: stored(bounds), Rate: s.Meters.PutRate(name), Groups: a.GroupsOf(name),
+		TopicUsage: s.topicUsage(s.Sampler.Usage(name)[0]),
 	}
 	for _, q := range cut(bounds, &t.QueuesOmitted) {
 		t.Queues = append(t.Queues, Queue{s.Name, q.Queue, int64(q.Min), int64(q.Max), moment(a.StoredAt(name, q.Queue, q.Max-1))})
@@ -144,6 +176,10 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 		for _, p := range parts {
 			t.ShardConfigs[p.Shards[0]] = p.Config
 		}
+	}
+	t.TopicUsage = TopicUsage{}
+	for _, p := range parts {
+		t.add(p.TopicUsage)
 	}
 	for _, p := range parts[1:] {
 		t.Shards, t.Queues = append(t.Shards, p.Shards...), append(t.Queues, p.Queues...)

@@ -61,6 +61,9 @@ type Topic struct {
 	InBytes int64 // since the process began
 
 	InRate, InByteRate, OutRate float64
+
+	Size     Size
+	Warnings SendWarnings
 }
 
 // Group is how a consumer group gets on. Its lag is that of the subscriptions that are not dropped.

@@ -139,6 +139,8 @@ func (t *Topic) add(o *Topic) {
 	t.Stored += o.Stored
 	t.In += o.In
 	t.InBytes += o.InBytes
+	t.Size.Add(o.Size)
+	t.Warnings.Add(o.Warnings)
 	t.InRate += o.InRate
 	t.InByteRate += o.InByteRate
 	t.OutRate += o.OutRate

@@ -104,6 +104,8 @@ type view struct {
 	caller *broker.Caller
 	sample *sample.Sample
 	status int
+	// charted is set once the page has asked for a chart.
+	charted bool
 	// badInput is about the first field that could not be read. It is checked once, after all are read.
 	badInput error
 }
@@ -170,6 +172,7 @@ func (v *view) admit(needs admission.Action) error {
 
 func (v *view) render(p *ui.Page) {
 	var html bytes.Buffer
+	p.Ranges = v.rangeLinks()
 	if err := ui.Render(&html, v.frame(), p); err != nil {
 		v.Log.Error("a page of the console cannot be rendered", "path", v.r.URL.Path, "error", err)
 		problem.Write(v.w, err)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -73,40 +72,4 @@ func (v *view) named(names map[string]phrase, value string) string {
 		return v.T(name)
 	}
 	return value
-}
-
-// tile shows a current value with the chart of its metric.
-func (v *view) tile(label phrase, m history.Metric, subject string, value float64, format func(float64) string) ui.Tile {
-	t := v.measured(m, subject, value, format)
-	t.Label = v.T(label)
-	return t
-}
-
-// trend is a tile in a table.
-func (v *view) trend(m history.Metric, subject string, value float64, format func(float64) string) ui.Cell {
-	t := v.measured(m, subject, value, format)
-	if t.Peak == "" {
-		t.Chart = nil // a column of flat lines would hide those that move
-	}
-	return ui.Cell{Text: t.Value, Chart: t.Chart, Number: true}
-}
-
-func (v *view) measured(m history.Metric, subject string, value float64, format func(float64) string) ui.Tile {
-	t := ui.Tile{Value: format(value), Span: v.T("No history yet")}
-	s, err := v.History.Series(v.caller, m, subject)
-	if err != nil || len(s.Times) < 2 {
-		return t
-	}
-	last := len(s.Times) - 1
-	s.Values[last] = float32(value) // it may be newer than the sample
-	t.Span = v.T("last %s", v.duration(float64(s.Times[last]-s.Times[0])/1000))
-	if peak := slices.Max(s.Values); peak > 0 {
-		t.Peak = v.T("peak %s", format(float64(peak)))
-	}
-	var scale float32
-	if m == history.DiskUse || m == history.ReplicaDiskUse {
-		scale = 1 // or every disk would look full
-	}
-	t.Chart = ui.Plot(t.Span+" "+t.Peak, s.Times, s.Values, scale)
-	return t
 }

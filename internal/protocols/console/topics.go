@@ -37,23 +37,24 @@ func (v *view) topics() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Topic", "Messages in", "Messages out", "Stored", "Queues", "Owner")
+	t := v.table("Topic", "Messages in", "Messages out", "Stored", "Size", "Queues", "Owner")
 	t.Empty = v.empty("There are no topics yet. Create one here or on the command line.", "metaq topic create orders", "q", "show")
 	list = sorted(v, t, list, []order[*sample.Topic]{
 		{"name", nil},
 		{"in", func(s *sample.Topic) float64 { return s.InRate }},
 		{"out", func(s *sample.Topic) float64 { return s.OutRate }},
 		{"stored", func(s *sample.Topic) float64 { return float64(s.Stored) }},
+		{"size", func(s *sample.Topic) float64 { return float64(s.Size.Bytes) }},
 		{"queues", func(s *sample.Topic) float64 { return float64(s.Queues) }},
 	})
 	for _, s := range paged(v, t, "page", pageRows, list) {
 		owner := text(v.Approval.Owner(approval.Topic, s.Name))
 		if v.sample.Topic(s.Name) == nil {
-			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), figure(""), figure(""), figure(""), figure(""), owner)
+			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), figure(""), figure(""), figure(""), figure(""), figure(""), owner)
 			continue
 		}
-		t.Add(topicLink(s.Name), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate),
-			v.trend(history.TopicStored, s.Name, float64(s.Stored), amount), number(s.Queues), owner)
+		t.Add(topicLink(s.Name).Noting(v.warningNote(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate),
+			v.trend(history.TopicStored, s.Name, float64(s.Stored), amount), figure(storedSize(s.Size)), number(s.Queues), owner)
 	}
 	p := v.livePage("Topics", "What is sent where, and how fast.")
 	p.Actions = []ui.Link{v.button(admission.Create, ui.Accent, "Create topic", at("topics-new"))}
@@ -103,12 +104,15 @@ func (v *view) topic() (*ui.Page, error) {
 		v.fact("Owner", v.owner(approval.Topic, t.Name)),
 		v.fact("Shards", text(digits(len(t.Shards))+": "+strings.Join(t.Shards, ", "))),
 	}, v.topicFacts(&t)...)
-	p.Add(v.missing(t.Missing),
+	bytes := v.tile("Size", history.TopicBytes, t.Name, float64(t.Bytes), size)
+	bytes.Value = storedSize(t.Size)
+	p.Add(v.missing(t.Missing)).Add(v.sendWarnings(t.Warnings)...).Add(
 		ui.Tiles{
 			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, rate),
 			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, rate),
 			v.tile("Data in", history.TopicInBytes, t.Name, s.InByteRate, throughput),
 			v.tile("Stored", history.TopicStored, t.Name, float64(t.Messages), amount),
+			bytes,
 		},
 		ui.Columns{v.card("Who subscribes", v.subscribers(&t)), v.card("Who sends", v.senders(&t))},
 		v.card("Queues", v.topicQueues(&t)))
@@ -130,7 +134,7 @@ func (v *view) topicFacts(t *manage.Topic) ui.Facts {
 }
 
 func (v *view) topicShards(topic *manage.Topic) *ui.Table {
-	t := v.table("Shard", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
+	t := v.table("Shard", "Size", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
 	for _, shard := range topic.Shards {
 		c, name := topic.ConfigOn(shard), text(shard)
 		if v.may(admission.Change) {
@@ -140,7 +144,11 @@ func (v *view) topicShards(topic *manage.Topic) *ui.Table {
 		for _, key := range slices.Sorted(maps.Keys(c.Attributes)) {
 			attributes = append(attributes, key+"="+c.Attributes[key])
 		}
-		t.Add(name, number(c.WriteQueues), number(c.ReadQueues), v.yesNo(c.Writable), v.yesNo(c.Readable), text(strings.Join(attributes, " ")))
+		bytes := figure("")
+		if s, known := topic.ShardSizes[shard]; known {
+			bytes.Text = storedSize(s)
+		}
+		t.Add(name, bytes, number(c.WriteQueues), number(c.ReadQueues), v.yesNo(c.Writable), v.yesNo(c.Readable), text(strings.Join(attributes, " ")))
 	}
 	return t
 }

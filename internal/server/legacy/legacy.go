@@ -140,7 +140,7 @@ func (b *Bridge) Call(ctx context.Context, node uint64, dialErr error, c *leader
 			*c.Out.(*popping.Receipt), err = popping.ParseReceipt(string(r.Group), string(r.Topic), text)
 		}
 		return err
-	case "mark", "settle-send", "attach", "await-catalog":
+	case "mark", "settle-send", "attach", "await-catalog", "history":
 		return leader.Unsupported(c.Op)
 	}
 	return b.post(ctx, node, c, c.Op, c.In, c.Out)

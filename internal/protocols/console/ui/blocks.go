@@ -211,7 +211,9 @@ func Cut(limit int, text string) (_ string, cut bool) {
 		case 0, '"', '\'', '&', '+', '<', '>':
 			limit -= len("&#34;")
 		default:
-			limit -= utf8.RuneLen(r)
+			if limit -= utf8.RuneLen(r); hidden(r) {
+				limit -= markBytes
+			}
 		}
 		if cut = limit < 0; cut {
 			text = text[:i] + "…"

@@ -2,44 +2,63 @@ package ui
 
 import (
 	"math"
-	"slices"
 	"strconv"
 )
 
-// The size of a chart in the units of its path, as in page.html. The style sheet stretches it.
+// The size of a chart in the units of its paths, as in page.html. The style sheet stretches it.
 const (
 	chartWidth  = 240
-	chartHeight = 60
+	chartHeight = 100
 )
 
-// Chart is a line over time, on a scale from zero to its peak or a higher top.
+// Chart is a line over time.
 type Chart struct {
-	Label string // for those who cannot see it
-	Path  string // SVG path data
+	Label      string // for those who cannot see it
+	Line, Area string // SVG path data
+	// The labels of the axes, evenly spaced: values from the top down, and times from the left. A chart in a table has none.
+	Values, Times []string
 }
 
-// Plot draws values, which are not negative, at ascending times, on a scale that reaches at least top.
-// It returns nil for fewer than two points in time.
-func Plot(label string, times []int64, values []float32, top float32) *Chart {
-	last := len(values) - 1
-	if last < 1 || times[last] <= times[0] {
+// Curve is values, which are not negative, at ascending times. Each was measured from its start on; nothing is drawn where no measurement was.
+type Curve struct {
+	Starts, Times []int64
+	Values        []float32
+}
+
+// Plot draws a curve from its first to its last time, on a scale from zero to top. It returns nil for fewer than two points in time.
+func Plot(label string, c Curve, top float64) *Chart {
+	last := len(c.Values) - 1
+	if last < 1 || c.Times[last] <= c.Times[0] {
 		return nil
 	}
-	peak := float64(max(slices.Max(values), top))
+	x := func(t int64) int64 { return chartWidth * max(t-c.Times[0], 0) / (c.Times[last] - c.Times[0]) }
 	y := func(i int) int64 {
-		if peak <= 0 {
+		if top <= 0 {
 			return chartHeight
 		}
-		return int64(math.Round(chartHeight * (1 - float64(values[i])/peak)))
+		return int64(math.Round(chartHeight * (1 - min(float64(c.Values[i])/top, 1))))
 	}
-	// One path is both line and area: its other three sides lie outside the picture.
-	path := strconv.AppendInt([]byte("M-20 99V"), y(0), 10)
-	for i := range values {
-		if i > 0 && i < last && y(i-1) == y(i) && y(i) == y(i+1) {
-			continue
+	gapBefore := func(i int) bool { return i == 0 || i > last || x(c.Starts[i]) > x(c.Times[i-1])+1 }
+	chart := &Chart{Label: label}
+	var run []byte
+	var left int64
+	for i := range c.Values {
+		if gapBefore(i) {
+			left = x(c.Starts[i])
+			run = appendPoint(run[:0], 'M', left, y(i))
 		}
-		path = strconv.AppendInt(append(path, 'L'), chartWidth*(times[i]-times[0])/(times[last]-times[0]), 10)
-		path = strconv.AppendInt(append(path, ' '), y(i), 10)
+		ends := gapBefore(i + 1)
+		if ends || y(i) != y(i+1) || i > 0 && y(i) != y(i-1) {
+			run = appendPoint(run, 'L', x(c.Times[i]), y(i))
+		}
+		if ends {
+			chart.Line += string(run)
+			chart.Area += string(run) + "V" + strconv.Itoa(chartHeight) + "H" + strconv.FormatInt(left, 10) + "Z"
+		}
 	}
-	return &Chart{Label: label, Path: string(path) + "h20V99"}
+	return chart
+}
+
+func appendPoint(path []byte, command byte, x, y int64) []byte {
+	return strconv.AppendInt(append(strconv.AppendInt(append(path, command), x, 10), ' '), y, 10)
 }

@@ -26,6 +26,7 @@ type Page struct {
 	Parent      Link
 	Actions     []Link
 	Tabs        []Link
+	Ranges      []Link // how far the charts reach back
 	Blocks      []Block
 	Refresh     int  // seconds after which the script reloads the blocks; 0: never
 	Narrow      bool // for forms

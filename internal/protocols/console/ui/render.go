@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -42,12 +43,17 @@ var version = sync.OnceValue(func() string {
 	return hex.EncodeToString(sum.Sum(nil)[:4])
 })
 
-// Render writes a page as an HTML document.
+// Render writes a page as an HTML document, in which direction marks and control characters are visible and have no effect.
 func Render(w io.Writer, f *Frame, p *Page) error {
-	return templates().Execute(w, struct {
+	var page bytes.Buffer
+	err := templates().Execute(&page, struct {
 		*Frame
 		*Page
 	}{f, p})
+	if err == nil {
+		_, err = w.Write(reveal(page.Bytes()))
+	}
+	return err
 }
 
 // ServeAsset serves the files that pages refer to as assets/NAME below [Frame.Root].

@@ -1,0 +1,98 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+)
+
+const maxPoints = 96
+
+var metrics = Metrics()
+
+// Query selects a series.
+type Query struct {
+	Metric  Metric
+	Subject string
+	Range   time.Duration // back from the newest sample; 0: an hour
+	Points  int           // at most; 0: 96
+}
+
+// Series is the values of a metric over time.
+type Series struct {
+	Times  []int64   `json:"times" doc:"Unix milliseconds, ascending; empty if the series is not kept"`
+	Values []float32 `json:"values" doc:"The highest value since the time before"`
+	Starts []int64   `json:"starts" doc:"When the measurement of each value began. Nothing is known between the time before and a later start"`
+	Unit   Unit      `json:"unit"`
+}
+
+// Series returns a metric of a subject to a viewer. That of an unknown subject is zero throughout.
+func (h *History) Series(c *broker.Caller, q Query) (Series, error) {
+	if err := admission.Check(new(admission.State), &c.Identity, admission.View, admission.Cluster.Any(), 0); err != nil {
+		return Series{}, err
+	}
+	if !slices.Contains(metrics, q.Metric) {
+		return Series{}, refusal.New(refusal.NotFound, "there is no metric %.64q, only %v", q.Metric, metrics)
+	}
+	if q.Range < 0 || q.Range > Retention {
+		return Series{}, refusal.New(refusal.InvalidParameter, "the range is %v, and the history reaches back 24h", q.Range)
+	}
+	s := h.read(key{q.Metric, q.Subject}, cmp.Or(q.Range, time.Hour))
+	s.Unit = q.Metric.Unit()
+	s.reduce(cmp.Or(q.Points, maxPoints))
+	return s, nil
+}
+
+// read returns the points of a range, and single samples for the time for which there are any.
+func (h *History) read(k key, reach time.Duration) Series {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	n := len(h.points) + len(h.recent)
+	s := Series{Times: make([]int64, 0, n), Values: make([]float32, 0, n), Starts: make([]int64, 0, n)}
+	if len(h.recent) == 0 {
+		return s
+	}
+	index, known := h.indexes[k]
+	if !known {
+		index = -1
+	}
+	now := h.now()
+	after := now - reach.Milliseconds()
+	add := func(p *point) {
+		if value := p.value(index); p.To > after && (value > 0 || !p.overflow || k.subject == "") {
+			s.Times, s.Values, s.Starts = append(s.Times, p.To), append(s.Values, value), append(s.Starts, p.From)
+			after = p.To
+		}
+	}
+	for _, p := range h.points {
+		if p.From < h.recent[0].From && p.To <= now {
+			add(p)
+		}
+	}
+	for _, p := range h.recent {
+		add(p)
+	}
+	return s
+}
+
+// reduce merges the values within each of n equal periods, if there are more than n values.
+func (s *Series) reduce(n int) {
+	if len(s.Times) <= n {
+		return
+	}
+	first, last := s.Times[0], s.Times[len(s.Times)-1]
+	period := func(t int64) int64 { return (t - first) * int64(n) / (last - first + 1) }
+	kept := 0
+	for i := 1; i < len(s.Times); i++ {
+		if period(s.Times[i]) != period(s.Times[kept]) {
+			kept++
+			s.Starts[kept], s.Values[kept] = s.Starts[i], s.Values[i]
+		}
+		s.Times[kept], s.Values[kept] = s.Times[i], max(s.Values[kept], s.Values[i])
+	}
+	s.Times, s.Values, s.Starts = s.Times[:kept+1], s.Values[:kept+1], s.Starts[:kept+1]
+}

@@ -1,0 +1,35 @@
+package history
+
+// Unit is what the values of a metric count.
+type Unit string
+
+// The units.
+const (
+	Count             Unit = "count" // of connections, members or transactions
+	Messages          Unit = "messages"
+	MessagesPerSecond Unit = "messages/s"
+	Bytes             Unit = "bytes"
+	BytesPerSecond    Unit = "bytes/s"
+	Seconds           Unit = "seconds"
+	Share             Unit = "share" // from 0 to 1
+)
+
+// Unit returns the unit of a metric.
+func (m Metric) Unit() Unit {
+	switch m {
+	case Connections, Transactions, GroupMembers:
+		return Count
+	case In, Out, TopicIn, TopicOut, GroupOut, GroupRetries:
+		return MessagesPerSecond
+	case LogBytes, TopicBytes, ReplicaLogBytes, ReplicaDiskFree, ReplicaBehind:
+		return Bytes
+	case InBytes, TopicInBytes:
+		return BytesPerSecond
+	case GroupLagAge, SubscriptionLagAge, ReplicaSync:
+		return Seconds
+	case DiskUse, ReplicaDiskUse:
+		return Share
+	default:
+		return Messages
+	}
+}

@@ -1,0 +1,13 @@
+package sample
+
+// SendWarnings count the accepted messages of a topic that its producers should change. Each node counts from its start, in the shards that it leads.
+type SendWarnings struct {
+	LargeBodies int64 `json:"large_bodies" doc:"Messages whose body, as sent, had more than 16 KiB."`
+	LargestBody int64 `json:"largest_body" doc:"The size of the largest of those bodies, in bytes."`
+}
+
+// Add adds the counts of other sends or of another shard.
+func (w *SendWarnings) Add(o SendWarnings) {
+	w.LargeBodies += o.LargeBodies
+	w.LargestBody = max(w.LargestBody, o.LargestBody)
+}
