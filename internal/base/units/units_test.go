@@ -88,11 +88,11 @@ func TestQuantities(t *testing.T) {
 	for unit, want := range map[string]float64{"seconds": 600, "bytes": 10 << 20} {
 		got, err := ParseQuantity("10m", unit)
 		require.NoError(t, err)
-		require.Equal(t, want, got)
+		require.InDelta(t, want, got, 0)
 	}
 	got, err := ParseQuantity("0.5", "percent")
 	require.NoError(t, err)
-	require.Equal(t, 0.5, got)
+	require.InDelta(t, 0.5, got, 0)
 	_, err = ParseQuantity("10m", "messages")
 	require.EqualError(t, err, `"10m" is not a number`)
 }
