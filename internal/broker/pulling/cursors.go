@@ -201,6 +201,15 @@ func (c *pullCursor) lead(to message.QueueOffset) {
 	}
 }
 
+// advance is lead that never moves the cursor back; c may be nil.
+func (c *pullCursor) advance(to message.QueueOffset) {
+	for c != nil {
+		if at := c.next.Load(); at >= int64(to) || c.next.CompareAndSwap(at, int64(to)) {
+			return
+		}
+	}
+}
+
 // readerClient is the client of the reader; nil when there is none.
 func (r *reading) readerClient(name string) *clients.Client {
 	if c := r.reader(name); c != nil {

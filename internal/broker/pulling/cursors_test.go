@@ -8,6 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/match"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
 func TestReadingsAreKeptUntilTheyAreForgotten(t *testing.T) {
@@ -51,4 +54,30 @@ func BenchmarkPulled(b *testing.B) {
 	for b.Loop() {
 		p.reach(committed{"consumers-of-orders", "orders-of-today", 3}).pulled.Store(7)
 	}
+}
+
+func TestAHeldPullDoesNotUndoTheDeliveriesOfAnotherPull(t *testing.T) {
+	all := func([]byte) bool { return true }
+	member := func(r *reading, name string, first bool) *pull {
+		h := &share{Subgroup: clients.Subgroup{Name: name, Members: 1}, filter: all, first: first}
+		r.shares = append(r.shares, h)
+		return &pull{reading: r, share: h, dest: &store.Topic{Config: &topic.Topic{}}}
+	}
+	begin := func(q *pull) {
+		q.cursor = q.reading.join(&clients.Client{ID: q.share.Name}, q.share.Name)
+		q.reading.pull(q.cursor, 0)
+	}
+	var r reading
+	p := &Pass{picker: new(match.Picker)}
+	early, late := member(&r, "early", false), member(&r, "late", true)
+	begin(early)
+	abandoned := *early
+	require.Equal(t, match.Deliver, early.claim(0, nil))
+	p.answerOf(early, Result{}).picked(1)
+
+	begin(late)
+	require.Equal(t, match.Hold, late.claim(0, nil))
+	require.Equal(t, match.Hold, abandoned.claim(0, nil))
+	p.answerOf(&abandoned, Result{}).picked(0)
+	require.EqualValues(t, 1, early.cursor.at())
 }

@@ -54,7 +54,13 @@ func (p *Pass) answerOf(q *pull, res Result) *Pulled {
 
 // picked completes an answer with what the picker has chosen.
 func (a *Pulled) picked(next message.QueueOffset) {
-	a.pull.lead(next)
+	if q := a.pull; q.share == nil {
+		q.lead(next)
+	} else {
+		// After a rebalance a member may have two pulls in a queue. The slower one must not offer other subgroups what the faster one has got.
+		q.reader.lead(next)
+		q.cursor.advance(next)
+	}
 	switch a.Next, a.Count = next, len(a.pass.picker.Entries); {
 	case a.pull.Held && next == a.pull.Offset:
 		a.Status = OffsetOverflowOne

@@ -140,7 +140,7 @@ func (q *pull) claim(off message.QueueOffset, props []byte) match.Verdict {
 		}
 	}
 	if awaited == nil || q.locked { // who has the lock is the only one that can go on
-		q.cursor.lead(off + 1)
+		q.cursor.advance(off + 1)
 		return match.Deliver
 	}
 	if awaited.awaited.IsZero() {
