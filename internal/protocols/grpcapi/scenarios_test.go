@@ -18,8 +18,6 @@ import (
 //   - no producer groups, and no checks for a sender without telemetry;
 //   - types of topics that are always checked, which types_test.go covers;
 //   - its own limits and texts for names, properties and filters, which badinput_test.go covers.
-//
-// The scenarios that measure time are left out too: they judge the broker, and the other protocols run them.
 var expressible = strings.Fields(`
 	C117APopped C114Retention C118Nothing C121C125Renewed C124AClientDies C132TheLast C137Wrong C113C139Each C058Long C115ATopic C126Retries
 	ReceiptsOutlive MessagesThatAGroupMayHave WaitingPops NoWaitingPop
@@ -41,6 +39,14 @@ var expressible = strings.Fields(`
 
 // failovers need replicas.
 var failovers = []string{"ATransactionSurvivesItsLeader", "ACommitOfATransactionSurvives", "ASendThatDiedWithItsLeader"}
+
+// These scenarios have time limits, so they do not run in parallel with the other tests.
+func TestScenariosWithTimeLimits(t *testing.T) {
+	for _, name := range []string{"C131", "C043AnArrival"} {
+		t.Run("one node", func(t *testing.T) { conformance.RunOnOneNode(t, scenarioDoor, name) })
+		t.Run("follower", func(t *testing.T) { conformance.RunThroughFollower(t, scenarioDoor, name) })
+	}
+}
 
 func TestScenariosOnOneNode(t *testing.T) {
 	t.Parallel()
