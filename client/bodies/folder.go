@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 )
 
@@ -43,6 +44,9 @@ func (f *Folder) Put(_ context.Context, id string, body []byte) (ref string, err
 
 // sync makes the names in the folder lasting.
 func (f *Folder) sync() error {
+	if runtime.GOOS == "windows" { // it cannot sync a folder
+		return nil
+	}
 	dir, err := os.Open(f.path)
 	if err != nil {
 		return fmt.Errorf("store body: %w", err)

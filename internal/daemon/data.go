@@ -11,7 +11,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"golang.org/x/sys/unix"
+
+	"github.com/metaqio/metaq/internal/base/disk"
 )
 
 // Names of the files beside the shards' folders.
@@ -96,8 +97,8 @@ func takeLock(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data folder: %w", err)
 	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	locked, err := disk.TryLock(f, true)
+	if err == nil && !locked {
 		pid := lockHolder(f)
 		return nil, errors.Join(&LockedError{Dir: dir, PID: pid}, f.Close())
 	}
@@ -148,8 +149,8 @@ func HolderOf(dir string) (pid int, held bool, err error) {
 		return 0, false, fmt.Errorf("look at the lock: %w", err)
 	}
 	defer f.Close()
-	err = unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	locked, err := disk.TryLock(f, false)
+	if err == nil && !locked {
 		return lockHolder(f), true, nil
 	}
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+
+	"github.com/metaqio/metaq/internal/base/disk"
 )
 
 // Explain adds to an error about a data folder that the machine is to blame for what is safe and what to do. Other errors stay as they are.
@@ -32,20 +34,23 @@ func explainAccess(dir string, err error) error {
 	if at, ok := errors.AsType[*fs.PathError](err); ok {
 		path = at.Path
 	}
-	info, statErr := os.Stat(path)
+	_, statErr := os.Stat(path)
 	for statErr != nil && path != filepath.Dir(path) { // it can't be seen, or is not there yet
 		path = filepath.Dir(path)
-		info, statErr = os.Stat(path)
+		_, statErr = os.Stat(path)
 	}
 	if statErr != nil {
 		return err
 	}
 	me := userName(os.Geteuid())
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !ok || int(stat.Uid) == os.Geteuid() {
+	id, known := disk.Owner(path)
+	if !known {
+		return err
+	}
+	if id == os.Geteuid() {
 		return fmt.Errorf("%w; the data is as it was. User %s, who runs metaq, needs the right to read and write in the folder: chmod -R u+rwX %s", err, me, shellQuote(dir))
 	}
-	owner := userName(int(stat.Uid))
+	owner := userName(id)
 	return fmt.Errorf("%w; the data is as it was. %s belongs to user %s, and metaq was started by %s: start it as %s, or give the folder away: sudo chown -R %s %s",
 		err, path, owner, me, owner, me, shellQuote(dir))
 }

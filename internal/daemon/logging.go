@@ -5,14 +5,11 @@ import (
 	"log/slog"
 	"os"
 
-	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 )
 
 // IsTerminal reports whether f is a terminal, which is where colours and progress belong.
-func IsTerminal(f *os.File) bool {
-	_, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
-	return err == nil
-}
+func IsTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
 // NewLogger makes the process's logger: text on a terminal, one JSON object a line elsewhere. Setting level changes it while it runs.
 func NewLogger(w io.Writer, level *slog.LevelVar) *slog.Logger {

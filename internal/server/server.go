@@ -15,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -172,7 +173,7 @@ func (n *Server) openData() (string, error) {
 	attrs := []any{"version", n.opts.Version}
 	folder := n.opts.Settings.Data
 	if n.opts.Disk == nil {
-		n.opts.Disk = vfs.Default
+		n.opts.Disk = disk.Default
 		data, err := daemon.OpenData(folder)
 		if err != nil {
 			return "", err

@@ -1,3 +1,5 @@
+//go:build !portable
+
 package doctor
 
 import "golang.org/x/sys/unix"

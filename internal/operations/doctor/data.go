@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/message"
 )
@@ -81,8 +81,8 @@ func checkData(f *findings, s daemon.Settings) {
 }
 
 func checkWritable(f *findings, dir string) {
-	err := unix.Access(dir, unix.W_OK|unix.X_OK)
-	if errors.Is(err, unix.EROFS) {
+	err := disk.CheckWritable(dir)
+	if errors.Is(err, syscall.EROFS) {
 		f.add(Fail, "folder", dir+" is on a file system that is mounted read-only: nothing can be stored, a server serves reads only",
 			"see why (dmesg; Linux does that after errors of the disk), and mount it for writing: mount -o remount,rw MOUNTPOINT")
 		return

@@ -1,7 +1,7 @@
 package doctor
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -12,8 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/daemon"
 )
@@ -33,32 +32,34 @@ func checkMachine(f *findings, s daemon.Settings) {
 }
 
 func checkKernel(f *findings) {
-	var u unix.Utsname
-	if err := unix.Uname(&u); err != nil {
+	release, err := kernelRelease()
+	if err != nil {
 		f.add(Warn, "kernel", err.Error(), "")
 		return
 	}
-	release := string(bytes.TrimRight(u.Release[:], "\x00"))
 	found := fmt.Sprintf("%s %s, %d processors", runtime.GOOS, release, runtime.NumCPU())
 	if major, _, _ := strings.Cut(release, "."); runtime.GOOS == "linux" {
 		if n, err := strconv.Atoi(major); err == nil && n < 4 {
 			f.add(Warn, "kernel", found, "use Linux 4.18 or newer; older ones are not tested")
 			return
 		}
+	} else {
+		f.add(Warn, "kernel", found, "use this system for development only, and Linux in production")
+		return
 	}
 	f.ok("kernel", found)
 }
 
 // checkOpenFiles compares the limit of open files, which Go raises to the hard one, with the connections to allow.
 func checkOpenFiles(f *findings, connections int) {
-	var r unix.Rlimit
-	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &r); err != nil {
+	limit, err := openFileLimit()
+	if err != nil {
 		f.add(Warn, "open files", err.Error(), "")
 		return
 	}
 	const besides = 512 // segments, the views' store, listeners
-	found := fmt.Sprintf("up to %d", r.Max)
-	if connections > 0 && r.Max < uint64(connections)+besides {
+	found := fmt.Sprintf("up to %d", limit)
+	if connections > 0 && limit < uint64(connections)+besides {
 		f.add(Warn, "open files", found, fmt.Sprintf("raise the limit (ulimit -Hn, LimitNOFILE=) above %d, or lower max-connections (%d)",
 			connections+besides, connections))
 		return
@@ -73,29 +74,44 @@ func checkDisk(f *findings, s daemon.Settings) {
 		f.add(Warn, "disk", err.Error(), "")
 		return
 	}
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
+	used, free, err := disk.Space(dir)
+	system, systemErr := disk.Describe(dir)
+	if err = cmp.Or(err, systemErr); err != nil {
 		f.add(Warn, "disk", fmt.Sprintf("%s: %v", dir, err), "")
 		return
 	}
-	blocks, free := int64(st.Blocks-st.Bfree)+int64(st.Bavail), int64(st.Bavail) // without reserved ones, as the server counts
-	if blocks == 0 {
+	checkFileSystem(f, system)
+	if used+free == 0 {
 		f.add(Warn, "disk", dir+": the size of its disk is unknown", "")
 		return
 	}
-	use := int(100 - 100*free/blocks)
-	found := fmt.Sprintf("%s: %s free, %d %% in use", dir, gib(free*int64(st.Bsize)), use)
+	use := int(100 - 100*free/(used+free))
+	found := fmt.Sprintf("%s: %s free, %d %% in use", dir, gib(free), use)
 	switch {
 	case s.DiskStopUse > 0 && use > s.DiskStopUse:
 		f.add(Fail, "disk", found, fmt.Sprintf("free some space: sends are refused above %d %% (disk-stop-use)", s.DiskStopUse))
 	case s.DiskMaxUse > 0 && use > s.DiskMaxUse:
 		f.add(Warn, "disk", found, fmt.Sprintf("free some space: old segments are dropped early above %d %% (disk-max-use)", s.DiskMaxUse))
-	case free*int64(st.Bsize) < 2*s.SegmentBytes*int64(shardsOnDisk(s)):
+	case free < 2*s.SegmentBytes*int64(shardsOnDisk(s)):
 		f.add(Warn, "disk", found, "there is no room for two segments (segment-bytes) of each shard")
-	case st.Files > 0 && st.Ffree < 1000:
-		f.add(Warn, "disk", fmt.Sprintf("%s, but it takes only %d more files", found, st.Ffree), "remove files that nobody needs: a server makes new ones all the time")
+	case system.FreeFiles >= 0 && system.FreeFiles < 1000:
+		f.add(Warn, "disk", fmt.Sprintf("%s, but it takes only %d more files", found, system.FreeFiles), "remove files that nobody needs: a server makes new ones all the time")
 	default:
 		f.ok("disk", found)
+	}
+}
+
+var fileSystemRisks = map[disk.Class]string{
+	disk.Network:     "a network or FUSE file system: syncs are slow, and may not be durable or keep the folder's lock",
+	disk.CopyOnWrite: "a copy-on-write file system: syncs are slower, and preallocated space does not protect against a full disk",
+	disk.Volatile:    "the data ends with the machine's restart or with the container",
+}
+
+func checkFileSystem(f *findings, system disk.FileSystem) {
+	if risk := fileSystemRisks[system.Class]; risk != "" {
+		f.add(Warn, "file system", system.Name+", "+risk, "put the data folder on ext4 or XFS, on a local disk or a block volume")
+	} else if system.Name != "" {
+		f.ok("file system", system.Name)
 	}
 }
 

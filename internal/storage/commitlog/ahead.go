@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -277,7 +278,7 @@ func (p *preparer) syncZeros() error {
 		return nil
 	}
 	z.unsynced = 0
-	if err := z.file.SyncData(); err != nil {
+	if err := disk.Retry(z.file.SyncData); err != nil {
 		return p.log.fail("sync", z.seg.path, err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -309,7 +310,7 @@ func (l *Log) Sync() error {
 		if !ok || !s.acquire() {
 			return l.fail("sync", l.opts.Dir, errors.New("a segment that waits to be synced is gone"))
 		}
-		err := s.file.Load().SyncData()
+		err := disk.Retry(s.file.Load().SyncData)
 		if e := s.release(); err == nil {
 			err = e
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -247,7 +248,7 @@ func writePatches(fs vfs.FS, dir string, size int64, patches []patch) error {
 			}
 		}
 		if err == nil {
-			if e := s.file.Load().SyncData(); e != nil {
+			if e := disk.Retry(s.file.Load().SyncData); e != nil {
 				err = &FailedError{Path: s.path, Op: "sync", Err: e}
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -191,7 +192,7 @@ func zero(f vfs.File, s *segment, from, to int64) error {
 			return &FailedError{Path: s.path, Op: "write", Err: err}
 		}
 	}
-	if err := f.SyncData(); err != nil {
+	if err := disk.Retry(f.SyncData); err != nil {
 		return &FailedError{Path: s.path, Op: "sync", Err: err}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -209,7 +210,7 @@ func (r *recovery) sync() error {
 		if err != nil {
 			return l.judge(&FailedError{Path: s.path, Op: "open", Err: err})
 		}
-		if err := f.SyncData(); err != nil {
+		if err := disk.Retry(f.SyncData); err != nil {
 			return l.fail("sync", s.path, err)
 		}
 	}

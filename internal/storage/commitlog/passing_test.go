@@ -101,6 +101,30 @@ func TestADiskThatTakesNoWritesForAWhileLosesNothing(t *testing.T) {
 	}
 }
 
+func TestAnInterruptedSyncIsRepeated(t *testing.T) {
+	mem := vfs.NewCrashableMem()
+	var syncs atomic.Int64
+	l, _, _, err := tryOpen(small(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && syncs.Add(1)%2 == 1 {
+			return syscall.EINTR
+		}
+		return nil
+	})), false), 0)
+	require.NoError(t, err)
+	for i := uint64(1); i <= 30; i++ {
+		add(t, l, 1, i, 7000)
+		require.NoError(t, l.Write())
+		require.NoError(t, l.Sync())
+	}
+	afterPowerCut := mem.CrashClone(vfs.CrashCloneCfg{})
+	require.NoError(t, l.Close())
+	require.GreaterOrEqual(t, syncs.Load(), int64(60))
+	l, frames, _, err := tryOpen(small(afterPowerCut, false), 0)
+	require.NoError(t, err)
+	require.Len(t, frames, 30)
+	require.NoError(t, l.Close())
+}
+
 func TestALogOpensOnADiskThatTakesNoWrites(t *testing.T) {
 	for _, err := range []error{syscall.EROFS, syscall.EMFILE, syscall.ENOSPC} {
 		for _, damaged := range []bool{false, true} {

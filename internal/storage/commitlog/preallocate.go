@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -51,13 +52,8 @@ func (s *segment) allocate() error {
 }
 
 // preallocate gives a file blocks. File systems that cannot do that allocate as they are written.
-func preallocate(f vfs.File, off, n int64) (err error) {
-	for range 1000 {
-		err = f.Preallocate(off, n)
-		if !errors.Is(err, syscall.EINTR) { // a signal of the runtime stops it on some file systems
-			break
-		}
-	}
+func preallocate(f vfs.File, off, n int64) error {
+	err := disk.Retry(func() error { return f.Preallocate(off, n) })
 	if errors.Is(err, errors.ErrUnsupported) {
 		return nil
 	}

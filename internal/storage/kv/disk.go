@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	osdisk "github.com/metaqio/metaq/internal/base/disk"
 )
 
 // disk is where the engine keeps its files. The engine answers a full disk by trying again at once, for ever, and one
@@ -117,11 +119,11 @@ func (f *diskFile) WriteAt(p []byte, off int64) (n int, err error) {
 func (f *diskFile) Sync() error { return f.synced(f.File.Sync()) }
 
 // SyncData implements vfs.File.
-func (f *diskFile) SyncData() error { return f.synced(f.File.SyncData()) }
+func (f *diskFile) SyncData() error { return f.synced(osdisk.Retry(f.File.SyncData)) }
 
 // SyncTo implements vfs.File.
 func (f *diskFile) SyncTo(length int64) (full bool, err error) {
-	full, err = f.File.SyncTo(length)
+	err = osdisk.Retry(func() error { full, err = f.File.SyncTo(length); return err })
 	return full, f.synced(err)
 }
 

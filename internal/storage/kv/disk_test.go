@@ -84,6 +84,20 @@ func TestCheckpointWaitsForRoomOnTheDisk(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+func TestAnInterruptedSyncIsRepeated(t *testing.T) {
+	var syncs atomic.Int64
+	s := open(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData && syncs.Add(1)%2 == 1 {
+			return syscall.EINTR
+		}
+		return nil
+	})))
+	put(t, s, 1)
+	require.NoError(t, s.Flush())
+	require.NoError(t, s.Close())
+	require.Greater(t, syncs.Load(), int64(1))
+}
+
 // once lets the n-th operation that takes room find a full disk, once.
 type once struct {
 	badDisk

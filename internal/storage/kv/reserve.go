@@ -1,11 +1,17 @@
 package kv
 
 import (
+	"crypto/rand"
+	"errors"
+	"io"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	osdisk "github.com/metaqio/metaq/internal/base/disk"
 )
 
 const reserveName = "reserve"
@@ -36,7 +42,7 @@ func (r *reserve) keep(bytes int64) error {
 	if err != nil {
 		return err
 	}
-	err = f.Preallocate(0, bytes)
+	err = allocate(f, bytes)
 	if e := f.Close(); err == nil {
 		err = e
 	}
@@ -46,6 +52,15 @@ func (r *reserve) keep(bytes int64) error {
 	}
 	r.kept.Store(true)
 	return nil
+}
+
+// allocate gives a file blocks. Without fallocate it writes them, with random bytes because some file systems compress zeros.
+func allocate(f vfs.File, bytes int64) error {
+	err := osdisk.Retry(func() error { return f.Preallocate(0, bytes) })
+	if errors.Is(err, errors.ErrUnsupported) || err == nil && runtime.GOOS != "linux" { // elsewhere Preallocate does nothing
+		_, err = io.CopyN(f, rand.Reader, bytes)
+	}
+	return err
 }
 
 // spend gives the reserve back to the disk, and says whether there was one.

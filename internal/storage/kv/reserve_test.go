@@ -48,6 +48,22 @@ func TestCheckpointUsesTheReserveOfAFullDisk(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
+func TestReserveIsWrittenWithoutFallocate(t *testing.T) {
+	mem := vfs.NewMem()
+	s := open(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFilePreallocate {
+			return syscall.EOPNOTSUPP
+		}
+		return nil
+	})))
+	s.Reserve(1 << 20)
+	require.True(t, s.Reserved())
+	info, err := mem.Stat("views/reserve")
+	require.NoError(t, err)
+	require.EqualValues(t, 1<<20, info.Size())
+	require.NoError(t, s.Close())
+}
+
 // TestOpenWithoutAnyRoom also opens what the engine has made without us, as earlier versions did: with files that it writes anew at each start.
 func TestOpenWithoutAnyRoom(t *testing.T) {
 	for name, earlier := range map[string]bool{"ours": false, "of an earlier version": true} {

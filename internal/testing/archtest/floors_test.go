@@ -30,6 +30,7 @@ var floors = []room{
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/base/period", floor: 0},
 	{path: "internal/base/gbk", floor: 0},
+	{path: "internal/base/disk", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
@@ -161,7 +162,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		by:  []string{"internal/base/disk", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},
@@ -187,7 +188,7 @@ var owners = []owner{
 		why: "configuration is read in one place; the classic protocol sends changes of it in this form",
 	},
 	{module: "github.com/fxamacker/cbor/v2", by: []string{"internal/leader"}, why: "nodes have one format for their calls"},
-	{module: "go.yaml.in/yaml", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
+	{module: "go.yaml.in/yaml", by: []string{"internal/daemon", "test/deploy"}, why: "configuration is read in one place"},
 	{module: "github.com/KimMachineGun/automemlimit", by: []string{"internal/daemon"}, why: "the process shell sets the memory limit"},
 	{
 		module: "google.golang.org/grpc", by: []string{"internal/protocols/grpcapi", "internal/operations/bench"}, tests: true,

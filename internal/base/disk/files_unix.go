@@ -1,0 +1,37 @@
+//go:build unix
+
+package disk
+
+import (
+	"errors"
+	"os"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"golang.org/x/sys/unix"
+)
+
+// Default is the machine's file system. Its files can be removed while they are open.
+var Default = vfs.Default
+
+// TryLock locks a file until it is closed. It returns false if another holder prevents that.
+func TryLock(f *os.File, exclusive bool) (bool, error) {
+	how := unix.LOCK_SH
+	if exclusive {
+		how = unix.LOCK_EX
+	}
+	err := Retry(func() error { return unix.Flock(int(f.Fd()), how|unix.LOCK_NB) })
+	if errors.Is(err, unix.EWOULDBLOCK) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// CheckWritable returns why this process cannot create files in a folder. It changes nothing.
+func CheckWritable(dir string) error { return unix.Access(dir, unix.W_OK|unix.X_OK) }
+
+// Owner returns the user ID of a file's owner.
+func Owner(path string) (id int, known bool) {
+	var st unix.Stat_t
+	err := unix.Stat(path, &st)
+	return int(st.Uid), err == nil
+}
