@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -110,7 +111,7 @@ func findFlaw(p pair) error {
 	case !p.isPath():
 	case strings.HasPrefix(p.value+"/", "~/"):
 		return fmt.Errorf("%q begins with ~, which only a shell expands: write the full path", p.value)
-	case driveLetter.MatchString(p.value):
+	case driveLetter.MatchString(p.value) && runtime.GOOS != "windows":
 		return fmt.Errorf("%q is a Windows path: write a path of this machine", p.value)
 	case strings.IndexAny(p.value, `"'“‘`) == 0:
 		return fmt.Errorf("%q begins with a quotation mark: write the path without it", p.value)
