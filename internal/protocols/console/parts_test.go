@@ -88,7 +88,7 @@ func TestHealthIsNotGoodWithoutEvidence(t *testing.T) {
 		"first measurement": {}, "broker-b": {Missing: []string{"broker-b"}}, "node-2": {Down: map[string]string{"node-2": "refused"}},
 		"disk": {Replicas: []sample.Replica{{DiskFull: "read-only"}}},
 	} {
-		n := (&view{sample: s}).health(nil, 0)
+		n := (&view{sample: s}).health(firingAlarms{})
 		require.Contains(t, n.Title, want)
 		require.NotEqual(t, ui.Good, n.Tone)
 	}
