@@ -186,6 +186,9 @@ func timerFamilies() []family {
 		count(aboutTimers, "metaq_dead_letters_dismissed_total", "Dead letters that were dismissed.",
 			func(s *metrics.Stats) *stats.Counter { return &s.Dismissed }),
 		now(aboutTimers, "metaq_dead_letters_new", "Stored dead letters that are neither sent again nor dismissed.", func(s *scrape) (n float64) {
+			if s.reading == nil { // only the leader counts them
+				return 0
+			}
 			for i := range s.reading.Groups {
 				n += float64(s.reading.Groups[i].DeadLetters)
 			}
