@@ -67,7 +67,7 @@ func TestWrongUsage(t *testing.T) {
 		"offset show": "--group and --topic are needed", "offset reset -g a -t b": "--to is needed", "offset reset -g a -t b --to x": "it is earliest, latest",
 		"offset reset -g a -t b --to latest": "add --yes", "message send": "--topic is needed", "message send -t a -b x -f y": "exclude each other",
 		"message send -t a -b x --count 0": "--count must be", "message send -t a -b x --batch 0": "--batch must be", "message send -t a/b -b x": "has a character other than",
-		"message send -t a -b x -p y": "NAME=VALUE", "message get": "an id or --topic", "message get -t a --count 0": "--count must be",
+		"message send -t a -b x -p y": "NAME=VALUE", "message get": "an id, --key or --topic", "message get -t a --count 0": "--count must be",
 		"message get -t a --from x": "place", "message tail": "--topic is needed", "message tail -t a --from x": "place",
 		"bench produce --header xml": "json or binary", "bench produce --size 1": "a body has", "bench produce --connections -1": "connections must be",
 		"bench consume --pull -1": "a pull asks for", "bench consume --from x": "place",

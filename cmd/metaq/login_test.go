@@ -83,7 +83,7 @@ func TestASavedLoginCountsForEveryCommand(t *testing.T) {
 	for _, line := range []string{"topic list", "timer list", "txn list", "cluster show", "message tail --topic T --from earliest --count 1"} {
 		succeeds(t, "", line)
 	}
-	fails(t, "a single server", "", "cluster status")
+	require.Contains(t, succeeds(t, "", "cluster status"), "a single server")
 	succeeds(t, "", "group create G --context admin")
 	require.Regexp(t, `admin +false +\S+ +true +admin +session.*\nguest +true`, succeeds(t, "", "context list"))
 	require.NotContains(t, succeeds(t, "", "context list -o json"), "mq_")

@@ -221,8 +221,3 @@ func (f *sendFlags) queues(ctx context.Context, c *admin.Client, keys string) ([
 	hash := message.TagHash([]byte(orderKey))
 	return queues[int(max(hash, -hash, 0))%len(queues):][:1], nil
 }
-
-// onlyQueue gives the queues of a number.
-func onlyQueue(queues []admin.Queue, id int32) []admin.Queue {
-	return slices.DeleteFunc(queues, func(q admin.Queue) bool { return q.ID != id })
-}

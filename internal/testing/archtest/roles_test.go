@@ -23,6 +23,7 @@ var mayNameRoles = map[string]string{
 	"internal/operations/access/tokens.go":     "the default scope",
 	"internal/operations/access/users.go":      "the first user",
 	"internal/operations/approval/resource.go": "the server's own identity",
+	"internal/operations/manage/resendrun.go":  "the server's own identity",
 }
 
 func checkRoles(shown string, src []byte) []string {
