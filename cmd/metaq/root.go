@@ -50,6 +50,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		accesscmd.NewContext(),
 		lettercmd.New(),
 		newDoctor(),
+		newHealth(),
 		approvalcmd.NewEnvironment(),
 		newGroup(),
 		newLog(),
