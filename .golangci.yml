@@ -3,6 +3,7 @@ version: "2"
 
 run:
   timeout: 15m
+  build-tags: [deploy]
 
 linters:
   default: none
@@ -43,7 +44,7 @@ linters:
             - {pkg: github.com/spf13, desc: flags belong to the program}
             - {pkg: github.com/jedib0t/go-pretty, desc: tables are how the program prints}
         configuration:
-          files: ["!**/internal/daemon/**"]
+          files: ["!**/internal/daemon/**", "!**/test/deploy/**"]
           deny:
             - {pkg: github.com/knadh/koanf, desc: configuration is read in internal/daemon}
             - {pkg: go.yaml.in/yaml, desc: configuration is read in internal/daemon}

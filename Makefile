@@ -5,6 +5,7 @@ export GOTOOLCHAIN = go1.27.3
 export CGO_ENABLED = 0
 # Tests and benchmarks must not act as whoever has run `metaq login`.
 export METAQ_LOGIN_FILE = /dev/null
+export GOFLAGS := $(shell scripts/goflags)
 
 GO       ?= go
 BIN      := bin/metaq
@@ -18,10 +19,10 @@ LISTED    = $(filter-out %/internal/testing/archtest,$(shell GOTOOLCHAIN=$(GOTOO
 # These mostly wait, so they start first, while the others are compiled.
 WAITING  := %/test/ops
 TESTED    = $(filter $(WAITING),$(LISTED)) $(filter-out $(WAITING),$(LISTED))
-PLATFORMS ?= linux/amd64 linux/arm64
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint tidy dist clean
+.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -73,12 +74,20 @@ fuzz: ## run each fuzz target for FUZZTIME (60s)
 lint: ## golangci-lint with .golangci.yml (built once from the tools module)
 	GOWORK=off $(GO) -C tools build -o ../bin/ tool
 	bin/golangci-lint run $$($(GO) list -m -f '{{.Dir}}/...')
+	cd tools/dist && GOWORK=off ../../bin/golangci-lint run
 
 tidy: ## go mod tidy in each module of go.work
 	$(GO) list -m -f '{{.Dir}}' | xargs -I{} $(GO) -C {} mod tidy
 
-dist: ## static binaries for PLATFORMS, packed, with checksums, in dist/
-	@VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' LDFLAGS='$(LDFLAGS)' scripts/dist
+dist: build bin/dist $(PLATFORMS:%=bin/%/metaq) ## archives, packages and images for PLATFORMS, with checksums, in dist/
+	rm -rf dist
+	bin/dist -version '$(VERSION)' -time "$$(git log -1 --format=%ct 2>/dev/null || date +%s)" $(foreach p,$(PLATFORMS),$(p)=bin/$(p)/metaq)
+
+bin/dist: always
+	GOWORK=off $(GO) -C tools/dist build -o ../../$@
+
+bin/%/metaq: always
+	GOOS=$(*D) GOARCH=$(*F) $(BUILD) -trimpath -o $@ ./cmd/metaq
 
 clean: ## remove what the targets above built (never ./data)
 	rm -rf bin dist

@@ -1,0 +1,170 @@
+//go:build deploy
+
+package deploy
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	gateway  = "10.88.0.1" // the test's own address on the bridge
+	patience = 2 * time.Minute
+	poll     = 50 * time.Millisecond
+)
+
+func TestMain(m *testing.M) {
+	if links, _ := net.Interfaces(); len(links) != 1 || os.Getenv("METAQ_IMAGE_FILE") == "" {
+		fmt.Fprintln(os.Stderr, "these tests change the network: start them with test/deploy/run")
+		os.Exit(2)
+	}
+	os.Exit(m.Run())
+}
+
+// output runs a program of the host.
+func output(t *testing.T, program string, args ...string) []byte {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, "%s: %s%s", cmd, out, &stderr)
+	return out
+}
+
+func ip(t *testing.T, arguments string, values ...any) {
+	t.Helper()
+	output(t, "ip", strings.Fields(fmt.Sprintf(arguments, values...))...)
+}
+
+// network is a bridge with a DNS server.
+type network struct {
+	t         *testing.T
+	search    string // the search list of its hosts
+	hostsFile string
+	addresses map[string][]string // names by address
+	dns       *exec.Cmd
+	attached  int
+}
+
+// newNetwork takes further options of dnsmasq.
+func newNetwork(t *testing.T, search string, dnsOptions ...string) *network {
+	n := &network{t: t, search: search, hostsFile: filepath.Join(t.TempDir(), "hosts"), addresses: map[string][]string{}}
+	ip(t, "link add bridge0 type bridge")
+	ip(t, "address add %s/24 dev bridge0", gateway)
+	ip(t, "link set bridge0 up")
+	require.NoError(t, os.WriteFile(n.hostsFile, nil, 0o644))
+	n.dns = exec.Command("dnsmasq", append(dnsOptions, "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/",
+		"--listen-address="+gateway, "--bind-interfaces", "--addn-hosts="+n.hostsFile)...)
+	require.NoError(t, n.dns.Start())
+	t.Cleanup(func() {
+		_ = n.dns.Process.Kill()
+		_ = n.dns.Wait()
+		ip(t, "link delete bridge0")
+	})
+	require.Eventually(t, func() bool {
+		c, err := net.Dial("tcp", gateway+":53")
+		return err == nil && c.Close() == nil
+	}, patience, poll)
+	return n
+}
+
+// host is a network namespace on the bridge.
+type host struct{ namespace, address string }
+
+// attach adds a host with a new address, and publishes its names.
+func (n *network) attach(names ...string) host {
+	n.attached++
+	h := host{fmt.Sprint("host", n.attached), fmt.Sprint("10.88.0.", n.attached+1)}
+	ip(n.t, "netns add %s", h.namespace)
+	ip(n.t, "link add %s type veth peer name eth0 netns %[1]s", h.namespace)
+	ip(n.t, "link set %s master bridge0 up", h.namespace)
+	for _, command := range []string{"link set lo up", "address add " + h.address + "/24 dev eth0", "link set eth0 up", "route add default via " + gateway} {
+		ip(n.t, "-n %s %s", h.namespace, command)
+	}
+	n.addresses[h.address] = names
+	n.publish()
+	n.t.Cleanup(func() { n.detach(h) })
+	return h
+}
+
+func (n *network) detach(h host) {
+	if _, attached := n.addresses[h.address]; attached {
+		delete(n.addresses, h.address)
+		n.publish()
+		ip(n.t, "link delete %s", h.namespace)
+		ip(n.t, "netns delete %s", h.namespace)
+	}
+}
+
+func (n *network) publish() {
+	var text strings.Builder
+	for address, names := range n.addresses {
+		for _, name := range names {
+			fmt.Fprintln(&text, address, name)
+		}
+	}
+	require.NoError(n.t, os.WriteFile(n.hostsFile+".new", []byte(text.String()), 0o644))
+	require.NoError(n.t, os.Rename(n.hostsFile+".new", n.hostsFile))
+	require.NoError(n.t, n.dns.Process.Signal(syscall.SIGHUP))
+}
+
+// start starts a command in the host's namespace.
+func (h host) start(cmd *exec.Cmd, hostname string) error {
+	started := make(chan error)
+	go func() {
+		runtime.LockOSThread() // never unlocked, so that no other goroutine gets these namespaces
+		namespace, err := os.Open("/run/netns/" + h.namespace)
+		defer namespace.Close()
+		for _, step := range []func() error{
+			func() error { return unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET) },
+			func() error { return unix.Unshare(unix.CLONE_NEWUTS) },
+			func() error { return unix.Sethostname([]byte(hostname)) },
+			cmd.Start,
+		} {
+			if err == nil {
+				err = step()
+			}
+		}
+		started <- err
+	}()
+	return <-started
+}
+
+// forward publishes a port, as Docker's proxy does.
+func forward(t *testing.T, from, to string) {
+	listener, err := net.Listen("tcp", from)
+	require.NoError(t, err)
+	t.Cleanup(func() { listener.Close() })
+	relay := func(a, b net.Conn) {
+		_, _ = io.Copy(a, b)
+		a.Close()
+	}
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer client.Close()
+				if server, err := net.Dial("tcp", to); err == nil {
+					go relay(server, client)
+					relay(client, server)
+				}
+			}()
+		}
+	}()
+}
