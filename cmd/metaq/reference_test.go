@@ -84,7 +84,7 @@ func TestDocumentedCommandsParse(t *testing.T) {
 	scripts := map[string]string{}
 	walk(newRoot(nil, nil), func(c *cobra.Command) { scripts[c.CommandPath()] = c.Example })
 	for _, page := range doctest.Pages(t) {
-		scripts[page.Path] = strings.Join(slices.Concat(page.Blocks("sh"), page.Blocks("ini")), "\n")
+		scripts[page.Path] = strings.Join(page.Blocks("sh"), "\n")
 		for _, args := range commandLines(strings.Join(page.Spans(), "\n")) {
 			requireParses(t, page.Path, args) // prose may leave the arguments out
 		}

@@ -97,7 +97,7 @@ var brokerConf = slices.Concat(
 	// Where messages go and how long they stay.
 	unless(isEmpty, "this version has no tiered storage, so messages would be gone after retention-time", "messageStorePlugIn"),
 	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
-	not("Apache's files are not read; messages and settings are brought over through the protocol", "readOnlyCommitLogStorePaths"),
+	not("Apache's data files are not read", "readOnlyCommitLogStorePaths"),
 	not(becauseAnyHour, deleteWhen, "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
 		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "destroyMapedFileInterval", "redeleteHangedFileInterval", "cleanResourceInterval"),
 	not("all files are in the data folder", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",

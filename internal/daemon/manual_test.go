@@ -31,8 +31,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 }
 
 func TestManualConfigurationsLoad(t *testing.T) {
-	variable := regexp.MustCompile(`METAQ_\w+=\S+`)
-	var files, environ []string
+	files := []string{"../../deploy/package/metaq.yaml"}
 	for _, page := range doctest.Pages(t) {
 		for language, name := range map[string]string{"yaml": "metaq.yaml", "properties": "broker.conf"} {
 			for _, block := range page.Blocks(language + " " + name) {
@@ -41,14 +40,17 @@ func TestManualConfigurationsLoad(t *testing.T) {
 				files = append(files, file)
 			}
 		}
-		if page.Path == "docs/running.md" {
-			environ = variable.FindAllString(page.Text, -1)
-		}
 	}
-	require.NotEmpty(t, files)
+	require.Greater(t, len(files), 1)
 	for _, file := range files {
 		_, _, err := Load(Sources{Files: []string{file}})
 		require.NoError(t, err)
+	}
+	compose, err := os.ReadFile("../../deploy/compose/one-node.yaml")
+	require.NoError(t, err)
+	var environ []string
+	for _, m := range regexp.MustCompile(`(METAQ_\w+): "?([^\s"]+)`).FindAllStringSubmatch(string(compose), -1) {
+		environ = append(environ, m[1]+"="+m[2])
 	}
 	require.NotEmpty(t, environ)
 	_, report, err := Load(Sources{Environ: environ})

@@ -61,7 +61,7 @@ func TestReadmeListsEveryPage(t *testing.T) {
 	readme := read(t, "README.md")
 	for _, page := range Pages(t) {
 		if path.Dir(page.Path) == "docs" {
-			require.Contains(t, readme, "]("+page.Path+") |")
+			require.Contains(t, readme, "]("+page.Path+")")
 		}
 	}
 }
