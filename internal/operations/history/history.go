@@ -75,12 +75,13 @@ func (h *History) Add(s *sample.Sample) (due bool) {
 	defer h.mu.Unlock()
 	now := s.At.UnixMilli()
 	p := &point{Span: Span{now - 1, now}, values: make([]float32, len(h.keys))}
-	if last := h.now(); now < last { // the clock was set back
+	switch last := h.now(); {
+	case now == last:
+		return false
+	case now < last || now-last > maxPause.Milliseconds(): // a point across the gap would replace those that another leader has made in it
 		h.seal()
 		h.recent = nil
-	} else if now == last {
-		return false
-	} else if last != 0 && now-last <= maxPause.Milliseconds() {
+	default:
 		p.From = last
 	}
 	measure(s, func(m Metric, subject string, value float64) { h.put(p, key{m, subject}, float32(value)) })

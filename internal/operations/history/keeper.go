@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync/atomic"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -47,7 +47,10 @@ type Keeper struct {
 	opts   Options
 	folder folder
 	due    chan struct{}
-	primed atomic.Bool // a sample has woken Lead, which needs its time
+
+	mu      sync.Mutex // guards the following
+	leading bool
+	primed  bool // a sample has woken Lead, which needs its time
 }
 
 // NewKeeper makes a keeper. It does not touch the disk.
@@ -55,9 +58,15 @@ func NewKeeper(o Options) *Keeper {
 	return &Keeper{opts: o, folder: folder{fs: o.FS, path: o.Path}, due: make(chan struct{}, 1)}
 }
 
-// Add records a sample. It does not wait for the disk.
+// Add records a sample while Lead runs. It does not wait for the disk.
 func (k *Keeper) Add(s *sample.Sample) {
-	if due, first := k.History.Add(s), !k.primed.Swap(true); due || first {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.leading { // the next term would take the time of a late sample for the present
+		return
+	}
+	if k.History.Add(s) || !k.primed {
+		k.primed = true
 		select {
 		case k.due <- struct{}{}:
 		default:
@@ -70,9 +79,10 @@ func (k *Keeper) DiskBytes() int64 { return k.folder.bytes.Load() }
 
 // Lead loads, saves and distributes points until ctx ends. It then saves the last samples, and frees the memory.
 func (k *Keeper) Lead(ctx context.Context) {
-	defer k.primed.Store(false)
+	k.setLeading(true)
 	defer k.History.reset()
 	defer k.save()
+	defer k.setLeading(false)
 	for {
 		select {
 		case <-ctx.Done():
@@ -81,6 +91,12 @@ func (k *Keeper) Lead(ctx context.Context) {
 			k.synchronize(ctx)
 		}
 	}
+}
+
+func (k *Keeper) setLeading(leading bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.leading, k.primed = leading, false
 }
 
 // synchronize gives the memory, this node's disk and the disks of the other nodes the same points. The next call repeats whatever has failed.

@@ -3,7 +3,6 @@ package history
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -44,6 +43,7 @@ func (n *node) restart() {
 		}
 		return peers
 	}})
+	n.setLeading(true)
 }
 
 func (n *node) serve(_ context.Context, r Request) (Answer, error) {
@@ -193,41 +193,31 @@ func TestPointsOfTheFutureAreDropped(t *testing.T) {
 	require.Equal(t, []float32{1}, n.levels(t))
 }
 
-// BenchmarkMinute records a minute of 10,000 busy topics and 5,000 busy groups on three nodes, after a day of them.
-// The share of a core is that of the three together, without the network.
-func BenchmarkMinute(b *testing.B) {
-	s := &sample.Sample{At: time.Unix(1e9, 0), Topics: make([]sample.Topic, 10_000), Groups: make([]sample.Group, 5000)}
-	for i := range s.Topics {
-		s.Topics[i].Name = fmt.Sprintf("topic-%08x", rand.Uint32())
-	}
-	for i := range s.Groups {
-		s.Groups[i] = sample.Group{Name: fmt.Sprintf("group-%08x", rand.Uint32()), Members: 2, Topics: []sample.Subscription{{Topic: s.Topics[i].Name}}}
-	}
-	vary := func() {
-		for i := range s.Topics {
-			t := &s.Topics[i]
-			t.Stored, t.Size.Bytes, t.InRate, t.OutRate, t.InByteRate = rand.Int64N(1e8), rand.Int64N(1e10), rand.Float64(), rand.Float64(), rand.Float64()
-		}
-		for i := range s.Groups {
-			g := &s.Groups[i]
-			g.Lag, g.LagAge, g.OutRate, g.RetryRate, g.DeadLetters = 1+rand.Int64N(1e5), rand.N(time.Hour), rand.Float64(), rand.Float64(), rand.Int64N(100)
-			g.Topics[0].Lag, g.Topics[0].LagAge = g.Lag, g.LagAge
-		}
-	}
-	leader := newNodes(3)[0]
-	for _, step := range slices.Concat(slices.Repeat([]time.Duration{15 * time.Minute}, 96), slices.Repeat([]time.Duration{time.Minute}, 74)) {
-		vary()
-		s.At = s.At.Add(step)
-		leader.Add(s)
-		leader.synchronize(b.Context())
-	}
-	for b.Loop() {
-		for range samplesPerPoint {
-			s.At = s.At.Add(10 * time.Second)
-			leader.take(s)
-		}
-	}
-	b.ReportMetric(100*b.Elapsed().Minutes()/float64(b.N), "%core")
-	b.ReportMetric(float64(leader.DiskBytes())/(1<<20), "MiB-disk")
-	b.ReportMetric(float64(len(leader.History.indexes)), "series")
+func TestLateSampleOfAnEndedTermLosesNothing(t *testing.T) {
+	nodes := newNodes(2)
+	a, b := nodes[0], nodes[1]
+	a.lead(0, 600, 1)
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	a.Lead(stopped)
+	a.Add(lagAt(610, 1))
+	b.lead(620, hour, 2)
+
+	a.setLeading(true)
+	a.synchronize(t.Context())
+	a.lead(hour+10, hour+100, 3)
+	require.Equal(t, []float32{1, 2, 3}, a.levels(t))
+}
+
+func TestFrozenLeaderDoesNotCoverItsSuccessor(t *testing.T) {
+	nodes := newNodes(2)
+	a, b := nodes[0], nodes[1]
+	a.lead(0, 630, 1)
+	a.down = true
+	b.lead(640, hour, 2)
+	a.down = false
+	a.lead(hour+10, hour+10, 1) // before it learns of its successor
+	a.save()
+	b.lead(hour+10, hour+200, 3)
+	require.Equal(t, []float32{1, 2, 3}, b.levels(t))
 }
