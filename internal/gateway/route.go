@@ -59,6 +59,9 @@ func (s *Session) Route(ctx context.Context, topic string) (r *Route, err error)
 	return r, nil
 }
 
+// Writable reports whether some shard takes messages of a topic.
+func (s *Session) Writable(t entry.Topic) bool { return len(s.routeOf(t).open) > 0 }
+
 func (s *Session) routeOf(t entry.Topic) *Route {
 	r, catalog := &Route{Topic: t, router: s.router, turn: rand.Int()}, s.router.Catalog()
 	for _, shard := range s.router.Shards() {

@@ -105,6 +105,12 @@ func (s *Service) updateAdmitted(ctx context.Context, c *broker.Caller, name str
 	})
 }
 
+// MayRemove reports whether a caller may remove a user, who must be neither the last administrator nor the owner of a service.
+func (s *Service) MayRemove(c *broker.Caller, u User) bool {
+	last := u.IsAdministrator() && !u.Disabled && !s.hasOtherAdministrator(u.Name)
+	return s.admitRemoval(c, u) == nil && !last && s.checkOwnership(&u, &User{}) == nil
+}
+
 // admitRemoval lets whoever manages the keys of a service remove it. Only administrators remove people.
 func (s *Service) admitRemoval(c *broker.Caller, u User) error {
 	if u.IsService() {

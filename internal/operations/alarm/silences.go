@@ -58,6 +58,11 @@ func (s *Service) Silences(c *broker.Caller) ([]Silence, error) {
 	return s.activeSilences(), nil
 }
 
+// MayHandle reports whether a caller may set and remove the rules and silences for a kind and a subject.
+func (s *Service) MayHandle(c *broker.Caller, kind Kind, subject string) bool {
+	return s.admitScope(c, kind, subject) == nil
+}
+
 // Silence adds a silence, and returns it with ID and By.
 func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Silence, error) {
 	if err := cmp.Or(s.admitScope(c, q.Kind, q.Subject), checkPattern(q.Subject), checkText("reason", q.Reason)); err != nil {

@@ -135,6 +135,13 @@ func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next stri
 	return list, "", nil
 }
 
+// MayAdopt reports whether a caller may apply for an existing topic or group: it is not reserved, and no application of another user claims it.
+func (s *Service) MayAdopt(c *broker.Caller, kind Kind, name string) bool {
+	a, _ := applications.Get(s.records, kind.key(name))
+	return s.b.Permits(c, admission.Apply, admission.Application.Named(kind.key(name))) && !s.reserved(kind, name) &&
+		(!a.Value.live() || s.requireOwner(c, &a.Value) == nil)
+}
+
 // onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
 func onBehalfOf(user string) *broker.Caller {
 	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, audit.Server), Role: admission.Operator}}

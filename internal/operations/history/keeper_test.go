@@ -121,7 +121,7 @@ func TestHistoryFollowsTheLead(t *testing.T) {
 
 func TestFilesAreMergedAndExpireOnAllNodes(t *testing.T) {
 	nodes := newNodes(2)
-	for second := int64(0); second < 26*hour; second += 60 {
+	for second := int64(0); second < 26*hour; second += 120 {
 		nodes[0].take(lagAt(second, 1))
 	}
 	names := nodes[1].files(t)

@@ -12,6 +12,11 @@ func (m *Service) Admit(c *broker.Caller, action admission.Action, on admission.
 	return m.catalog.Admit(c, action, on)
 }
 
+// Permits is Admit for a question that is no request, and is therefore not listed among the denials.
+func (m *Service) Permits(c *broker.Caller, action admission.Action, on admission.Resource) bool {
+	return m.catalog.Permits(c, action, on)
+}
+
 // admitted runs an operation at a shard if the caller may perform the action.
 func (op Op[In, Out]) admitted(ctx context.Context, m *Service, c *broker.Caller, action admission.Action, on admission.Resource, shard string, in In) (out Out, err error) {
 	if err := m.Admit(c, action, on); err != nil {

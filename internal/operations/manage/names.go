@@ -31,11 +31,23 @@ func (q NameQuery) page(names []string, system func(string) bool) Page[string] {
 
 // SystemTopics gives the test for the topics that the server has made for itself.
 func (m *Service) SystemTopics() func(string) bool {
-	c := m.catalog.Config()
-	own := append([]string{c.Cluster, message.ReplyTopic(c.Cluster), message.TopicUndelivered}, m.shards()...)
+	reserved := m.ReservedTopics()
 	return func(name string) bool {
-		return message.IsRetryTopic(name) || message.IsDLQTopic(name) || message.IsSystemTopic(name) || slices.Contains(own, name)
+		return message.IsRetryTopic(name) || message.IsDLQTopic(name) || name == message.TopicUndelivered || reserved(name)
 	}
+}
+
+// ReservedTopics gives the test for the system topics that can be neither changed nor deleted.
+func (m *Service) ReservedTopics() func(string) bool {
+	c := m.catalog.Config()
+	own := append([]string{c.Cluster, message.ReplyTopic(c.Cluster)}, m.shards()...)
+	return func(name string) bool { return message.IsSystemTopic(name) || slices.Contains(own, name) }
+}
+
+// HasTopic reports whether a topic exists. Light queues are not in the catalog, and count as existing.
+func (m *Service) HasTopic(name string) bool {
+	_, ok := m.catalog.CatalogTopic(name)
+	return ok || message.IsLight(name)
 }
 
 func systemGroup(name string) bool {

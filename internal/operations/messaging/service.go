@@ -37,6 +37,13 @@ func (s *Service) consumer(c *broker.Caller, group, topic string) (*gateway.Sess
 	return s.open(c, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(group), Topic: []byte(topic)})
 }
 
+// MaySend reports whether the caller's rights, the environment and the topic's configuration allow a send. It creates nothing.
+func (s *Service) MaySend(c *broker.Caller, topic string) bool {
+	t, exists := s.catalog.CatalogTopic(topic)
+	return s.catalog.Permits(c, admission.Send, admission.Topic.Named(topic)) && s.catalog.Permits(c, admission.Use, admission.Topic.Named(topic)) &&
+		(!exists || s.gateway.Open(c.Identity, nil).Writable(t))
+}
+
 // Recall cancels a delayed message by the handle that its sender got, and returns its ID.
 func (s *Service) Recall(ctx context.Context, c *broker.Caller, topic, handle string) (string, error) {
 	session, err := s.producer(c, topic)

@@ -43,6 +43,9 @@ func (v *view) accessRules() (*ui.Page, error) {
 			buttons(v.button(admission.ManageServices, "", "Edit", r.address("set")), v.button(admission.ManageServices, ui.Bad, "Delete", r.address("delete"))))
 	}
 	p := v.accessPage("Custom rules count first, then approved applications, then default rules. Among rules, the most specific resource decides.")
+	if !v.Access.Enabled() {
+		return p.Add(v.noUsers()), nil
+	}
 	p.Actions = []ui.Link{v.button(admission.ManageServices, ui.Accent, "Set rule", at("keys", "rules", "set"))}
 	return p.Add(panel(v.filters(v.field("User or resource", "q", "")), t), v.why()), nil
 }

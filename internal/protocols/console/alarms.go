@@ -4,6 +4,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/message"
 )
 
 var (
@@ -152,20 +153,19 @@ func (v *view) alarm() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	scoped := func(address string) string { return with(address, "kind", string(a.Kind), "subject", a.Subject) }
 	p := &ui.Page{Title: v.alarmTitle(&a), Parent: v.link("Alarms", at("alarms")), Refresh: refresh, Actions: []ui.Link{
-		v.button(admission.HandleAlarm, "", "Change rule", scoped(at("alarms", "rules", "edit"))), v.button(admission.HandleAlarm, "", "Silence", scoped(at("alarms", "silences", "new"))),
+		v.scopedButton("", "Change rule", at("alarms", "rules", "edit"), a.Kind, a.Subject), v.scopedButton("", "Silence", at("alarms", "silences", "new"), a.Kind, a.Subject),
 	}}
 	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.fact("Next step", prose(v.remedy(&a)))}, Actions: []ui.Link{v.evidence(&a)}}
 	switch {
 	case a.State == alarm.Resolved:
 		notice.Title, notice.Facts = v.T("Resolved %s.", v.relative(a.ResolvedAt)), nil
 	case a.TakenBy == "":
-		p.Actions = append(p.Actions, v.button(admission.HandleAlarm, "", "Take alarm", at("alarms", a.ID, "take")))
+		p.Actions = append(p.Actions, v.buttonIf(v.mayOwned(admission.HandleAlarm, a.Owner), "", "Take alarm", at("alarms", a.ID, "take")))
 	default:
-		p.Actions = append(p.Actions, v.button(admission.HandleAlarm, "", "Release alarm", at("alarms", a.ID, "release")))
+		p.Actions = append(p.Actions, v.buttonIf(v.mayOwned(admission.HandleAlarm, a.Owner), "", "Release alarm", at("alarms", a.ID, "release")))
 	}
-	if p.Add(notice); a.SubjectKind == "group" {
+	if p.Add(notice); a.SubjectKind == "group" && v.Manage.HasGroup(a.Subject) {
 		if g, err := v.Manage.Group(v.ctx, v.caller, a.Subject); err != nil {
 			p.Add(v.trouble(err))
 		} else {
@@ -184,16 +184,16 @@ func (v *view) alarm() (*ui.Page, error) {
 // evidence leads to the page that shows most about an alarm.
 func (v *view) evidence(a *alarm.Alarm) ui.Link {
 	switch {
-	case a.Kind == alarm.DeadLetters:
+	case a.Kind == alarm.DeadLetters && v.Manage.HasTopic(message.DLQTopic(a.Subject)):
 		return v.link("Dead letters", at("dead-letters", a.Subject))
 	case a.Kind == alarm.LateTimers:
 		return v.link("Delayed messages", at("delayed"))
 	case a.Kind == alarm.OldTransactions:
 		return v.link("Transactions", at("transactions"))
 	case a.SubjectKind == "group":
-		return v.link("Open group", at("groups", a.Subject))
+		return v.link("Open group", v.existingAt("group", a.Subject))
 	}
-	return v.link("Details", subjectAt(a.SubjectKind, a.Subject))
+	return v.link("Details", v.existingAt(a.SubjectKind, a.Subject))
 }
 
 func (v *view) takeAlarm() (*action, error) {

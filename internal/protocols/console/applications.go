@@ -22,7 +22,7 @@ func applicationAt(kind approval.Kind, name string) string {
 }
 
 func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
-	if !v.may(admission.Apply) {
+	if !v.Approval.MayAdopt(v.caller, kind, name) {
 		return text("")
 	}
 	return buttons(v.link("Adopt", with(at("applications", "adopt"), "kind", string(kind), "name", name)))

@@ -56,7 +56,7 @@ func (v *view) broadcastCard(g *manage.Group) ui.Block {
 	for _, b := range paged(v, t, "broadcasters", cardRows, list) {
 		member, state := mono(b.Member), v.memberState(b.Connected)
 		if b.Connected {
-			member = member.To(clientAt(g.Name, b.Member))
+			member = member.To(v.clientAt(g.Name, b.Member))
 		}
 		if b.ResetPending {
 			state = state.Noting(v.T("Has not followed a reset yet"))

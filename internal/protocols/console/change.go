@@ -62,7 +62,7 @@ func (v *view) change() (*ui.Page, error) {
 		return nil, err
 	}
 	facts := ui.Facts{
-		v.fact("Subject", text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind))), v.fact("When", v.when(e.Time)),
+		v.fact("Subject", text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind))), v.fact("When", v.when(e.Time)),
 		v.fact("Who", text(cmp.Or(e.User, e.Address)).Noting(strings.TrimSpace(e.Address+" "+e.Protocol))), v.fact("Shard", text(e.Shard)),
 		v.fact("To undo", prose(v.undoHint(&e))),
 	}

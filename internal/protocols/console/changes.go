@@ -39,7 +39,7 @@ func (v *view) changes() (*ui.Page, error) {
 	t.Empty = v.empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
 		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)).To(at("changes", e.ID)),
-			text(subjectOf(&e)).To(subjectAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
+			text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
 	}
 	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
 	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil

@@ -35,7 +35,7 @@ func (v *view) addClients(t *ui.Table, list []manage.Client) {
 	for _, c := range list {
 		id, group := mono(c.ID).Noting(v.named(clientKinds, c.Kind)), text(c.Group)
 		if c.Kind == "consumer" {
-			id.URL, group.URL = clientAt(c.Group, c.ID), at("groups", c.Group)
+			id.URL, group.URL = v.clientAt(c.Group, c.ID), at("groups", c.Group)
 		}
 		var wishes []string
 		for _, s := range c.Subscriptions {

@@ -89,7 +89,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	}
 	if counts.Total > 0 && v.letterState() == string(letters.New) {
 		for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
-			t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), topicLink(r.Topic), number(r.Count))
+			t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), text(r.Topic).To(v.existingAt("topic", r.Topic)), number(r.Count))
 		}
 		if counts.Examined < counts.Total {
 			t.Summary += " " + v.T("Counted in %s of %s dead letters.", count(counts.Examined), count(counts.Total))

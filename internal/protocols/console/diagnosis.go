@@ -49,7 +49,7 @@ func (v *view) hanging(g *manage.Group, client string) ui.Block {
 	for _, q := range paged(v, t, "hanging", fewRows, queues) {
 		var threads, skip ui.Link
 		if q.Client != "" && client == "" {
-			threads = v.button(admission.InspectClient, ui.Accent, "Show threads", with(clientAt(g.Name, q.Client), "threads", "true"))
+			threads = v.button(admission.InspectClient, ui.Accent, "Show threads", with(v.clientAt(g.Name, q.Client), "threads", "true"))
 		}
 		if q.Oldest >= q.Offset { // a popped message lies before the offset, and comes back by itself
 			skip = v.button(admission.ChangeOffsets, ui.Bad, "Skip message",

@@ -43,7 +43,7 @@ func (v *view) groups() (*ui.Page, error) {
 			v.trend(history.GroupOut, g.Name, g.OutRate, rate), members, dead, owner)
 	}
 	p := v.livePage("Groups", "Who consumes, and how far behind they are.")
-	p.Actions = []ui.Link{v.button(admission.Create, ui.Accent, "Create group", at("groups-new"))}
+	p.Actions = []ui.Link{v.createButton(approval.Group, "Create group")}
 	show := v.choice("Show", "show", "", v.option("All", ""), v.option("Behind", "behind"), v.option("Without members", "offline"), v.option("Mine", "mine"))
 	return p.Add(v.missing(v.sample.Missing), panel(v.filters(v.field("Name", "q", ""), show, v.hidden("sort")), t)), nil
 }
@@ -127,7 +127,7 @@ func (v *view) groupQueues(g *manage.Group) *ui.Table {
 		if q.Offset >= 0 {
 			offset = number(q.Offset).To(queueAt(q.Topic, q.Shard, q.Queue, digits(q.Offset)))
 		}
-		t.Add(topicLink(q.Topic), text(queueName(q.Shard, q.Queue)), mono(q.Client).To(clientAt(g.Name, q.Client)), offset, number(q.InFlight), number(q.Lag),
+		t.Add(topicLink(q.Topic), text(queueName(q.Shard, q.Queue)), mono(q.Client).To(v.clientAt(g.Name, q.Client)), offset, number(q.InFlight), number(q.Lag),
 			v.age(q.LagMillis))
 	}
 	t.Summary = strings.TrimSpace(t.Summary + " " + v.leftOut(g.QueuesOmitted))

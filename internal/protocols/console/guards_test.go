@@ -32,6 +32,18 @@ var (
 
 // furnish gives every page something to show, with markup wherever users can write.
 func (b *browser) furnish() {
+	b.furnishAccess()
+	b.furnishMessaging()
+}
+
+func (b *browser) furnishAccess() {
+	b.act("people/tokens/new", "name", "deploy", "role", "viewer", "days", "1")
+	b.act("keys/service", "name", "shop", "owner", "root")
+	b.act("keys/rules/set", "user", "shop", "resource", "Topic:"+markup, "actions", "pub, sub", "sources", "10.0.0.0/8")
+}
+
+// furnishMessaging is the part of furnish that needs no users.
+func (b *browser) furnishMessaging() {
 	b.act("topics-new", "name", oddTopic, "queues", "1")
 	c := b.client(client.WithName(markup))
 	b.consume(c, "stuck", oddTopic, markup, b.hang)
@@ -44,9 +56,6 @@ func (b *browser) furnish() {
 	go p.SendInTransaction(b.Context(), &client.Message{Topic: oddTopic, Body: []byte(markup), Keys: []string{markup}}, func(context.Context, string) error { return b.hang(nil) })
 	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "stuck", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "subject", markup, "reason", markup, "hours", "1")
-	b.act("people/tokens/new", "name", "deploy", "role", "viewer", "days", "1")
-	b.act("keys/service", "name", "shop", "owner", "root")
-	b.act("keys/rules/set", "user", "shop", "resource", "Topic:"+markup, "actions", "pub, sub", "sources", "10.0.0.0/8")
 	b.api(http.MethodPut, "/environment", `{"name":"test","mode":"trial","rules":[{"check":"rate","max":10}]}`, nil)
 	for name, rate := range map[string]string{"modest": "1", "greedy": "99"} {
 		b.act("applications/new", "kind", "topic", "name", name, "owner", "root", "purpose", markup, "rate", rate, "bytes", "1", "members", "1")

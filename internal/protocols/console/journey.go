@@ -26,7 +26,7 @@ func (v *view) journey(ref manage.Ref) ui.Block {
 		if more := len(steps) - journeySteps; more > 0 && v.param("group") == "" {
 			steps = append(ui.Steps{{Title: v.leftOut(more), URL: v.here("group", g.Group)}}, steps[more:]...)
 		}
-		groups = append(groups, (&ui.Card{Title: g.Group, Blocks: []ui.Block{steps}}).With(v.link("Open group", at("groups", g.Group))))
+		groups = append(groups, (&ui.Card{Title: g.Group, Blocks: []ui.Block{steps}}).With(v.link("Open group", v.existingAt("group", g.Group))))
 	}
 	if len(groups) > 0 {
 		card.Blocks = append(card.Blocks, groups)

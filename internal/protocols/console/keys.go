@@ -17,6 +17,11 @@ func (v *view) accessPage(lead phrase) *ui.Page {
 	return p.Add(v.mode())
 }
 
+// noUsers stands in for the keys and rules of a server without users.
+func (v *view) noUsers() ui.Block {
+	return panel(v.empty("Keys belong to users, and there are none. This command creates the first administrator and requires a key of every client.", "metaq access enable"))
+}
+
 // keyRow is a key, or a user who has none.
 type keyRow struct {
 	user access.User
@@ -27,8 +32,7 @@ type keyRow struct {
 func (v *view) keys() (*ui.Page, error) {
 	p := v.accessPage("The credentials of your services and your own. A user has up to two keys, so that one can replace the other.")
 	if !v.Access.Enabled() {
-		return p.Add(panel(v.empty("Keys belong to users, and there are none. This command creates the first administrator and requires a key of every client.",
-			"metaq access enable"))), nil
+		return p.Add(v.noUsers()), nil
 	}
 	rows, err := v.keyRows()
 	if err != nil {

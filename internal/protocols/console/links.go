@@ -1,12 +1,9 @@
 package console
 
 import (
-	"cmp"
 	"net/url"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -37,10 +34,6 @@ func (v *view) here(pairs ...string) string { return with(v.r.URL.RequestURI(), 
 
 func messageAt(ref manage.Ref) string { return at("messages", ref.Shard, digits(ref.Position)) }
 
-func clientAt(group, id string) string {
-	return with(at("clients", "consumer"), "group", group, "id", id)
-}
-
 // subjectAt is the page of what an alarm, an application or a change is about, or "".
 func subjectAt(kind, name string) string {
 	switch kind {
@@ -70,19 +63,4 @@ func (v *view) tab(title phrase, address string) ui.Link {
 // variant is a tab that sets a parameter of this page.
 func (v *view) variant(title phrase, name, value string) ui.Link {
 	return ui.Link{Text: v.T(title), URL: v.here(name, value, "cursor", ""), Current: v.param(name) == value}
-}
-
-// may reports whether the console offers an action to the caller: whether a user with the caller's role may perform it, at least on resources of their own.
-func (v *view) may(action admission.Action) bool {
-	user := &broker.Caller{Identity: v.caller.Identity}
-	user.Protocol, user.User = admission.HTTP, cmp.Or(user.User, "anonymous")
-	return v.Manage.Admit(user, action, admission.Cluster.Any().OwnedBy(user.User)) == nil
-}
-
-// button is a link that is shown only if the console offers its action.
-func (v *view) button(action admission.Action, tone ui.Tone, title phrase, address string) ui.Link {
-	if !v.may(action) {
-		return ui.Link{}
-	}
-	return ui.Link{Text: v.T(title), URL: address, Tone: tone}
 }

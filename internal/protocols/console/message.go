@@ -36,22 +36,19 @@ func (v *view) message() (*ui.Page, error) {
 	}
 	address := messageAt(m.Ref)
 	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: with(at("messages"), "topic", m.Topic)}}
-	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
-		sender := admission.Send
-		if message.IsDLQTopic(m.Topic) {
-			sender = admission.Redeliver
-		}
-		p.Actions = []ui.Link{v.button(admission.Redeliver, "", "Consume directly", address+"/consume"), v.button(sender, "", "Send again", address+"/resend")}
-	}
 	group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix)
-	if dead && (!v.Manage.HasGroup(group) || v.resending(group)) {
-		p.Actions = p.Actions[:1]
+	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
+		again := m.Compression == "" && v.maySend(m.Topic)
+		if dead {
+			again = v.may(admission.Redeliver) && v.Manage.HasGroup(group) && !v.resending(group)
+		}
+		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly(), "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}
 	if m.State == letters.New {
 		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", with(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
 	}
 	details := ui.Facts{
-		v.fact("Topic", topicLink(m.Topic)), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),
+		v.fact("Topic", text(m.Topic).To(v.existingAt("topic", m.Topic))), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),
 		v.fact("Tag", text(m.Tag)), v.fact("Keys", keysOf(&m)), v.fact("Stored at", text(stamp(m.Stored))),
 		v.fact("Size", text(size(float64(m.Size)))), v.fact("Offset ID", mono(m.OffsetID)),
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -24,7 +23,7 @@ func (v *view) messagesPage() *ui.Page {
 	p := &ui.Page{
 		Title: v.T("Messages"), Lead: v.T("Looking at messages moves no group's offset."),
 		Tabs:    []ui.Link{v.tab("Find", at("messages")), v.tab("Live tail", at("messages", "tail"))},
-		Actions: []ui.Link{v.button(admission.Send, ui.Accent, "Send a message", with(at("messages", "send"), "topic", topic))},
+		Actions: []ui.Link{v.sendButton(topic)},
 	}
 	for i := range p.Tabs {
 		p.Tabs[i].URL = with(p.Tabs[i].URL, "topic", topic)

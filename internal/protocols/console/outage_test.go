@@ -18,11 +18,13 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/protocols/console"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -51,7 +53,7 @@ func startWithout(t *testing.T, down string) *browser {
 	var api *httpapi.API
 	api = httpapi.New(httpapi.Options{Router: router, Manage: m, Console: console.New(console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) }, Manage: m,
-		Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
+		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m), Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
 		Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	})})
 	server := httptest.NewServer(api)

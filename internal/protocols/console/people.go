@@ -21,7 +21,8 @@ func (v *view) people() (*ui.Page, error) {
 	if v.may(admission.ManageUsers) {
 		p.Add(v.card("People", v.users()).With(v.button(admission.ManageUsers, ui.Accent, "Add user", at("people", "new"))))
 	}
-	return p.Add(v.card("API tokens", v.tokens()).With(v.link("Create token", at("people", "tokens", "new")))), nil
+	signedIn := v.caller.Token == "" && v.caller.Key == ""
+	return p.Add(v.card("API tokens", v.tokens()).With(v.buttonIf(signedIn, "", "Create token", at("people", "tokens", "new")))), nil
 }
 
 func (v *view) users() ui.Block {
@@ -41,7 +42,7 @@ func (v *view) users() ui.Block {
 		} else if u.SignOn { // has no password
 			role.Note, links = v.T("Single sign-on"), slices.Delete(links, 1, 2)
 		}
-		t.Add(text(u.Name).Noting(u.Email), role, v.when(u.Created), buttons(append(links, v.button(admission.ManageUsers, ui.Bad, "Remove", address+"/remove"))...))
+		t.Add(text(u.Name).Noting(u.Email), role, v.when(u.Created), buttons(append(links, v.buttonIf(v.Access.MayRemove(v.caller, u), ui.Bad, "Remove", address+"/remove"))...))
 	}
 	return t
 }
@@ -110,9 +111,13 @@ func (v *view) removeUser() (*action, error) {
 
 func (v *view) createToken() (*action, error) {
 	token := access.NewToken{Name: v.param("name"), Scope: broker.Role(v.param("role")), Expires: v.Now().AddDate(0, 0, int(v.whole("days")))}
+	role := v.roleField("viewer")
+	role.Options = slices.DeleteFunc(role.Options, func(o ui.Option) bool {
+		return !v.Manage.Permits(v.caller, admission.CreateToken, admission.Token.Named(o.Value))
+	})
 	a := &action{
 		title: v.T("Create token"), back: at("people"), effect: v.T("Whoever has the token acts in your name, with at most this role."), undo: v.T("Revoke the token."),
-		fields: []ui.Field{v.field("Name", "name", "").Needed(), v.roleField("viewer"), v.numberField("Days", "days", 90)},
+		fields: []ui.Field{v.field("Name", "name", "").Needed(), role, v.numberField("Days", "days", 90)},
 	}
 	a.do = func() error {
 		_, secret, err := v.Access.CreateToken(v.ctx, v.caller, token)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -26,19 +25,17 @@ func (v *view) rules() (*ui.Page, error) {
 		return nil, err
 	}
 	t := v.table("Kind", "Subject", "Severity", "Threshold", "Fires after", "Actions")
+	own := v.ownScope()
 	for _, r := range paged(v, t, "page", pageRows, list) {
-		address := func(verb string) string {
-			return with(at("alarms", "rules", verb), "kind", string(r.Kind), "subject", r.Subject)
-		}
 		severity, reset := ui.Cell{Text: v.named(severities, r.Severity), Tone: alarmTone(&alarm.Alarm{Severity: r.Severity})}, ui.Link{}
 		if r.Disabled {
 			severity = v.badge(ui.Neutral, "Disabled")
 		}
 		if !r.Default {
-			reset = v.button(admission.HandleAlarm, "", "Reset rule", address("reset"))
+			reset = v.scopedButton("", "Reset rule", at("alarms", "rules", "reset"), r.Kind, r.Subject)
 		}
 		t.Add(text(v.named(alarmKinds, string(r.Kind))), text(cmp.Or(r.Subject, v.T("All"))), severity, figure(v.quantity(r.Threshold, unitOf(r.Kind))),
-			figure(v.duration(float64(r.ForSeconds))), buttons(reset, v.button(admission.HandleAlarm, "", "Edit", address("edit"))))
+			figure(v.duration(float64(r.ForSeconds))), buttons(reset, v.scopedButton("", "Edit", at("alarms", "rules", "edit"), r.Kind, cmp.Or(r.Subject, own))))
 	}
 	return v.alarmsPage().Add(panel(t)), nil
 }

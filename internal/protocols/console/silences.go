@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -18,10 +17,13 @@ func (v *view) silences() (*ui.Page, error) {
 	t.Empty = v.empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "metaq alarm silence create --kind node-down --for 2h")
 	for _, s := range paged(v, t, "page", pageRows, list) {
 		t.Add(text(cmp.Or(v.named(alarmKinds, string(s.Kind)), v.T("All"))), text(cmp.Or(s.Subject, v.T("All"))), v.when(s.Until), text(s.Reason).Noting(s.By),
-			buttons(v.button(admission.HandleAlarm, "", "End silence", with(at("alarms", "silences", "end"), "id", s.ID))))
+			buttons(v.buttonIf(v.Alarms.MayHandle(v.caller, s.Kind, s.Subject), "", "End silence", with(at("alarms", "silences", "end"), "id", s.ID))))
 	}
-	p := v.alarmsPage()
-	p.Actions = []ui.Link{v.button(admission.HandleAlarm, ui.Accent, "Silence", at("alarms", "silences", "new"))}
+	p, kind, own := v.alarmsPage(), alarm.Kind(""), v.ownScope()
+	if own != "" { // an owner cannot silence all kinds at once
+		kind = alarm.LagAge
+	}
+	p.Actions = []ui.Link{v.scopedButton(ui.Accent, "Silence", at("alarms", "silences", "new"), kind, own)}
 	return p.Add(panel(t)), nil
 }
 

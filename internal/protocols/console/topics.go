@@ -57,7 +57,7 @@ func (v *view) topics() (*ui.Page, error) {
 			v.trend(history.TopicStored, s.Name, float64(s.Stored), amount), figure(storedSize(s.Size)), number(s.Queues), owner)
 	}
 	p := v.livePage("Topics", "What is sent where, and how fast.")
-	p.Actions = []ui.Link{v.button(admission.Create, ui.Accent, "Create topic", at("topics-new"))}
+	p.Actions = []ui.Link{v.createButton(approval.Topic, "Create topic")}
 	show := v.choice("Show", "show", "", v.option("All", ""), v.option("Active", "active"), v.option("Idle", "idle"), v.option("Mine", "mine"),
 		v.option("System topics", "system"))
 	return p.Add(v.missing(v.sample.Missing), panel(v.filters(v.field("Name", "q", ""), show, v.hidden("sort")), t)), nil
@@ -98,7 +98,7 @@ func (v *view) topic() (*ui.Page, error) {
 	p := &ui.Page{Title: t.Name, Parent: v.link("Topics", at("topics")), Refresh: refresh, Actions: []ui.Link{
 		v.link("Browse messages", with(at("messages"), "topic", t.Name)),
 		v.link("Live tail", with(at("messages", "tail"), "topic", t.Name)),
-		v.button(admission.Send, ui.Accent, "Send a message", with(at("messages", "send"), "topic", t.Name)),
+		v.sendButton(t.Name),
 	}}
 	config := append(ui.Facts{
 		v.fact("Owner", v.owner(approval.Topic, t.Name)),
@@ -137,7 +137,7 @@ func (v *view) topicShards(topic *manage.Topic) *ui.Table {
 	t := v.table("Shard", "Size", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
 	for _, shard := range topic.Shards {
 		c, name := topic.ConfigOn(shard), text(shard)
-		if v.may(admission.Change) {
+		if v.mayEditTopic(topic.Name) {
 			name = name.To(with(at("topics", topic.Name, "edit"), "shard", shard))
 		}
 		var attributes []string
@@ -160,9 +160,12 @@ func (v *view) shardField() ui.Field {
 
 // configuration shows that of a topic or a group beside its history.
 func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
-	address := subjectAt(kind, name)
+	address, edit, remove := subjectAt(kind, name), v.may(admission.Change), v.may(admission.Delete)
+	if kind == "topic" {
+		edit, remove = v.mayEditTopic(name), remove && !v.Manage.ReservedTopics()(name)
+	}
 	return ui.Columns{
-		v.card("Configuration", facts).With(v.button(admission.Change, "", "Edit", address+"/edit"), v.button(admission.Delete, ui.Bad, "Delete", address+"/delete")),
+		v.card("Configuration", facts).With(v.buttonIf(edit, "", "Edit", address+"/edit"), v.buttonIf(remove, ui.Bad, "Delete", address+"/delete")),
 		v.recentChanges("History", kind, name),
 	}
 }
