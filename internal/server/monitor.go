@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"sync"
 
@@ -46,6 +47,8 @@ func (n *Server) openAlarms() error {
 		Broker: n.broker, Sender: sender, Interval: s.SampleInterval, URL: n.externalURL, Log: n.log,
 		Owner: func(kind, name string) string { return n.approval.Owner(approval.Kind(kind), name) }, Email: n.emailOf, Expiring: n.expiring,
 		Subscriptions: n.newSubscriptions,
+		Applications:  func() iter.Seq[*approval.Application] { return n.approval.All() }, // these services are opened later
+		Reviewers:     func() []string { return n.access.Reviewers() },
 	})
 	return nil
 }

@@ -69,8 +69,10 @@ type tracked struct {
 	Event    int64     `json:"event,omitempty"` // the newest finding.event that it has fired for
 	Told     []string  `json:"told,omitempty"`  // receivers that know that it fires; never changed in place
 	ToldAt   time.Time `json:"told_at,omitzero"`
-	Text     Text      `json:"text,omitzero"` // stores Alarm.Finding, which the API leaves out
+	Text     Text      `json:"text,omitzero"`     // stores Alarm.Finding, which the API leaves out
+	Version  string    `json:"version,omitempty"` // finding.version
 
+	users  []string  // finding.users
 	misses int       // samples since the condition last held
 	held   time.Time // when that was
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/doctest"
@@ -127,6 +128,9 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		Expiry:               {},
 		NewSubscription:      {},
 		SharedProducerGroup:  {Producers: map[string][]string{"shared": {"a", "b"}, "own": {"a"}}},
+		ReviewPending:        {},
+		ApplicationDecided:   {},
+		DeclarationExceeded:  group(sample.Group{Name: "anns", Members: 3}),
 		ReceiverFailing:      {},
 	}
 	s := newService(t, vfs.NewMem())
@@ -134,6 +138,10 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		w := s.newWatch()
 		s.opts.Expiring = func() []Expiring { return make([]Expiring, int(oneIf(k.Kind == Expiry))) }
 		s.opts.Subscriptions = func() []Subscription { return make([]Subscription, int(oneIf(k.Kind == NewSubscription))) }
+		application := annsGroup(map[Kind]approval.State{ReviewPending: approval.Pending, DeclarationExceeded: approval.Approved}[k.Kind])
+		if s.setApplications(application); k.Kind == ApplicationDecided {
+			application.Decided = time.Now()
+		}
 		if k.Kind == ReceiverFailing {
 			w.queue("r").err = "refused"
 		}

@@ -19,9 +19,12 @@ type finding struct {
 	value                 float64
 	summary, topic, owner string
 	text                  Text // the summary, for translation
-	// event is when a dead letter was stored, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
+	// event is when a dead letter was stored or a reviewer decided, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
 	event int64
 	old   bool
+
+	version string   // of an application; another one is announced again
+	users   []string // who are told besides the owner
 }
 
 // findings collects what exceeds the rules.

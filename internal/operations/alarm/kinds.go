@@ -35,6 +35,9 @@ const (
 	AccessDenied         Kind = "access-denied"
 	Expiry               Kind = "expiry"
 	NewSubscription      Kind = "new-subscription"
+	ReviewPending        Kind = "review-pending"
+	ApplicationDecided   Kind = "application-decided"
+	DeclarationExceeded  Kind = "declaration-exceeded"
 	SharedProducerGroup  Kind = "shared-producer-group"
 	ReceiverFailing      Kind = "receiver-failing"
 )
@@ -108,6 +111,12 @@ var kinds = []KindInfo{
 		"Keep it with `metaq application renew KIND NAME` or, if it has no owner, `metaq apply KIND NAME --adopt`.", 0, 0, Warning},
 	{NewSubscription, ofApplication, "", "Somebody has applied to consume a topic of another owner, or was approved for it within the last hour.",
 		"Read it with `metaq application show subscription NAME`; an operator approves, rejects or ends it.", 0, 0, Warning},
+	{ReviewPending, ofApplication, "", "An application has not passed the rules, and waits for a reviewer's decision.",
+		"Read it in the console or with `metaq approve KIND NAME`, and approve or reject it.", 0, 0, Warning},
+	{ApplicationDecided, ofApplication, "", "A reviewer has approved or rejected an application. This is sent once.",
+		"Read it with `metaq application show KIND NAME`; if it is rejected, change it and apply again.", 0, 0, Warning},
+	{DeclarationExceeded, ofApplication, "percent", "The measured rate, message size or number of members is above what was approved. Nothing is throttled.",
+		"Compare them with `metaq application show KIND NAME`; lower the load, or ask for more with `metaq apply KIND NAME`.", 100, 300, Warning},
 	{SharedProducerGroup, ofApplication, "", "Clients of different users share a producer group, so one may be asked about the transactions of another.",
 		"Give each application a producer group of its own.", 0, 300, Warning},
 	{ReceiverFailing, ofReceiver, "", "A receiver accepts no notifications; they wait in the outbox.",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/operations/approval"
 )
 
 // Options are what alarms need. The functions may be nil.
@@ -32,6 +34,8 @@ type Options struct {
 	Log      *slog.Logger
 
 	Subscriptions func() []Subscription // that are news
+	Applications  func() iter.Seq[*approval.Application]
+	Reviewers     func() []string // the users who decide on applications
 }
 
 // Service is the alarms of a cluster. Its methods check the caller's role.
@@ -57,6 +61,12 @@ func New(o Options) *Service {
 	}
 	if o.Subscriptions == nil {
 		o.Subscriptions = func() []Subscription { return nil }
+	}
+	if o.Applications == nil {
+		o.Applications = func() iter.Seq[*approval.Application] { return slices.Values([]*approval.Application{}) }
+	}
+	if o.Reviewers == nil {
+		o.Reviewers = func() []string { return nil }
 	}
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Service{opts: o, records: o.Broker.Records}

@@ -89,6 +89,7 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	for _, subscription := range w.opts.Subscriptions() {
 		fs.subscription(subscription)
 	}
+	w.examineApplications(&fs, s)
 	for _, b := range w.backlogs() {
 		fs.check(ReceiverFailing, b.Receiver, oneIf(b.Error != "")).say("Receiver %s fails (%d waiting): %s", b.Receiver, b.Waiting, b.Error)
 	}
@@ -126,7 +127,10 @@ func (w *watch) judge(s *sample.Sample) {
 		case a.State == Firing && a.misses >= calmSamples:
 			w.resolve(a, link, now)
 		case a.State == Firing && silencedUntil(quiet, &a.Alarm).IsZero():
-			w.announce(a, route(a.Owner), link, now, refresh)
+			if w.announce(a, a.recipients(route), link, now, refresh); a.Kind == ApplicationDecided { // news, not a condition: no resolution is sent
+				a.Told = nil
+				w.resolve(a, link, now)
+			}
 		}
 	}
 	if w.logged > logLines {
@@ -144,7 +148,7 @@ func hidden(s *sample.Sample, a *Alarm) bool {
 	case ofNode:
 		return s.Down[a.Subject] != ""
 	}
-	return false
+	return a.Kind == DeclarationExceeded && len(s.Missing) > 0
 }
 
 // awaitsSync says that a node whose syncs were slow a short while ago has made none, which says nothing about its disk.
@@ -169,6 +173,10 @@ func (w *watch) raise(k key, f *finding, now time.Time) {
 	}
 	a.Value, a.Summary, a.Topic, a.Owner, a.misses = f.value, f.summary, f.topic, f.owner, 0
 	a.Threshold, a.Severity, a.held, a.Text = f.rule.Threshold, f.rule.Severity, now, f.text
+	if a.State == Firing && a.Version != f.version { // a reminder is due at once
+		a.FiredAt, a.ToldAt, a.TakenBy, a.Revision = now, time.Time{}, "", w.change()
+	}
+	a.Version, a.users = f.version, f.users
 	if a.State == Pending && now.Sub(a.Since) >= time.Duration(f.rule.ForSeconds)*time.Second {
 		a.State, a.FiredAt, a.ToldAt, a.Revision = Firing, now, now, w.change()
 		w.log().Warn("an alarm fires", "event", "alarm-firing", "alarm", a.ID, "summary", a.Summary, "do", k.kind.info().Next)

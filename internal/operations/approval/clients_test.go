@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/message"
@@ -90,6 +91,21 @@ func TestNoConsumerBroadcastsWithoutApproval(t *testing.T) {
 	require.ErrorContains(t, r.pull(broadcaster, "G", nil), noBroadcast)
 	r.set(Environment{Mode: Open})
 	require.NoError(t, r.pull(broadcaster, "G", nil), "as in RocketMQ, for a pull that carries its filter")
+}
+
+// Pop, and so gRPC and HTTP, share the group's offsets whatever model a member names.
+func TestMembersThatPopCannotBroadcast(t *testing.T) {
+	r, ctx := newRig(t)
+	require.NoError(t, r.send("old", "T"))
+	r.set(Environment{Mode: Controlled})
+	r.is(Approved)(r.Apply(ctx, ada, request(Group, "G", 1)))
+	deliveries := 0
+	for _, c := range []*broker.Caller{r.member("G", clients.Broadcasting), connection("10.0.0.2"), root} {
+		got, err := r.b.Receive(ctx, c, &popping.Request{Group: []byte("G"), Topic: []byte("T"), QueueID: -1, Max: 1, Invisible: 600_000})
+		require.NoError(t, err)
+		deliveries += len(got.Messages)
+	}
+	require.Equal(t, 1, deliveries)
 }
 
 func TestGroupsGoOnAsTheyConsumedBeforeTheControl(t *testing.T) {

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"strings"
+
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -15,6 +17,7 @@ var (
 		"slow-sync": "Slow syncs", "damage": "Damaged data", "clock-step": "Clock jumped", "node-down": "Node down", "replica-failed": "Replica failed",
 		"replica-behind": "Replica behind", "certificate": "Certificate ends", "access-denied": "Access is denied",
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
+		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail",
 	}
 	alarmStates = map[string]phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
@@ -190,6 +193,9 @@ func (v *view) evidence(a *alarm.Alarm) ui.Link {
 		return v.link("Delayed messages", at("delayed"))
 	case a.Kind == alarm.OldTransactions:
 		return v.link("Transactions", at("transactions"))
+	case a.Kind == alarm.ReviewPending, a.Kind == alarm.ApplicationDecided, a.Kind == alarm.DeclarationExceeded:
+		kind, name, _ := strings.Cut(a.Subject, "/")
+		return v.link("Open application", at("applications", kind, name))
 	case a.SubjectKind == "group":
 		return v.link("Open group", v.existingAt("group", a.Subject))
 	}

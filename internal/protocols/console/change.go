@@ -20,32 +20,40 @@ const (
 
 // undoHints say how to undo a change, by "KIND/ACTION", "/ACTION" or "KIND/".
 var undoHints = map[string]phrase{
-	"/create":              "Delete it.",
-	"/delete":              "Create it again with the values before.",
-	"topic/delete":         "Create it again with the values before. Its messages cannot be brought back.",
-	"group/delete":         "Create it again with the values before. Each shard has its offsets in a change of its own.",
-	"user/delete":          "Create it again with the values before. Passwords and secrets are not kept, so they have to be new.",
-	"receiver/":            "Set the values before. Secrets and the paths of addresses are not kept: enter them again.",
-	"/revoke":              "A secret cannot be brought back: create a new one.",
-	"/set password":        "A secret cannot be brought back: create a new one.",
-	"/reset offsets":       "Reset each queue to its offset before. Other shards have changes of their own.",
-	"/delete offsets":      "Reset each queue to its offset before. Other shards have changes of their own.",
-	"application/approve":  "End the application, or apply again with the values before.",
-	"application/end":      "Renew the application.",
-	"application/expire":   "Renew the application.",
-	"application/refuse":   "Nothing was changed.",
-	"transaction/":         "This cannot be undone.",
-	"timer/":               "Find the message by its ID, and send it again.",
-	"shard/":               "This cannot be undone.",
-	"node/":                "Run the opposite command of `metaq cluster`. A shard cannot be removed again, and a recovery cannot be undone.",
-	"/resend dead letter":  "This cannot be undone.",
-	"/resend dead letters": "This cannot be undone.",
-	"/consume directly":    "This cannot be undone.",
-	"/sign out everywhere": "The user signs in again.",
-	"/expire":              "See the deletion that follows this change.",
+	"/create":               "Delete it.",
+	"/delete":               "Create it again with the values before.",
+	"topic/delete":          "Create it again with the values before. Its messages cannot be brought back.",
+	"group/delete":          "Create it again with the values before. Each shard has its offsets in a change of its own.",
+	"user/delete":           "Create it again with the values before. Passwords and secrets are not kept, so they have to be new.",
+	"receiver/":             "Set the values before. Secrets and the paths of addresses are not kept: enter them again.",
+	"/revoke":               "A secret cannot be brought back: create a new one.",
+	"/set password":         "A secret cannot be brought back: create a new one.",
+	"/reset offsets":        "Reset each queue to its offset before. Other shards have changes of their own.",
+	"/delete offsets":       "Reset each queue to its offset before. Other shards have changes of their own.",
+	"application/approve":   "End the application, or apply again with the values before.",
+	"application/end":       "Renew the application.",
+	"application/expire":    "Renew the application.",
+	"application/refuse":    "Nothing was changed.",
+	"transaction/":          "This cannot be undone.",
+	"timer/":                "Find the message by its ID, and send it again.",
+	"shard/":                "This cannot be undone.",
+	"node/":                 "Run the opposite command of `metaq cluster`. A shard cannot be removed again, and a recovery cannot be undone.",
+	"/resend dead letter":   "This cannot be undone.",
+	"/resend dead letters":  "This cannot be undone.",
+	"/dismiss dead letters": "They stay stored. You can still send them again from the tab Dismissed.",
+	"/cancel resend":        "Send the remaining dead letters again; they are still new.",
+	"route/forbid writing":  "Run mqadmin addWritePerm for this broker.",
+	"route/allow writing":   "Run mqadmin wipeWritePerm for this broker.",
+	"route/delete":          "The route returns when a broker registers the topic again.",
+	"/consume directly":     "This cannot be undone.",
+	"/sign out everywhere":  "The user signs in again.",
+	"/expire":               "See the deletion that follows this change.",
 }
 
 func (v *view) undoHint(e *audit.Event) string {
+	if e.Action == "reset offsets" && !e.Cut && len(resetCommands(e)) == 0 && !strings.Contains(e.Name+e.Before, "@") {
+		return v.T("The group had no offsets here before: delete them. Other shards have changes of their own.")
+	}
 	if hint := cmp.Or(undoHints[e.Kind+"/"+e.Action], undoHints[e.Kind+"/"], undoHints["/"+e.Action]); hint != "" {
 		return v.T(hint)
 	}

@@ -21,7 +21,7 @@ var (
 		"resend dead letters": "Send again", "dismiss dead letters": "Dismiss", "cancel resend": "Stop sending", "delete offsets": "Delete offsets", "set pop mode": "Set pop mode",
 		"reset": "Reset", "recover": "Recover access", "resume": "Check again", "expire": "Expire", "drop expired messages": "Drop expired messages",
 		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
-		"recover shard": "Recover shard",
+		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 	}
 	changeKinds = map[string]phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
