@@ -90,5 +90,5 @@ func (n *Server) apiConfig(s daemon.Settings) httpapi.Config {
 	for i, address := range hosts {
 		hosts[i] = (&url.URL{Host: strings.TrimSpace(address)}).Hostname()
 	}
-	return httpapi.Config{Hosts: hosts, MaxMessageBytes: s.MaxMessageBytes}
+	return httpapi.Config{Hosts: hosts, ExternalURL: s.ExternalURL, MaxMessageBytes: s.MaxMessageBytes}
 }

@@ -57,6 +57,7 @@ type Options struct {
 // Config is what may change while the API serves.
 type Config struct {
 	Hosts           []string // names of this server besides localhost; "*" stands for any
+	ExternalURL     string   // at which browsers reach the server, possibly through a proxy; may be empty
 	MaxMessageBytes int
 }
 
@@ -91,9 +92,8 @@ func (a *API) HasConsole() bool { return a.opts.Console != nil }
 
 // ServeHTTP serves a client.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if a.origins.Check(r) != nil {
-		problem.Write(w, problem.New(http.StatusForbidden, "cross-origin", "a page from another origin may not change anything here",
-			"use the console of this server, or a program"))
+	if p := a.checkOrigin(r); p != nil {
+		problem.Write(w, p)
 		return
 	}
 	a.inspect(r)

@@ -23,6 +23,25 @@ func TestPagesOfOtherOriginsChangeNothing(t *testing.T) {
 	r.do("POST /topics/T/messages", "x", "Origin", r.server.URL)
 }
 
+// Over plain HTTP a browser sends no Sec-Fetch-Site, and nginx replaces Host with the address in proxy_pass.
+func TestTheOriginOfExternalURLIsTrustedBehindAProxy(t *testing.T) {
+	const send = "POST /topics/T/messages"
+	for externalURL, origin := range map[string]string{
+		"http://mq.test:8081": "http://mq.test:8081", "http://MQ.test:80/metaq/": "http://mq.test", "https://[2001:db8::1]:443": "https://[2001:db8::1]",
+	} {
+		r := start(t, func(o *Options) { o.Config.ExternalURL = externalURL })
+		r.do(send, "x", "Origin", origin)
+		r.refused("403 cross-origin", send, "x", "Origin", origin, "Sec-Fetch-Site", "cross-site")
+		for _, other := range []string{"http://mq.test:8082", "https://mq.test", "http://mq.test.shop.test", "null"} {
+			r.refused("403 cross-origin", send, "x", "Origin", other)
+		}
+	}
+
+	p := start(t).refused("403 cross-origin", send, "x", "Origin", "http://mq.test", "Host", "127.0.0.1:8080")
+	require.Contains(t, p.Cause, `Origin header "http://mq.test" does not match the Host header "127.0.0.1:8080"`)
+	require.Equal(t, "external-url", p.Setting)
+}
+
 func TestWithoutUsersOnlyKnownNamesAreServed(t *testing.T) {
 	r := start(t, func(o *Options) { o.Config.Hosts = []string{"mq.test"} })
 	for _, host := range []string{"shop.test", "localhost.shop.test:8080", "127.0.0.1.shop.test"} {
