@@ -3,6 +3,7 @@ package exporter
 import (
 	"context"
 	"fmt"
+	"net/url"
 	"time"
 
 	bridge "go.opentelemetry.io/contrib/bridges/prometheus"
@@ -13,8 +14,12 @@ import (
 )
 
 // Push sends all metrics of the named node to an OTLP/HTTP endpoint after each interval, until ctx ends. They are cumulative, so the next
-// push makes up for one that fails.
+// push makes up for one that fails. An endpoint without a path gets OTLP's standard path, as OTEL_EXPORTER_OTLP_ENDPOINT does.
 func (e *Exporter) Push(ctx context.Context, endpoint, node string, interval time.Duration) error {
+	if u, err := url.Parse(endpoint); err == nil && (u.Path == "" || u.Path == "/") {
+		u.Path = "/v1/metrics"
+		endpoint = u.String()
+	}
 	exporter, err := otlpmetrichttp.New(ctx, otlpmetrichttp.WithEndpointURL(endpoint), otlpmetrichttp.WithRetry(otlpmetrichttp.RetryConfig{}))
 	if err != nil {
 		return fmt.Errorf("otlp-endpoint: %w", err)
