@@ -44,11 +44,9 @@ type ranking struct {
 	shown []*ranked // the result of the last round
 }
 
-// see takes the counters of a subject, and says how they have grown. A subject whose first counter is zero has no series.
+// see takes the counters of a subject, and says how they have grown. Counters that are zero have series too: Prometheus' rate() sees only
+// differences between samples, and would miss the first burst.
 func (r *ranking) see(s subject, counts ...int64) (grown []int64) {
-	if counts[0] == 0 {
-		return nil
-	}
 	x := r.all[s]
 	if x == nil {
 		if r.all == nil {
@@ -137,7 +135,7 @@ func (s *scrape) rank(r *sample.Reading) {
 func (s *scrape) rankCounters() {
 	for i := range s.reading.Topics {
 		t := &s.reading.Topics[i]
-		if grown := s.in.see(subject{topic: t.Name, messageType: t.Type}, t.In, t.InBytes); s.in.round > 0 && grown != nil && grown[0] > 0 {
+		if grown := s.in.see(subject{topic: t.Name, messageType: t.Type}, t.In, t.InBytes); s.in.round > 0 && grown[0] > 0 {
 			bucket, _ := slices.BinarySearch(sizeBounds[:], grown[1]/grown[0])
 			s.sizes[bucket] += grown[0]
 			s.sizesSum += grown[1]
