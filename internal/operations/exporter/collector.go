@@ -50,6 +50,9 @@ func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
 	for i, series := range e.collect() {
 		if f := &families[i]; len(series) > 0 {
 			all = append(all, &dto.MetricFamily{Name: &f.name, Help: &f.help, Type: f.kind.metricType(), Metric: series})
+			if f.alias != "" {
+				all = append(all, &dto.MetricFamily{Name: &f.alias, Help: &f.help, Type: f.kind.metricType(), Metric: series})
+			}
 		}
 	}
 	slices.SortFunc(all, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })

@@ -55,6 +55,15 @@ func ask(e *Exporter, change ...func(*http.Request)) *httptest.ResponseRecorder 
 	return w
 }
 
+func requireNoLintProblems(t *testing.T, text string) {
+	t.Helper()
+	problems, err := promlint.New(strings.NewReader(text)).Lint()
+	require.NoError(t, err)
+	require.Empty(t, slices.DeleteFunc(problems, func(p promlint.Problem) bool { // RocketMQ has chosen these units
+		return strings.HasPrefix(p.Metric, rocketPrefix) && p.Text == `use base unit "seconds" instead of "milliseconds"`
+	}))
+}
+
 func TestMetrics(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
@@ -101,9 +110,7 @@ func TestMetrics(t *testing.T) {
 	require.Regexp(t, `rocketmq_rpc_latency_bucket\{.*"pull_message".*le="1"} 4\n`, text)
 	require.Contains(t, text, "\ngo_goroutines ")
 	require.Contains(t, text, "\nprocess_")
-	problems, err := promlint.New(strings.NewReader(text)).Lint()
-	require.NoError(t, err)
-	require.Empty(t, problems)
+	requireNoLintProblems(t, text)
 
 	e.Configure(Config{MaxLags: 5})
 	text = ask(e).Body.String()

@@ -36,6 +36,7 @@ func (k kind) metricType() *dto.MetricType {
 type family struct {
 	heading string // in the documentation
 	name    string
+	alias   string // an earlier name, under which the same series are also served
 	help    string // one sentence
 	kind    kind
 	shard   bool // it is about a shard, and carries its name
@@ -115,7 +116,8 @@ func messageFamilies() []family {
 				}
 			},
 		},
-		now(aboutMessages, "metaq_sends_accepted", "1 while sends are accepted, 0 when the disk is full or the shard has failed or is not the leader.",
+		now(aboutMessages, "metaq_sends_accepted",
+			"1 while the node accepts sends or, as a follower, can pass them to a leader; 0 without a leader, or when the disk is full, hangs or has failed.",
 			func(s *scrape) float64 { return oneIf(s.broker.Ready() == nil) }),
 		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *metrics.Stats) *stats.Counter { return &s.Pulls }),
 		count(aboutMessages, "metaq_empty_pulls_total", "Pulls answered without a message.",

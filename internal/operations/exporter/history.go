@@ -2,10 +2,11 @@ package exporter
 
 func historyFamilies() []family {
 	of := func(name string, k kind, help string, value func(diskBytes, errors int64) int64) family {
-		return family{heading: aboutProcess, name: name, help: help, kind: k, each: func(s *scrape, emit func(float64, ...string)) {
-			if s.opts.History != nil {
-				emit(float64(value(s.opts.History())))
+		return family{heading: aboutProcess, name: name, help: help, kind: k, value: func(s *scrape) float64 {
+			if s.opts.History == nil {
+				return 0
 			}
+			return float64(value(s.opts.History()))
 		}}
 	}
 	return []family{

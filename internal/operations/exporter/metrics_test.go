@@ -18,7 +18,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 	"github.com/stretchr/testify/require"
 	otlp "go.opentelemetry.io/proto/slim/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
@@ -77,6 +76,10 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			require.NoError(t, b.SendBack(t.Context(), tester, &retries.Request{Group: "G" + name, Position: position}))
 		}
 		differ(t, b, "Split")
+		fill(t, b, "News", 0)
+		require.NoError(t, b.Heartbeat(t.Context(), &broker.Caller{Peer: deaf{}}, &clients.Heartbeat{
+			ClientID: "reader", Consumers: []*clients.Consumer{{Group: "Readers", Model: clients.Broadcasting, Subscriptions: []clients.Subscription{{Topic: "News"}}}},
+		}))
 	}
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
 	e.opts.Brokers, e.opts.GRPC = slices.Values(brokers), oneCall{}
@@ -94,7 +97,8 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			`rocketmq_consumer_lag_messages{.*group="GA".*node_id="%s".*topic="A"} 4`,
 			`rocketmq_consumer_lag_messages{.*group=".other.".*node_id="%s".*} 5`,
 			`rocketmq_send_to_dlq_messages_total{.*group="GA".*node_id="%s".*} 1`,
-			`rocketmq_consumer_connections{.*group=".other.".*node_id="%s".*} 3`,
+			`rocketmq_consumer_connections{.*group=".other.".*node_id="%s".*} 4`,
+			`metaq_broadcast_member_lag_messages{group="Readers",member="reader",shard="%s",topic="News"} 0`,
 			`metaq_topic_large_bodies_total{shard="%s",topic="A"} 1`,
 			`metaq_topic_stored_bytes{shard="%s",topic="[^"]+"} 1\d{4}`,
 			`metaq_group_lag_left_out_messages{shard="%s"} 5`,
@@ -105,10 +109,8 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 		}
 	}
 	require.NotContains(t, text, `"GB"`)
-	problems, err := promlint.New(strings.NewReader(text)).Lint()
-	require.NoError(t, err)
-	require.Empty(t, problems)
-	_, err = prometheus.Gatherers{e}.Gather()
+	requireNoLintProblems(t, text)
+	_, err := prometheus.Gatherers{e}.Gather()
 	require.NoError(t, err, "series are unique and well formed")
 }
 

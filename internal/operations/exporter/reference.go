@@ -21,7 +21,11 @@ func Reference() string {
 		for _, l := range f.labels {
 			labels = append(labels, "`"+l+"`")
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", f.name, f.kind, strings.Join(labels, ", "), f.help)
+		names := "`" + f.name + "`"
+		if f.alias != "" {
+			names += ", also `" + f.alias + "`"
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", names, f.kind, strings.Join(labels, ", "), f.help)
 	}
 	return strings.TrimPrefix(b.String(), "\n")
 }

@@ -31,6 +31,15 @@ func rocket(name, help string, labels []string, each func(*scrape, emitter)) fam
 	return f
 }
 
+// withUnit appends the unit to the name, as RocketMQ's Prometheus exporter does. The name without the unit stays as an alias.
+func (f family) withUnit(unit string) family {
+	f.alias, f.name = f.name, f.name+"_"+unit
+	return f
+}
+
+// RocketMQ's storage and timer metrics have these labels, always with the values "local" and "disk" unless storage is tiered.
+var storageLabels = []string{"storage_type", "storage_medium"}
+
 func isSystem(group, topic string) string {
 	return strconv.FormatBool(message.IsSystemGroup(group) || message.IsSystemTopic(topic))
 }
@@ -74,10 +83,12 @@ func rocketTrafficFamilies() []family {
 		out("messages_out_total", "Messages pulled or popped.", 0),
 		out("throughput_out_total", "Bytes pulled or popped.", 1),
 		behind("lag_messages", "Messages not yet acknowledged, before filtering.", func(l lag) int64 { return l.Lag }),
-		behind("lag_latency", "Age of the oldest unacknowledged message in milliseconds.", func(l lag) int64 { return l.LagAge.Milliseconds() }),
+		behind("lag_latency", "Age of the oldest unacknowledged message in milliseconds.", func(l lag) int64 { return l.LagAge.Milliseconds() }).
+			withUnit("milliseconds"),
 		behind("inflight_messages", "Messages delivered but not yet acknowledged.", func(l lag) int64 { return l.InFlight }),
 		behind("ready_messages", "Messages not yet delivered.", func(l lag) int64 { return l.Lag - l.InFlight }),
-		behind("queueing_latency", "Age of the oldest undelivered message in milliseconds.", func(l lag) int64 { return l.ReadyAge.Milliseconds() }),
+		behind("queueing_latency", "Age of the oldest undelivered message in milliseconds.", func(l lag) int64 { return l.ReadyAge.Milliseconds() }).
+			withUnit("milliseconds"),
 		rocket("send_to_dlq_messages_total", "Dead letters.", []string{"consumer_group", "is_system"}, func(s *scrape, emit emitter) {
 			for _, x := range s.dead.shown {
 				emit(float64(x.counts[0]), x.group, isSystem(x.group, ""))
@@ -97,7 +108,7 @@ func rocketShardFamilies() []family {
 		return f
 	}
 	storage := func(name, help string, of func(s *scrape) int64) family {
-		return rocket("storage_"+name, help, []string{"storage_type", "storage_medium"}, func(s *scrape, emit emitter) {
+		return rocket(name, help, storageLabels, func(s *scrape, emit emitter) {
 			emit(float64(max(of(s), 0)), "local", "disk")
 		})
 	}
@@ -111,8 +122,8 @@ func rocketShardFamilies() []family {
 		number("half_messages", "Open transactions.", func(s *scrape) int64 { return int64(s.gauges.Transactions) }),
 		number("commit_messages_total", "Committed transactions.", func(s *scrape) int64 { return s.broker.Stats.Ended[entry.Commit].Load() }),
 		number("rollback_messages_total", "Transactions rolled back.", func(s *scrape) int64 { return s.broker.Stats.Ended[entry.Rollback].Load() }),
-		number("timing_messages", "Pending delayed messages.", func(s *scrape) int64 { return int64(s.gauges.Timers) }),
-		number("timer_enqueue_total", "Delayed messages stored.", func(s *scrape) (n int64) {
+		storage("timing_messages", "Pending delayed messages.", func(s *scrape) int64 { return int64(s.gauges.Timers) }),
+		storage("timer_enqueue_total", "Delayed messages stored.", func(s *scrape) (n int64) {
 			for _, name := range []string{message.TopicSchedule, message.TopicTimer} {
 				if t := s.reading.Topic(name); t != nil {
 					n += t.In
@@ -120,19 +131,19 @@ func rocketShardFamilies() []family {
 			}
 			return n
 		}),
-		number("timer_dequeue_total", "Delayed messages delivered.", func(s *scrape) int64 { return s.broker.Stats.Delivered.Load() }),
-		number("timer_dequeue_latency", "Milliseconds that the earliest delayed message is overdue.",
-			func(s *scrape) int64 { return s.gauges.TimerOverdue.Milliseconds() }),
+		storage("timer_dequeue_total", "Delayed messages delivered.", func(s *scrape) int64 { return s.broker.Stats.Delivered.Load() }),
+		storage("timer_dequeue_latency", "Milliseconds that the earliest delayed message is overdue.",
+			func(s *scrape) int64 { return s.gauges.TimerOverdue.Milliseconds() }).withUnit("milliseconds"),
 		number("pop_revive_retry_messages_total", "Popped messages retried.", func(s *scrape) int64 { return s.broker.Stats.PopRetries.Load() }),
-		storage("size", "Used bytes of the disk.", func(s *scrape) int64 { return s.diskTotal - s.diskFree }),
-		storage("flush_behind_bytes", "Log not yet synced.", func(s *scrape) int64 { return behind(s, s.broker.Shard().Log().Synced()) }),
-		storage("dispatch_behind_bytes", "Log not yet visible to consumers.", func(s *scrape) int64 { return behind(s, s.broker.Shard().Applied()) }),
-		storage("message_reserve_time", "Age of the oldest log entry in milliseconds.", func(s *scrape) int64 {
+		storage("storage_size", "Used bytes of the disk.", func(s *scrape) int64 { return s.diskTotal - s.diskFree }).withUnit("bytes"),
+		storage("storage_flush_behind_bytes", "Log not yet synced.", func(s *scrape) int64 { return behind(s, s.broker.Shard().Log().Synced()) }),
+		storage("storage_dispatch_behind_bytes", "Log not yet visible to consumers.", func(s *scrape) int64 { return behind(s, s.broker.Shard().Applied()) }),
+		storage("storage_message_reserve_time", "Age of the oldest log entry in milliseconds.", func(s *scrape) int64 {
 			if len(s.segments) == 0 || s.segments[0].FirstTime == 0 {
 				return 0
 			}
 			return time.Now().UnixMilli() - s.segments[0].FirstTime
-		}),
+		}).withUnit("milliseconds"),
 	}
 }
 
@@ -151,12 +162,17 @@ func rocketTimingFamilies() []family {
 		emit(read(s, metrics.PullRequest), "pull_message", "false")
 		emit(read(s, metrics.SendRequest), "send_message_v2", "false")
 	}
+	delay := rocket("delay_message_latency", "Seconds of delay that producers ask for.", storageLabels, nil)
+	delay.kind, delay.spread = histogram, func(s *scrape, emit func(*dto.Histogram, ...string)) { emit(read(s, metrics.Delay), "local", "disk") }
 	return []family{
-		rpc,
-		timing("topic_create_execution_time", "Milliseconds that an administrator's creating or changing a topic takes.", metrics.TopicChange),
-		timing("consumer_group_create_execution_time", "Milliseconds that an administrator's creating or changing a group takes.", metrics.GroupChange),
-		timing("finish_message_latency", "Seconds from a half message to the end of its transaction.", metrics.Transaction),
-		timing("delay_message_latency", "Seconds of delay that producers ask for.", metrics.Delay),
+		rpc.withUnit("milliseconds"),
+		timing("topic_create_execution_time", "Milliseconds that an administrator's creating or changing a topic takes.", metrics.TopicChange).
+			withUnit("milliseconds"),
+		timing("consumer_group_create_execution_time", "Milliseconds that an administrator's creating or changing a group takes.", metrics.GroupChange).
+			withUnit("milliseconds"),
+		timing("finish_message_latency", "Seconds from a half message to the end of its transaction; seconds in RocketMQ too, despite the name.", metrics.Transaction).
+			withUnit("milliseconds"),
+		delay.withUnit("seconds"),
 	}
 }
 
