@@ -41,12 +41,16 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Group {{ $labels.consumer_group }} is far behind; run metaq group progress."}
       - alert: MetaQBacklogOld
-        expr: max by (cluster, consumer_group) (rocketmq_consumer_lag_latency) > 600000
+        expr: max by (cluster, consumer_group) (rocketmq_consumer_lag_latency_milliseconds) > 600000
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "A message has waited ten minutes for group {{ $labels.consumer_group }}."}
       - alert: MetaQBacklogWithoutConsumers
-        expr: metaq_group_lag_messages > 0 and on (instance, shard, group) metaq_group_members == 0
+        # A consumer that pops over HTTP is no member, so deliveries count too. They are seen for the metrics-top busiest subscriptions of a shard.
+        expr: >-
+          (metaq_group_lag_messages > 0 and on (instance, shard, group) metaq_group_members == 0)
+          unless on (job, group)
+          label_replace(increase(rocketmq_messages_out_total[5m]) > 0, "group", "$1", "consumer_group", "(.*)")
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "Messages wait for group {{ $labels.group }}, which has no consumer."}
