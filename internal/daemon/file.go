@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/mail"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -103,7 +104,13 @@ var (
 
 // findFlaw says why a value cannot be what its writer meant, or returns nil.
 func findFlaw(p pair) error {
-	switch open := placeholder.FindString(p.value); {
+	text := p.value
+	if p.setting() == "alarm-mail-from" {
+		if from, err := mail.ParseAddress(text); err == nil { // its angle brackets are syntax
+			text = from.Name + " " + from.Address
+		}
+	}
+	switch open := placeholder.FindString(text); {
 	case strings.ContainsRune(p.value, utf8.RuneError):
 		return fmt.Errorf("%q is not UTF-8: save the file as UTF-8", p.value)
 	case open != "":

@@ -150,6 +150,17 @@ func TestOpenVariablesAreRefused(t *testing.T) {
 	require.ErrorContains(t, err, "is not an IP address or a host name")
 }
 
+func TestSenderWithANameIsNoPlaceholder(t *testing.T) {
+	const from = "MetaQ Alarms <metaq@example.com>"
+	requireMeans(t, "metaq.yaml", `alarm-mail-from: "`+from+`"`, "alarm-mail-from="+from)
+	requireMeans(t, "metaq.yaml", "alarm-mail-from: "+from, "alarm-mail-from="+from)
+	requireMeans(t, "broker.conf", "alarm-mail-from="+from, "alarm-mail-from="+from)
+	for _, value := range []string{"MetaQ <your address>", "MetaQ <metaq@${DOMAIN}>", "${NAME} <metaq@example.com>"} {
+		_, _, err := load(t, "metaq.yaml", "alarm-mail-from: "+value)
+		require.ErrorContains(t, err, "that nobody filled in", value)
+	}
+}
+
 func TestDataFolderWithALiteralNameIsKept(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, dir := range []string{"${user.home}/mq", "mq # messages", `"mq"`, "~/mq"} {

@@ -15,6 +15,8 @@ type Monitoring struct {
 	AlarmMailServer       string
 	AlarmMailFrom         string
 	AlarmMailPasswordFile string
+	AlarmMailCAFile       string
+	AlarmMailVerify       bool
 	MetricsTop            int
 	OTLPEndpoint          string
 	OTLPInterval          time.Duration
@@ -43,12 +45,20 @@ var monitoring = []Setting{
 		binding: optionalText(func(s *Settings) *string { return &s.AlarmMailServer }),
 	}, {
 		Name: "alarm-mail-from", Group: monitoringGroup, Default: "metaq@localhost",
-		Help:    "Sender of alarm mails.",
+		Help:    "Sender of alarm mails, with or without a name: `MetaQ <metaq@example.com>`.",
 		binding: text(func(s *Settings) *string { return &s.AlarmMailFrom }),
 	}, {
 		Name: "alarm-mail-password-file", Group: monitoringGroup,
 		Help:    "File with the password for `alarm-mail-server`.",
 		binding: optionalText(func(s *Settings) *string { return &s.AlarmMailPasswordFile }),
+	}, {
+		Name: "alarm-mail-ca-file", Group: monitoringGroup,
+		Help:    "PEM file with the certificate of `alarm-mail-server`, or with its authority. By default, the system's authorities count.",
+		binding: optionalText(func(s *Settings) *string { return &s.AlarmMailCAFile }),
+	}, {
+		Name: "alarm-mail-verify", Group: monitoringGroup, Default: "true",
+		Help:    "Verify the certificate of `alarm-mail-server`. It can be turned off only if that has no user.",
+		binding: toggle(func(s *Settings) *bool { return &s.AlarmMailVerify }),
 	}, {
 		Name: "metrics-top", Group: monitoringGroup, Default: "50", Reloadable: true,
 		Help:    "Topics, groups or subscriptions of a shard that get their own series in the latency metrics and under RocketMQ's names. The rest are summed.",

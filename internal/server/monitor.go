@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/transport/certificate"
 )
 
 // monitor is how a node watches itself and, while it leads, its cluster.
@@ -30,7 +31,14 @@ type monitor struct {
 // openAlarms makes the alarms, which runMonitor raises.
 func (n *Server) openAlarms() error {
 	s := n.opts.Settings
-	o := notify.Options{Allow: s.AlarmAllow, MailServer: s.AlarmMailServer, MailFrom: s.AlarmMailFrom, Dial: n.opts.Dial}
+	o := notify.Options{Allow: s.AlarmAllow, MailServer: s.AlarmMailServer, MailFrom: s.AlarmMailFrom, MailUnverified: !s.AlarmMailVerify, Dial: n.opts.Dial}
+	if s.AlarmMailCAFile != "" {
+		roots, err := certificate.ReadRoots(s.AlarmMailCAFile)
+		if err != nil {
+			return fmt.Errorf("alarm-mail-ca-file: %w", err)
+		}
+		o.MailRoots = roots
+	}
 	if s.AlarmMailPasswordFile != "" {
 		password, err := textfile.ReadPassword(s.AlarmMailPasswordFile)
 		if err != nil {

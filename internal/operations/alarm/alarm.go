@@ -72,6 +72,8 @@ type tracked struct {
 	Text     Text      `json:"text,omitzero"`     // stores Alarm.Finding, which the API leaves out
 	Version  string    `json:"version,omitempty"` // finding.version
 
+	Labels map[string]*notify.Labels `json:"labels,omitempty"` // for the Alertmanagers in Told; never changed in place
+
 	users  []string  // finding.users
 	misses int       // samples since the condition last held
 	held   time.Time // when that was

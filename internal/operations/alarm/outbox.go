@@ -20,17 +20,19 @@ const (
 	lastPause  = time.Minute
 )
 
-// notice says that a receiver is to be told of an alarm. Only turn and most change, under watch.mu.
+// notice says that a receiver is to be told of an alarm. Only turn, most and alone change, under watch.mu.
 type notice struct {
-	Revision uint64       `json:"revision"` // gives the order
-	Receiver string       `json:"receiver"`
-	Kind     Kind         `json:"kind"`
-	State    State        `json:"state"`
-	Alarm    notify.Alarm `json:"alarm"`
+	Revision uint64         `json:"revision"` // gives the order
+	Receiver string         `json:"receiver"`
+	Kind     Kind           `json:"kind"`
+	State    State          `json:"state"`
+	Alarm    notify.Alarm   `json:"alarm"`
+	Labels   *notify.Labels `json:"labels,omitempty"` // stores Alarm.Labels, which webhooks leave out
 
 	refresh bool // it is no news, and is not stored
 	turn    int  // the queue's rejections when it was last in a rejected message; a lower one goes first
 	most    int  // notices in its next message, after a rejection
+	alone   bool // it was the only notice of a rejected message
 }
 
 func (n *notice) key(state State) string { return n.Receiver + "/" + n.Alarm.ID + "/" + string(state) }
@@ -42,7 +44,10 @@ type queue struct {
 	failures int  // in a row
 	err      string
 
-	rejections int // messages, ever
+	rejections int  // messages, ever
+	regrouped  bool // the halves of rejected messages that wait now have been joined once
+
+	pause *pause // while the goroutine waits after a failure
 }
 
 // due says whether a notice may be sent: a resolution waits for its firing.
@@ -58,7 +63,7 @@ func (w *watch) queue(receiver string) *queue {
 
 // enqueue puts the state of an alarm into the outbox, unless it fires and there is no room. REQUIRES: w.mu.
 func (w *watch) enqueue(receiver string, a *tracked, link string, refresh bool) bool {
-	q, n := w.queue(receiver), &notice{Receiver: receiver, Kind: a.Kind, State: a.State, Alarm: a.notice(link), refresh: refresh}
+	q, n := w.queue(receiver), &notice{Receiver: receiver, Kind: a.Kind, State: a.State, Alarm: a.notice(link), Labels: a.Labels[receiver], refresh: refresh}
 	switch waits := q.notices[n.key(a.State)] != nil; {
 	case waits && refresh:
 		return true
@@ -74,6 +79,7 @@ func (w *watch) enqueue(receiver string, a *tracked, link string, refresh bool) 
 
 // dispatch gives each queue a goroutine, so that a dead receiver holds up no other.
 func (w *watch) dispatch(ctx context.Context) {
+	w.resumeChanged()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, q := range w.queues {
@@ -86,26 +92,25 @@ func (w *watch) dispatch(ctx context.Context) {
 
 // deliver empties a queue, unless ctx ends first.
 func (w *watch) deliver(ctx context.Context, name string, q *queue) {
-	for pause := firstPause; ; {
+	for backoff := firstPause; ; {
 		group := w.next(name, q)
 		if group == nil {
 			return
 		}
 		w.awaitSave(ctx) // also of the last delivery: a crash repeats at most one message
-		err := w.send(ctx, name, group)
+		r, _ := w.receiver(name)
+		err := w.send(ctx, r, group)
 		if ctx.Err() != nil {
 			return
 		}
 		if w.settle(name, q, group, err); err == nil {
-			pause = firstPause
+			backoff = firstPause
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if w.wait(ctx, q, r.target(), max(backoff, notify.RetryAfter(err))); ctx.Err() != nil {
 			return
-		case <-time.After(pause):
-			pause = min(2*pause, lastPause)
 		}
+		backoff = min(2*backoff, lastPause)
 	}
 }
 
@@ -134,14 +139,15 @@ func (w *watch) next(name string, q *queue) (group []*notice) {
 	return group
 }
 
-func (w *watch) send(ctx context.Context, name string, group []*notice) error {
-	r, ok := w.receiver(name)
-	if !ok {
+func (w *watch) send(ctx context.Context, r Receiver, group []*notice) error {
+	if r.Address == "" {
 		return nil // it was deleted
 	}
 	m := w.message(group[0].Kind, group[0].State)
 	for _, n := range group {
-		m.Alarms = append(m.Alarms, n.Alarm)
+		a := n.Alarm
+		a.Labels = n.Labels
+		m.Alarms = append(m.Alarms, a)
 	}
 	return w.opts.Sender.Send(ctx, r.target(), m)
 }
@@ -153,7 +159,7 @@ func (w *watch) settle(name string, q *queue, group []*notice, err error) {
 	if errors.Is(err, notify.ErrRejected) { // halving finds the notice that is to blame, or a size that fits
 		q.rejections++
 		for _, n := range group {
-			n.turn, n.most = q.rejections, (len(group)+1)/2
+			n.turn, n.most, n.alone = q.rejections, (len(group)+1)/2, len(group) == 1
 		}
 	}
 	if err != nil {
@@ -167,12 +173,32 @@ func (w *watch) settle(name string, q *queue, group []*notice, err error) {
 			delete(q.notices, k)
 		}
 	}
+	q.regroup(group)
 	if q.failures = 0; !q.holdsRejected() { // else receiver-failing has to tell of it
 		q.err = ""
 	}
 	if slices.ContainsFunc(group, func(n *notice) bool { return !n.refresh }) {
 		w.change()
 	}
+}
+
+// regroup joins the halves of rejected messages after a success, because the cause may have been the receiver. It does so only once, so that
+// halving still arrives at a size that fits. Notices that were rejected alone stay apart until one of them is accepted.
+func (q *queue) regroup(accepted []*notice) {
+	recovered := slices.ContainsFunc(accepted, func(n *notice) bool { return n.alone })
+	var split []*notice
+	for _, n := range q.notices {
+		if n.turn > 0 && (recovered || !n.alone) {
+			split = append(split, n)
+		}
+	}
+	if len(split) > 0 && (recovered || !q.regrouped) {
+		q.rejections++
+		for _, n := range split {
+			n.turn, n.most, n.alone = q.rejections, 0, false
+		}
+	}
+	q.regrouped = len(split) > 0
 }
 
 func (q *queue) holdsRejected() bool {
@@ -190,6 +216,8 @@ type Backlog struct {
 	Waiting  int    `json:"waiting"`
 	Failures int    `json:"failures" doc:"Failed attempts in a row"`
 	Error    string `json:"error,omitempty" doc:"Of the last failed attempt, while what it carried waits"`
+
+	NextAttempt time.Time `json:"next_attempt,omitzero" doc:"After a failure; a change of the receiver or a successful test brings it forward"`
 }
 
 // Outbox lists the receivers for which notifications wait, by name.
@@ -205,7 +233,11 @@ func (w *watch) backlogs() (list []Backlog) {
 	defer w.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
 		q := w.queues[name]
-		list = append(list, Backlog{name, len(q.notices), q.failures, q.err})
+		b := Backlog{Receiver: name, Waiting: len(q.notices), Failures: q.failures, Error: q.err}
+		if q.pause != nil {
+			b.NextAttempt = q.pause.until.UTC()
+		}
+		list = append(list, b)
 	}
 	return list
 }

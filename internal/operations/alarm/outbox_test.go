@@ -96,7 +96,8 @@ func TestARejectedNoticeStaysAndHoldsUpNoOther(t *testing.T) {
 	attempts := func() (got []string) { // as deliver makes them, without its pauses
 		for q := w.queue("ops"); len(got) < 4; {
 			group := w.next("ops", q)
-			w.settle("ops", q, group, w.send(t.Context(), "ops", group))
+			r, _ := w.receiver("ops")
+			w.settle("ops", q, group, w.send(t.Context(), r, group))
 			require.Contains(t, w.backlogs()[0].Error, "400", "receiver-failing goes by this")
 			if got = append(got, "rejected"); len(h.got) > 0 {
 				got[len(got)-1] = <-h.got

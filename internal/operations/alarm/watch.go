@@ -100,9 +100,18 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	return fs.found
 }
 
+// audience is what notifications need from the records. It is read once for each sample.
+type audience struct {
+	route         func(owner string) []Receiver
+	alertmanagers map[string]bool
+	link          string
+	environment   string
+}
+
 // judge moves the alarms on by a sample, and fills the outbox.
 func (w *watch) judge(s *sample.Sample) {
-	found, quiet, route, link, now := w.find(s), w.activeSilences(), w.router(), w.link(), time.Now()
+	found, quiet, now := w.find(s), w.activeSilences(), time.Now()
+	to := &audience{route: w.router(), alertmanagers: w.alertmanagers(), link: w.link(), environment: w.environment()}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logged = 0
@@ -125,12 +134,15 @@ func (w *watch) judge(s *sample.Sample) {
 				w.change()
 			}
 		case a.State == Firing && a.misses >= calmSamples:
-			w.resolve(a, link, now)
+			w.resolve(a, to.link, now)
 		case a.State == Firing && silencedUntil(quiet, &a.Alarm).IsZero():
-			if w.announce(a, a.recipients(route), link, now, refresh); a.Kind == ApplicationDecided { // news, not a condition: no resolution is sent
+			if w.announce(a, to, now); a.Kind == ApplicationDecided { // news, not a condition: no resolution is sent
 				a.Told = nil
-				w.resolve(a, link, now)
+				w.resolve(a, to.link, now)
 			}
+		}
+		if refresh && a.State == Firing {
+			w.refresh(a, to)
 		}
 	}
 	if w.logged > logLines {
@@ -191,25 +203,26 @@ func (w *watch) resolve(a *tracked, link string, now time.Time) {
 	for _, name := range a.Told {
 		w.enqueue(name, a, link, false)
 	}
-	a.Told = nil
+	a.Told, a.Labels = nil, nil
 	w.log().Info("an alarm is resolved", "event", "alarm-resolved", "alarm", a.ID, "subject", a.Subject)
 }
 
 // announce tells those receivers of a firing alarm who do not know of it, or are due a reminder.
-func (w *watch) announce(a *tracked, to []Receiver, link string, now time.Time, refresh bool) {
+func (w *watch) announce(a *tracked, to *audience, now time.Time) {
 	remind := a.TakenBy == "" && now.Sub(a.ToldAt) >= remindAfter
-	for _, r := range to {
+	for _, r := range a.recipients(to.route) {
 		switch told := slices.Contains(a.Told, r.Name); {
 		case r.OnlyCritical && a.Severity != Critical:
 		case !told || remind:
-			if !w.enqueue(r.Name, a, link, false) {
+			if !told && r.Channel == notify.Alertmanager {
+				a.pinLabels(r.Name, to.environment)
+			}
+			if !w.enqueue(r.Name, a, to.link, false) {
 				continue
 			}
 			if a.ToldAt, a.Revision = now, w.change(); !told {
 				a.Told = append(slices.Clip(a.Told), r.Name)
 			}
-		case refresh && r.Channel == notify.Alertmanager:
-			w.enqueue(r.Name, a, link, true)
 		}
 	}
 }

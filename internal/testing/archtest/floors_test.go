@@ -180,6 +180,7 @@ var owners = []owner{
 	{module: "github.com/danielgtaylor/huma/v2", by: []string{"internal/protocols/httpapi"}, why: "use cases have plain types"},
 	{module: "github.com/coreos/go-oidc/v3", by: []string{"internal/operations/signon"}, tests: true, why: "one package talks to the OpenID provider"},
 	{module: "golang.org/x/oauth2", by: []string{"internal/operations/signon"}, tests: true, why: "one package talks to the OpenID provider"},
+	{module: "github.com/wneessen/go-mail", by: []string{"internal/operations/alarm/notify"}, why: "one package sends e-mail"},
 	{module: "github.com/spf13", by: []string{"cmd/..."}, why: "flags belong to the program"},
 	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/..."}, why: "tables are how the program prints"},
 	{module: "github.com/knadh/koanf", by: []string{"internal/daemon"}, why: "configuration is read in one place"},

@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -17,9 +17,9 @@ import (
 
 func newReceiver() *cobra.Command {
 	return parent("receiver", "Decide where alarms go", newReceiverSet(),
-		list(leaf("list", "List receivers", "receiver list", 0), "/receivers", nil, []any{"NAME", "CHANNEL", "ADDRESS", "OWNER", "ONLY CRITICAL"},
+		list(leaf("list", "List receivers", "receiver list", 0), "/receivers", nil, []any{"NAME", "CHANNEL", "ADDRESS", "OWNER", "ONLY CRITICAL", "HAS SECRET"},
 			func(r alarm.Receiver) []any {
-				return []any{r.Name, r.Channel, r.Address, cli.OrDash(r.Owner), r.OnlyCritical}
+				return []any{r.Name, r.Channel, r.Address, cli.OrDash(r.Owner), r.OnlyCritical, r.HasSecret}
 			}),
 		newReceiverDelete())
 }
@@ -30,15 +30,17 @@ func newReceiverSet() *cobra.Command {
 	var r alarm.Receiver
 	cmd.Flags().StringVar(&r.Owner, "owner", "", "send only the alarms of what this `USER` owns")
 	cmd.Flags().BoolVar(&r.OnlyCritical, "only-critical", false, "send no warnings")
-	file := cmd.Flags().String("secret-file", "", "`FILE` with the secret that signs or authenticates requests")
+	file := cmd.Flags().String("secret-file", "", "`FILE` with the secret that signs or authenticates requests; - is standard input")
 	return remote(cmd, func(ctx context.Context, c *apiclient.Client, args []string) error {
 		r.Name, r.Channel, r.Address = args[0], args[1], args[2]
-		if *file != "" {
-			secret, err := os.ReadFile(*file)
+		if cmd.Flags().Changed("secret-file") { // an empty name, as from an unset variable, must not pass for no secret
+			content, err := cli.ReadFile(cmd, *file)
+			if err == nil {
+				r.Secret, err = textfile.Secret(content)
+			}
 			if err != nil {
 				return fmt.Errorf("--secret-file: %w", err)
 			}
-			r.Secret = strings.TrimSpace(string(secret))
 		}
 		if err := c.Do(ctx, http.MethodPost, "/receivers", r, nil); err != nil {
 			return err
@@ -66,6 +68,9 @@ func newTest() *cobra.Command {
 }
 
 func newOutbox() *cobra.Command {
-	return list(leaf("outbox", "Show which notifications wait, and why", "outbox", 0), "/alarm-outbox", nil, []any{"RECEIVER", "WAITING", "FAILURES", "ERROR"},
-		func(b alarm.Backlog) []any { return []any{b.Receiver, b.Waiting, b.Failures, cli.OrDash(b.Error)} })
+	return list(leaf("outbox", "Show which notifications wait, and why", "outbox", 0), "/alarm-outbox", nil,
+		[]any{"RECEIVER", "WAITING", "FAILURES", "ERROR", "NEXT ATTEMPT"},
+		func(b alarm.Backlog) []any {
+			return []any{b.Receiver, b.Waiting, b.Failures, cli.OrDash(b.Error), moment(b.NextAttempt)}
+		})
 }

@@ -19,6 +19,8 @@ type Message struct {
 	Next    string  `json:"next"`
 	Link    string  `json:"link"` // to all alarms
 	Alarms  []Alarm `json:"alarms"`
+
+	Environment string `json:"environment,omitempty"` // its name, once one is set
 }
 
 // Alarm is an alarm in a message. ID, FiredAt and the message's State tell a repetition from news.
@@ -35,6 +37,14 @@ type Alarm struct {
 	FiredAt     time.Time `json:"fired_at"`
 	ResolvedAt  time.Time `json:"resolved_at,omitzero"`
 	Link        string    `json:"link"`
+	Labels      *Labels   `json:"-"` // for Alertmanager; nil stands for the current values
+}
+
+// Labels are the labels of an alert whose values can change while the alarm fires. Alertmanager would take other values for another alert.
+type Labels struct {
+	Environment string `json:"environment,omitempty"`
+	Severity    string `json:"severity"`
+	Owner       string `json:"owner,omitempty"`
 }
 
 // Line makes anybody's text one line of printable UTF-8, cut after limit bytes.
@@ -60,7 +70,8 @@ func (m *Message) title() string {
 	if more := len(m.Alarms) - 1; more > 0 {
 		about += fmt.Sprintf(" and %d more", more)
 	}
-	return Line(fmt.Sprintf("[MetaQ %s] %s %s: %s", m.Cluster, strings.ToUpper(m.State), m.Kind, about), 250)
+	origin := strings.TrimSpace(m.Environment + " " + m.Cluster)
+	return Line(fmt.Sprintf("[MetaQ %s] %s %s: %s", origin, strings.ToUpper(m.State), m.Kind, about), 250)
 }
 
 // text is the message for people, with as many alarms as fit into limit bytes. Escape disarms the channel's markup.

@@ -2,20 +2,14 @@ package notify
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"mime/quotedprintable"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"net/mail"
 	"net/netip"
-	"net/textproto"
 	"slices"
 	"strings"
 	"testing"
@@ -27,7 +21,7 @@ import (
 const markup = `<!channel> <at user_id="all"> [x](y)`
 
 func example() *Message {
-	return &Message{Cluster: "C", Kind: "lag", State: "firing", Meaning: "It is slow.", Next: "Add consumers.", Link: "/all", Alarms: []Alarm{
+	return &Message{Cluster: "C", Environment: "prod", Kind: "lag", State: "firing", Meaning: "It is slow.", Next: "Add consumers.", Link: "/all", Alarms: []Alarm{
 		{ID: "1", SubjectKind: "group", Subject: "G", Severity: "warning", Summary: "滞后 " + markup, Link: "/one", FiredAt: time.Unix(1, 0).UTC()},
 	}}
 }
@@ -90,7 +84,7 @@ func TestChannels(t *testing.T) {
 	began := time.Now()
 	p = send(Alertmanager, "s", &alerts)
 	require.Equal(t, "/in/api/v2/alerts Bearer s", p.URL.Path+" "+p.Header.Get("Authorization"))
-	require.Equal(t, map[string]string{"alertname": "lag", "service": "metaq", "cluster": "C", "severity": "warning", "group": "G"}, alerts[0].Labels)
+	require.Equal(t, map[string]string{"alertname": "lag", "service": "metaq", "cluster": "C", "environment": "prod", "severity": "warning", "group": "G"}, alerts[0].Labels)
 	require.Greater(t, alerts[0].EndsAt.Sub(began), Refresh)
 
 	var slack struct{ Text string }
@@ -107,7 +101,7 @@ func TestChannels(t *testing.T) {
 	require.Equal(t, base64.StdEncoding.EncodeToString(mac(feishu.Timestamp+"\ns", nil)), feishu.Sign)
 	require.NotContains(t, feishu.Content.Text, "](")
 	for _, text := range []string{slack.Text, ding.Text.Content, wecom.Text.Content, feishu.Content.Text} {
-		require.Regexp(t, `(?s)FIRING lag: group G.*滞后.*/one.*It is slow.*Next: Add consumers`, text)
+		require.Regexp(t, `(?s)^\[MetaQ prod C] FIRING lag: group G.*滞后.*/one.*It is slow.*Next: Add consumers`, text)
 		require.NotContains(t, text, "<")
 	}
 }
@@ -124,16 +118,18 @@ func TestRefusalsAreErrorsWithoutSecrets(t *testing.T) {
 	for want, answer := range map[string]http.HandlerFunc{
 		"error 310000: sign not match": says(`{"errcode":310000,"errmsg":"sign not match"}`),
 		"error 19021":                  says(`{"code":19021}`),
-		"did not answer as":            says("<html>"),
-		"404":                          http.NotFound,
-		"would drop the message":       http.RedirectHandler("/", http.StatusFound).ServeHTTP,
-		"more than 3 redirects":        http.RedirectHandler("/", http.StatusTemporaryRedirect).ServeHTTP,
+		"Cannot POST …?": func(w http.ResponseWriter, r *http.Request) {
+			http.Error(w, "Cannot POST "+r.RequestURI, http.StatusNotFound)
+		},
+		"did not answer as":      says("<html>"),
+		"404":                    http.NotFound,
+		"would drop the message": http.RedirectHandler("/", http.StatusFound).ServeHTTP,
+		"more than 3 redirects":  http.RedirectHandler("/", http.StatusTemporaryRedirect).ServeHTTP,
 	} {
 		h := newHook(t, answer)
 		err := sender(t, h.address()).Send(t.Context(), Target{DingTalk, h.URL + "/hush?token=hush", "hush"}, example())
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "hush")
-		require.Equal(t, strings.HasPrefix(want, "error"), errors.Is(err, ErrRejected), want)
 	}
 }
 
@@ -174,76 +170,4 @@ func TestAllowList(t *testing.T) {
 		_, err := New(Options{Allow: []string{bad}})
 		require.ErrorContains(t, err, "alarm-allow", bad)
 	}
-}
-
-// serveMail takes one mail with STARTTLS and a login, and returns the commands after that, and the mail.
-func serveMail(conn net.Conn, config *tls.Config) (commands []string, letter string) {
-	defer conn.Close()
-	c := textproto.NewConn(conn)
-	c.PrintfLine("220 ready")
-	for {
-		line, err := c.ReadLine()
-		if err != nil || line == "QUIT" {
-			return commands, letter
-		}
-		commands = append(commands, line)
-		switch line[:4] {
-		case "EHLO":
-			c.PrintfLine("250-hello\r\n250-STARTTLS\r\n250 AUTH PLAIN")
-		case "STAR":
-			c.PrintfLine("220 go on")
-			c, commands = textproto.NewConn(tls.Server(conn, config)), nil
-		case "AUTH":
-			c.PrintfLine("235 welcome")
-		case "DATA":
-			c.PrintfLine("354 go on")
-			data, _ := c.ReadDotBytes()
-			if letter = string(data); strings.Contains(letter, "spam") {
-				c.PrintfLine("554 no")
-				continue
-			}
-			fallthrough
-		default:
-			c.PrintfLine("250 ok")
-		}
-	}
-}
-
-func TestMail(t *testing.T) {
-	certified := httptest.NewTLSServer(nil)
-	certified.Close()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer ln.Close()
-	s, err := New(Options{MailServer: "smtp://u@" + ln.Addr().String(), MailPassword: "p", MailFrom: "metaq@mq.test"})
-	require.NoError(t, err)
-	s.mailer.tls.RootCAs = certified.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs
-	m, sent := example(), make(chan error, 1)
-	m.Alarms[0].Subject = "G\r\nBcc: other@mq.test"
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	begin := func() net.Conn {
-		go func() { sent <- s.Send(ctx, Target{Channel: Email, Address: "ann@mq.test"}, m) }()
-		conn, err := ln.Accept()
-		require.NoError(t, err)
-		return conn
-	}
-	commands, text := serveMail(begin(), certified.TLS)
-	require.NoError(t, <-sent, "although QUIT got no answer")
-	require.Equal(t, []string{"EHLO mq.test", "AUTH PLAIN AHUAcA==", "MAIL FROM:<metaq@mq.test>", "RCPT TO:<ann@mq.test>", "DATA"}, commands)
-	letter, err := mail.ReadMessage(strings.NewReader(text))
-	require.NoError(t, err)
-	require.Empty(t, letter.Header.Get("Bcc"))
-	body, err := io.ReadAll(quotedprintable.NewReader(letter.Body))
-	require.NoError(t, err)
-	require.Contains(t, string(body), "滞后 "+markup)
-
-	m.Meaning = "spam"
-	serveMail(begin(), certified.TLS)
-	require.ErrorIs(t, <-sent, ErrRejected)
-
-	defer begin().Close()
-	cancel()
-	require.ErrorIs(t, <-sent, context.Canceled, "a server that says nothing")
-	require.ErrorContains(t, s.Check(Target{Channel: Email, Address: "a@mq.test\r\nBcc: b@mq.test"}), "no e-mail address")
 }

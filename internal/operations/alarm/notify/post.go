@@ -11,7 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -58,10 +58,8 @@ func payload(t Target, m *Message, now time.Time) any {
 
 func alerts(m *Message, now time.Time) (list []object) {
 	for _, a := range m.Alarms {
-		labels := object{"alertname": m.Kind, "service": "metaq", "cluster": m.Cluster, "severity": a.Severity, a.SubjectKind: a.Subject}
-		if a.Owner != "" {
-			labels["owner"] = a.Owner
-		}
+		current := &Labels{Environment: m.Environment, Severity: a.Severity, Owner: a.Owner}
+		labels := cmp.Or(a.Labels, current).addTo(object{"alertname": m.Kind, "service": "metaq", "cluster": m.Cluster, a.SubjectKind: a.Subject})
 		ends := now.Add(5 * Refresh)
 		if m.State == Resolved {
 			ends = a.ResolvedAt
@@ -70,11 +68,17 @@ func alerts(m *Message, now time.Time) (list []object) {
 			a.FiredAt = ends
 		}
 		list = append(list, object{
-			"labels": labels, "annotations": object{"summary": a.Summary, "description": m.Meaning, "next": m.Next},
+			"labels": labels, "annotations": current.addTo(object{"summary": a.Summary, "description": m.Meaning, "next": m.Next}),
 			"startsAt": a.FiredAt, "endsAt": ends, "generatorURL": a.Link,
 		})
 	}
 	return list
+}
+
+func (l *Labels) addTo(o object) object {
+	o["environment"], o["severity"], o["owner"] = l.Environment, l.Severity, l.Owner
+	maps.DeleteFunc(o, func(_ string, value any) bool { return value == "" })
+	return o
 }
 
 func mac(key string, data []byte) []byte {
@@ -114,6 +118,13 @@ func request(ctx context.Context, t Target, m *Message) (*http.Request, error) {
 }
 
 func (s *Sender) post(ctx context.Context, t Target, m *Message) error {
+	if t.Channel != Webhook && t.Channel != Alertmanager {
+		if err := s.chats.wait(ctx, t.Address); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	defer cancel()
 	r, err := request(ctx, t, m)
 	if err != nil {
 		return err
@@ -126,29 +137,7 @@ func (s *Sender) post(ctx context.Context, t Target, m *Message) error {
 		return fmt.Errorf("post to %s: %w", r.URL.Host, err)
 	}
 	defer response.Body.Close()
-	if response.StatusCode/100 != 2 {
-		err := fmt.Errorf("%s answered %d %s", r.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
-		switch response.StatusCode {
-		case http.StatusBadRequest, http.StatusForbidden, http.StatusNotAcceptable, http.StatusConflict, // 403 is what a content filter says
-			http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
-			return fmt.Errorf("%w: %w", ErrRejected, err)
-		}
-		return err
-	}
-	if t.Channel != DingTalk && t.Channel != Feishu && t.Channel != WeCom {
-		return nil
-	}
-	var verdict struct { // these three refuse with status 200
-		ErrCode, Code int
-		ErrMsg, Msg   string
-	}
-	if json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(&verdict) != nil {
-		return fmt.Errorf("%s did not answer as %s does", r.URL.Host, t.Channel)
-	}
-	if code := cmp.Or(verdict.ErrCode, verdict.Code); code != 0 {
-		return fmt.Errorf("%w: %s answered error %d: %s", ErrRejected, r.URL.Host, code, Line(cmp.Or(verdict.ErrMsg, verdict.Msg), 200))
-	}
-	return nil
+	return checkResponse(t, r, response)
 }
 
 func checkRedirect(r *http.Request, via []*http.Request) error {

@@ -3,6 +3,7 @@ package notify
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // The channels.
@@ -29,8 +32,14 @@ const (
 // Channels lists them.
 var Channels = []string{Webhook, Email, Alertmanager, Slack, DingTalk, Feishu, WeCom}
 
+// TakesSecret reports whether a channel signs or authenticates its requests.
+func TakesSecret(channel string) bool {
+	return channel != Email && channel != Slack && channel != WeCom
+}
+
 const (
-	sendTime   = 15 * time.Second // for one message
+	sendTime   = 15 * time.Second // for one HTTP request
+	testTime   = 18 * time.Second // the console and the command wait for 20 s
 	maxAddress = 2048
 	maxSecret  = 1024
 )
@@ -40,11 +49,13 @@ var ErrRejected = errors.New("message rejected")
 
 // Options are the operator's settings.
 type Options struct {
-	Allow        []string // hosts and networks that HTTP may reach
-	MailServer   string   // smtp://[user@]host[:port] or smtps://…; empty: no e-mail
-	MailFrom     string
-	MailPassword string
-	Dial         func(ctx context.Context, network, address string) (net.Conn, error) // default: the machine's
+	Allow          []string // hosts and networks that HTTP may reach
+	MailServer     string   // smtp://[user@]host[:port] or smtps://…; empty: no e-mail
+	MailFrom       string
+	MailPassword   string
+	MailRoots      *x509.CertPool                                                       // nil: those of the system
+	MailUnverified bool                                                                 // accept any certificate; only without a user
+	Dial           func(ctx context.Context, network, address string) (net.Conn, error) // default: the machine's
 }
 
 // Target is where a message goes.
@@ -60,6 +71,7 @@ type Sender struct {
 	allow  allowList
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	client *http.Client
+	chats  pacer
 	mailer *mailer // nil without a mail server
 }
 
@@ -68,7 +80,7 @@ func New(o Options) (s *Sender, err error) {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
-	s = &Sender{opts: o, lookup: net.DefaultResolver.LookupNetIP}
+	s = &Sender{opts: o, lookup: net.DefaultResolver.LookupNetIP, chats: pacer{limiters: map[string]*rate.Limiter{}}}
 	for _, entry := range o.Allow {
 		a, err := parseAllowed(entry)
 		if err != nil {
@@ -91,6 +103,11 @@ func New(o Options) (s *Sender, err error) {
 // Mails says whether there is a mail server.
 func (s *Sender) Mails() bool { return s.mailer != nil }
 
+// Usable lists the channels that the settings allow at least one address for.
+func (s *Sender) Usable() []string {
+	return slices.DeleteFunc(slices.Clone(Channels), func(c string) bool { return c == Email && !s.Mails() || c != Email && len(s.allow) == 0 })
+}
+
 // Check says what is wrong with a target, as far as that is known without the network.
 func (s *Sender) Check(t Target) error {
 	switch {
@@ -100,7 +117,7 @@ func (s *Sender) Check(t Target) error {
 		return fmt.Errorf("the address has %d bytes, the limit is %d", len(t.Address), maxAddress)
 	case Line(t.Secret, maxSecret) != t.Secret:
 		return fmt.Errorf("the secret must be one line of at most %d bytes", maxSecret)
-	case t.Secret != "" && (t.Channel == Email || t.Channel == Slack || t.Channel == WeCom):
+	case t.Secret != "" && !TakesSecret(t.Channel):
 		return fmt.Errorf("the channel %s takes no secret", t.Channel)
 	case t.Channel == Email && !s.Mails():
 		return errors.New("there is no mail server: see the setting alarm-mail-server")
@@ -121,15 +138,25 @@ func (s *Sender) Check(t Target) error {
 	return nil
 }
 
-// Send returns nil once the target has accepted a message. Errors hold neither the secret nor the path of the URL.
+// Send returns nil once the target has accepted a message. Errors hold neither the secret nor the path of the URL. A slow mail server
+// can take minutes.
 func (s *Sender) Send(ctx context.Context, t Target, m *Message) error {
+	return s.send(ctx, t, m, false)
+}
+
+// Test is Send for a caller who waits. It ends within 18 s, and also tries a mail server that has refused the login a short while ago.
+func (s *Sender) Test(ctx context.Context, t Target, m *Message) error {
+	ctx, cancel := context.WithTimeout(ctx, testTime)
+	defer cancel()
+	return s.send(ctx, t, m, true)
+}
+
+func (s *Sender) send(ctx context.Context, t Target, m *Message, test bool) error {
 	if err := s.Check(t); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
-	defer cancel()
 	if t.Channel == Email {
-		return s.mail(ctx, t.Address, m)
+		return s.mail(ctx, t.Address, m, test)
 	}
 	return s.post(ctx, t, m)
 }
