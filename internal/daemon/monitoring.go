@@ -32,7 +32,7 @@ var monitoring = []Setting{
 		binding: duration(func(s *Settings) *time.Duration { return &s.SampleInterval }, 10*time.Millisecond, time.Minute),
 	}, {
 		Name: "external-url", Group: monitoringGroup,
-		Help:    "URL at which people reach the server, for the links in alarms. By default, the broker's address.",
+		Help:    "URL at which people reach the server, for the links in alarms and for the console behind a proxy. By default, the broker's address.",
 		binding: webURL(func(s *Settings) *string { return &s.ExternalURL }),
 	}, {
 		Name: "alarm-allow", Group: monitoringGroup,
@@ -65,7 +65,7 @@ var monitoring = []Setting{
 		binding: integer(func(s *Settings) *int { return &s.MetricsTop }, 0, 1_000_000),
 	}, {
 		Name: "otlp-endpoint", Group: monitoringGroup,
-		Help:    "URL to push metrics to by OTLP/HTTP, such as `http://collector:4318/v1/metrics`.",
+		Help:    "URL to push metrics to by OTLP/HTTP, such as `http://collector:4318`. A URL without a path gets `/v1/metrics`.",
 		binding: webURL(func(s *Settings) *string { return &s.OTLPEndpoint }),
 	}, {
 		Name: "otlp-interval", Group: monitoringGroup, Default: "1m",
