@@ -23,8 +23,8 @@ func groupWith(t *testing.T, srv *metaqtest.Server, attributes map[string]string
 	require.NoError(t, must(patient(t, srv.Addr()).Admin(within(t))).PutGroup(within(t), "G", config))
 }
 
-// failing is a handler that reports each delivery and fails.
-func failing(got chan<- *client.Delivery) client.Handler {
+// reportAndFail is a handler that reports each delivery and fails.
+func reportAndFail(got chan<- *client.Delivery) client.Handler {
 	return func(_ context.Context, d *client.Delivery) error {
 		got <- d
 		return errors.New("no")
@@ -42,7 +42,7 @@ func TestBroadcastRetriesGoToTheMemberThatFailed(t *testing.T) {
 			healthy, seen := consume(t, patient(t, srv.Addr()), "G", opts...)
 			require.Equal(t, "a", string(seen.next(t).Body))
 			got := make(chan *client.Delivery, 8)
-			must(patient(t, srv.Addr()).Consumer("G", failing(got), append(opts, progress...)...))
+			must(patient(t, srv.Addr()).Consumer("G", reportAndFail(got), append(opts, progress...)...))
 			require.Eventually(t, func() bool {
 				srv.Advance(time.Second)
 				return len(srv.Messages("%DLQ%G")) == 1
@@ -79,7 +79,7 @@ func TestBroadcastFailuresAreDroppedWithoutTheAttribute(t *testing.T) {
 		sentBack.CompareAndSwap(false, cmd.Code == protocol.ReqConsumerSendMsgBack)
 	}))
 	got := make(chan *client.Delivery, 8)
-	k := must(c.Consumer("G", failing(got), client.Subscribe("T", ""), client.Broadcast(), client.FromFirst()))
+	k := must(c.Consumer("G", reportAndFail(got), client.Subscribe("T", ""), client.Broadcast(), client.FromFirst()))
 	await(t, got)
 	require.NoError(t, k.Ready(within(t)))
 	require.Len(t, k.Queues(), 1)
@@ -87,7 +87,7 @@ func TestBroadcastFailuresAreDroppedWithoutTheAttribute(t *testing.T) {
 	require.False(t, sentBack.Load())
 }
 
-// A server that has just started takes the pulls of a member that has not committed yet for its progress.
+// A server that has just started must not take the pulls of a member that has not committed yet for its progress.
 func TestFetchedMessagesAreNoProgressAfterARestartOfTheServer(t *testing.T) {
 	srv := serverWith(t, 1, "a")
 	groupWith(t, srv, map[string]string{"broadcast.progress": "server"})
@@ -95,7 +95,6 @@ func TestFetchedMessagesAreNoProgressAfterARestartOfTheServer(t *testing.T) {
 	c := patient(t, srv.Addr(), option)
 	p := puller(t, c, "G", client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.ProgressOnServer(), client.ManualCommit())
 	polled(t, p, 1)
-	require.NoError(t, p.Commit(within(t)))
 	srv.Restart()
 	for i, body := range []string{"b", "c"} { // the pull for c shows that the server has served the pull behind b
 		deal(srv, 1, body)
@@ -104,5 +103,5 @@ func TestFetchedMessagesAreNoProgressAfterARestartOfTheServer(t *testing.T) {
 	}
 	srv.Restart() // stores the noted pulls
 	offsets := must(must(patient(t, srv.Addr()).Admin(within(t))).Offsets(within(t), admin.MemberOf("G", c.ID()), "T"))
-	require.EqualValues(t, 1, offsets[0].Committed)
+	require.Zero(t, offsets[0].Committed)
 }

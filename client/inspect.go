@@ -86,6 +86,9 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	if m.paused.Load() {
 		err = errors.New("the consumer is paused")
 	}
+	if m.stopped.Load() {
+		err = ErrClosed
+	}
 	if !ok || err != nil {
 		reply.Code, reply.Remark = protocol.RespSystemError, fmt.Sprintf("it cannot be consumed here: %v", err)
 		_ = conn.Answer(opaque, reply) // who asked sees a closed connection

@@ -36,6 +36,7 @@ type lane struct {
 
 	mu        sync.Mutex
 	next      int64    // where the next pull begins
+	began     int64    // the offset at which the queue was taken
 	batches   []*batch // not done, the oldest first
 	count     int      // messages in them
 	bytes     int64
@@ -87,7 +88,7 @@ func (l *lane) begin(ctx context.Context) error {
 		}
 	}
 	at, err := l.start(ctx)
-	l.next = at
+	l.next, l.began = at, at
 	return err
 }
 

@@ -83,7 +83,7 @@ func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
 	}
 	if l.m.o.progressServer && l.m.o.broadcast { // without a commit, a new leader would store the offset of the pull as the progress
 		l.mu.Lock()
-		h.SysFlag, h.CommitOffset = h.SysFlag|pullCommit, min(l.committed, l.position())
+		h.SysFlag, h.CommitOffset = h.SysFlag|pullCommit, min(max(l.committed, l.began), l.position())
 		l.mu.Unlock()
 	}
 	h.Encode(&cmd.Ext)

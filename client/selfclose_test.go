@@ -80,3 +80,19 @@ func TestAHandlerThatClosesAnotherConsumerWaitsForIt(t *testing.T) {
 	}, opts...))
 	require.True(t, await(t, waited))
 }
+
+// Pullers and receivers have no handler: the loop that holds their messages closes them.
+func TestALoopEndsItsPullerOrReceiver(t *testing.T) {
+	c := patient(t, serverWith(t, 1, "a", "b").Addr())
+	p := puller(t, c, "pull", client.Subscribe("T", ""), client.FromFirst())
+	polled(t, p, 1)
+	require.NoError(t, p.Close())
+	_, err := p.Poll(within(t), 1)
+	require.ErrorIs(t, err, client.ErrClosed)
+
+	r := must(c.Receiver("pop", client.Subscribe("T", ""), client.FromFirst(), client.Invisible(time.Hour)))
+	require.Len(t, must(r.Receive(within(t), 1)), 1)
+	require.NoError(t, r.Close())
+	_, err = r.Receive(within(t), 1)
+	require.ErrorIs(t, err, client.ErrClosed)
+}

@@ -40,7 +40,7 @@ func TestADryRunSaysWhatAChangeOfOffsetsMeans(t *testing.T) {
 		"offset reset --group billing --topic orders --to latest --dry-run":                 "would change nothing",
 		"offset skip --group nobody --topic orders --create-group --dry-run":                "would read 0 messages and skip 12,345 messages",
 		"offset reset --group nobody --topic orders --to earliest --create-group --dry-run": "would read 12,345 messages: group nobody has no offsets yet in 2 queues",
-		"offset clone --from billing --group copy --topic orders --create-group --dry-run":  "would read 0 messages and skip 12,345 messages",
+		"offset clone --from billing --group copy --topic orders --dry-run":                 "would read 0 messages and skip 12,345 messages",
 		"offset reset --group billing --topic orders --to 2100-01-01T00:00 --dry-run":       "would change nothing",
 		"offset reset --group billing --topic orders --to 0 --queue 0 --dry-run -o json":    "would replay 6,345",
 	} {
@@ -51,7 +51,7 @@ func TestADryRunSaysWhatAChangeOfOffsetsMeans(t *testing.T) {
 
 	_, stderr := l.both("offset reset --group billing --topic orders --to 10 --queue 1 --yes")
 	require.Contains(t, stderr, "1 offsets of group billing set")
-	_, stderr = l.both("offset clone --from billing --group copy --topic orders --create-group --yes")
+	_, stderr = l.both("offset clone --from billing --group copy --topic orders --yes")
 	require.Contains(t, stderr, "would read 5,990 messages and skip 6,355 messages")
 	require.Equal(t, committed("billing"), committed("copy"))
 	var plan []admin.Reset

@@ -16,15 +16,35 @@ func TestAChangeOfOffsetsCreatesNoGroupUnasked(t *testing.T) {
 	l.ok("group create billing")
 	l.ok("offset skip -g billing -t orders --yes")
 	scripted := &live{t: t, server: startScript(t).addr} // a server without use cases
-	for _, change := range []string{"reset --to earliest", "skip", "clone --from billing"} {
+	for _, change := range []string{"reset --to earliest", "skip"} {
 		for _, server := range []*live{l, scripted} {
 			require.Contains(t, server.fails("offset "+change+" -g biling -t orders --yes"), "add --create-group to create group biling")
 		}
 	}
-	require.NotContains(t, l.fails("offset clone --from biling -g billing -t orders --yes"), "--create-group")
 	require.NotContains(t, l.ok("group list"), "biling")
 	l.ok("offset skip -g biling -t orders --create-group --yes")
 	require.Contains(t, l.ok("group list"), "biling")
+}
+
+func TestOffsetCommandsSelectQueues(t *testing.T) {
+	l := startLive(t)
+	l.ok("topic create orders --queues 2")
+	l.ok("message send --topic orders --body x --count 4 --quiet")
+	l.ok("offset skip -g billing -t orders --create-group --broker broker-a -q 1 --yes")
+	l.ok("offset reset -g billing -t orders --to earliest -q 0 --yes")
+	l.ok("offset clone --from billing -g copy -t orders -q 1 --yes")
+	for line, want := range map[string][]int64{
+		"offset show -g billing -t orders": {0, 2}, "offset show -g copy -t orders": {-1, 2}, "offset show -g billing -t orders -q 1": {2}, "group progress billing -q 0": {0},
+	} {
+		var queues []struct{ Committed int64 }
+		l.json(line, &queues)
+		var got []int64
+		for _, q := range queues {
+			got = append(got, q.Committed)
+		}
+		require.Equal(t, want, got, line)
+	}
+	require.Contains(t, l.fails("group progress billing --broker other"), "select none")
 }
 
 func TestTablesShowLagAndItsAge(t *testing.T) {

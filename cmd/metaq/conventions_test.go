@@ -21,7 +21,7 @@ func TestSiblingsHaveTheSameFlags(t *testing.T) {
 	t.Setenv("NAMESRV_ADDR", "mq.example.com")
 	letters := map[string]string{"server": "s", "output": "o", "topic": "t", "group": "g", "queue": "q", "yes": "y", "file": "f"}
 	requires := map[string]string{"broker": "shard", "server": "timeout", "raw": "terminator"}
-	aboutQueues := []string{"message send", "message get", "message tail", "topic stats"}
+	aboutQueues := []string{"message send", "message get", "message tail", "topic stats", "offset show", "offset reset", "offset skip", "offset clone", "group progress"}
 	walk(newRoot(nil, nil), func(c *cobra.Command) {
 		if c.HasSubCommands() {
 			return

@@ -25,12 +25,16 @@ func newGroupProgress() *cobra.Command {
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
 	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
+	only := cli.QueueFlags(cmd)
 	onlyMembers := cmd.Flags().Bool("members", false, "only the lag of each broadcast member")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *onlyMembers && !allQueues(only) {
+			return cli.Usagef("--members sums over all queues: for single ones, use `metaq offset show --members`")
+		}
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			api, err := server.UseCases(ctx, c, "")
 			if !*onlyMembers {
-				return showProgress(ctx, cmd, c, api, *output, args[0]) // RocketMQ's requests tell most of it
+				return showProgress(ctx, cmd, c, api, *output, args[0], only) // RocketMQ's requests tell most of it
 			}
 			if api == nil {
 				return errors.Join(err, errors.New("--members needs a MetaQ server, and the right to view its groups"))
@@ -45,14 +49,19 @@ func newGroupProgress() *cobra.Command {
 	return cmd
 }
 
+func allQueues(only *cli.Queues) bool { return only.Broker == "" && only.ID < 0 }
+
 // queueProgress is the progress in a queue with the age of its lag, if the server tells that.
 type queueProgress struct {
 	admin.QueueProgress
 	LagMillis *int64 `json:"lag_ms,omitempty"`
 }
 
-func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, group string) error {
+func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, group string, only *cli.Queues) error {
 	progress, err := c.Progress(ctx, group)
+	if err == nil {
+		progress, err = cli.InQueues(only, progress, func(q admin.QueueProgress) admin.Queue { return q.Queue })
+	}
 	if err != nil {
 		return err
 	}
@@ -69,7 +78,7 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 			cli.Done(cmd, "warning: the age of the lag is not shown: %v", err)
 		}
 	}
-	if err := cli.Print(cmd, output, queues, progressGrid(queues, api != nil)); err != nil || len(members) == 0 || output != cli.FormatTable {
+	if err := cli.Print(cmd, output, queues, progressGrid(queues, api != nil)); err != nil || len(members) == 0 || output != cli.FormatTable || !allQueues(only) {
 		return err
 	}
 	fmt.Fprintln(cmd.OutOrStdout())

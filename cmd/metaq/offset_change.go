@@ -39,6 +39,14 @@ func createGroupFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("create-group", false, "create the group if it does not exist")
 }
 
+// inQueues limits a reset to the queues that --broker and --queue select.
+func inQueues(r manage.Reset, only *cli.Queues) manage.Reset {
+	if r.Shard = only.Broker; only.ID >= 0 {
+		r.Queue = &only.ID
+	}
+	return r
+}
+
 // carryOut shows a change, says what it means for the group, asks, and sets exactly the offsets that it has shown.
 func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, ch change) (err error) {
 	if api != nil {
@@ -111,8 +119,7 @@ func (ch *change) planOnServer(ctx context.Context, api *cli.UseCases) error {
 	r := ch.reset
 	r.DryRun = true
 	err := ch.request(ctx, api, r, &moves)
-	if cli.ProblemCode(err) == "group-not-found" && !r.CreateGroup && r.Member == "" &&
-		cli.ProblemCode(api.Do(ctx, http.MethodGet, cli.Path("groups", ch.of.group), nil, nil)) == "group-not-found" { // else it is the group of --from
+	if cli.ProblemCode(err) == "group-not-found" && !r.CreateGroup && r.Member == "" {
 		return ch.missingGroup(err)
 	}
 	ch.members = moves.Members

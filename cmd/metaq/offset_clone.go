@@ -15,14 +15,14 @@ func newOffsetClone() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "clone",
 		Short: "Give a group the offsets of another one in a topic",
-		Long: "Sets the offsets of a consumer group in a topic to those of another group. A new group needs --create-group.\n" +
+		Long: "Sets the offsets of a consumer group in a topic to those of another group. A group that is not there yet is made.\n" +
 			"--dry-run only shows what would be set.",
-		Example: "  metaq offset clone --from billing --group billing-2 --topic orders --create-group --dry-run\n" +
-			"  metaq offset clone --from billing --group billing-2 --topic orders --create-group --yes",
+		Example: "  metaq offset clone --from billing --group billing-2 --topic orders --dry-run\n" +
+			"  metaq offset clone --from billing --group billing-2 --topic orders --yes",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
-	create := createGroupFlag(cmd)
+	only := cli.QueueFlags(cmd)
 	from := cmd.Flags().String("from", "", "`GROUP` whose offsets are taken")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
@@ -35,8 +35,9 @@ func newOffsetClone() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{LikeGroup: *from, CreateGroup: *create}, output: *output, yes: *yes, dryRun: *dryRun})
+		reset := manage.Reset{LikeGroup: *from, CreateGroup: true} // a clone is usually for a new group
+		return server.RunOn(cmd, only.Broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: inQueues(reset, only), output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

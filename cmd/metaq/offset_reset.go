@@ -27,9 +27,7 @@ func newOffsetReset() *cobra.Command {
 	}
 	server, output, of, yes := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd)
 	to := cmd.Flags().String("to", "", "`PLACE`: earliest, latest, an offset, a date, or how long ago")
-	queue := cmd.Flags().Int32("queue", -1, "only the queue of that number; -1: all")
-	broker := cmd.Flags().String("broker", "", "only on the broker of that `NAME`")
-	dryRun, create := dryRunFlag(cmd), createGroupFlag(cmd)
+	only, dryRun, create := cli.QueueFlags(cmd), dryRunFlag(cmd), createGroupFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -37,19 +35,16 @@ func newOffsetReset() *cobra.Command {
 		if *to == "" {
 			return cli.Usagef("--to is needed")
 		}
-		place, err := placeText(*to, time.Now())
+		place, err := cli.PlaceText(*to, time.Now())
 		if err != nil {
 			return err
 		}
-		reset := manage.Reset{To: place, Shard: *broker, CreateGroup: *create}
-		if *queue >= 0 {
-			reset.Queue = queue
-		}
+		reset := inQueues(manage.Reset{To: place, CreateGroup: *create}, only)
 		what := fmt.Sprintf("set these offsets of group %s in topic %s", of.whose(), of.topic)
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.RunOn(cmd, *broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+		return server.RunOn(cmd, only.Broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: reset, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}

@@ -19,6 +19,7 @@ func newOffsetShow() *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	server, output, of := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd)
+	only := cli.QueueFlags(cmd)
 	members := cmd.Flags().Bool("members", false, "the progress of each broadcast member instead")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
@@ -30,9 +31,9 @@ func newOffsetShow() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return showMembers(ctx, cmd, c, api, *output, of, ids)
+				return showMembers(ctx, cmd, c, api, *output, of, only, ids)
 			}
-			offsets, err := readOffsets(ctx, c, api, *of)
+			offsets, err := selectedOffsets(ctx, c, api, *of, only)
 			if err != nil {
 				return err
 			}
@@ -64,11 +65,11 @@ type memberOffsets struct {
 	Offsets []queueOffset `json:"offsets"`
 }
 
-func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, of *offsetFlags, ids []string) error {
+func showMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, of *offsetFlags, only *cli.Queues, ids []string) error {
 	all := []memberOffsets{}
 	g := cli.Grid{Header: []any{"MEMBER", "BROKER", "QUEUE", "MIN", "PROGRESS", "MAX", "LAG"}}
 	for _, id := range ids {
-		offsets, err := readOffsets(ctx, c, api, offsetFlags{of.group, of.topic, id})
+		offsets, err := selectedOffsets(ctx, c, api, offsetFlags{of.group, of.topic, id}, only)
 		if err != nil {
 			return err
 		}
@@ -98,6 +99,15 @@ func withLag(o admin.GroupOffset, lag int64) queueOffset {
 		return queueOffset{o, "-"}
 	}
 	return queueOffset{o, lag}
+}
+
+// selectedOffsets is readOffsets for the queues that --broker and --queue select.
+func selectedOffsets(ctx context.Context, c *admin.Client, api *cli.UseCases, of offsetFlags, only *cli.Queues) ([]queueOffset, error) {
+	offsets, err := readOffsets(ctx, c, api, of)
+	if err != nil {
+		return nil, err
+	}
+	return cli.InQueues(only, offsets, func(o queueOffset) admin.Queue { return o.Queue })
 }
 
 // readOffsets lists the offsets of a group or member. The server's lag counts unacknowledged pops, and leaves out what retention has deleted.

@@ -21,7 +21,7 @@ func newOffsetSkip() *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	server, output, of, yes, dryRun := cli.AdminFlags(cmd), cli.OutputFlag(cmd), addOffsetFlags(cmd), cli.YesFlag(cmd), dryRunFlag(cmd)
-	create := createGroupFlag(cmd)
+	only, create := cli.QueueFlags(cmd), createGroupFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if err := of.check(); err != nil {
 			return err
@@ -30,8 +30,9 @@ func newOffsetSkip() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err
 		}
-		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: manage.Reset{To: "latest", CreateGroup: *create}, output: *output, yes: *yes, dryRun: *dryRun})
+		reset := inQueues(manage.Reset{To: "latest", CreateGroup: *create}, only)
+		return server.RunOn(cmd, only.Broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
+			return carryOut(ctx, cmd, c, api, change{of: of, what: what, reset: reset, output: *output, yes: *yes, dryRun: *dryRun})
 		})
 	}
 	return cmd

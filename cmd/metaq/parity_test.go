@@ -62,7 +62,7 @@ var offsetWishes = []wish{
 	{"offset reset -g G@ -t T@ --to 1h --broker broker-c --yes", `POST /groups/G@/reset {"topic":"T@","to":"1h","shard":"broker-c"}`, exitDone, "[1 1 2 0]"},
 	{"offset reset -g G@ -t T@ --to 4 --yes", `POST /groups/G@/reset {"topic":"T@","to":"4"}`, exitFailed, "[1 1 2 0]"},
 	{"offset reset -g G@ -t T@ --to 0 --queue 2 --yes", `POST /groups/G@/reset {"topic":"T@","to":"0","queue":2}`, exitFailed, "[1 1 2 0]"},
-	{"offset clone -g H@ --from G@ -t T@ --create-group --yes", `POST /groups/H@/reset {"topic":"T@","like_group":"G@","create_group":true}`, exitDone, ""},
+	{"offset clone -g H@ --from G@ -t T@ --yes", `POST /groups/H@/reset {"topic":"T@","like_group":"G@","create_group":true}`, exitDone, ""},
 	{"offset delete -g G@ -t .. --yes", "DELETE /groups/G@/offsets/%2E%2E", exitFailed, "[1 1 2 0]"},
 	{"offset delete -g G@ -t T@ --yes", "DELETE /groups/G@/offsets/T@", exitDone, "[-1 -1 -1 -1]"},
 	{"offset delete -g G@ -t T@ --yes", "DELETE /groups/G@/offsets/T@", exitFailed, ""},

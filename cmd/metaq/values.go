@@ -31,6 +31,3 @@ func parsePerm(text string) (int32, error) {
 	}
 	return 0, cli.Usagef("permission %q: it is rw, r, w or -", text)
 }
-
-// The readers of places in queues.
-var placeText, parsePlace = cli.PlaceText, cli.ParsePlace

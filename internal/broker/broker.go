@@ -204,7 +204,7 @@ func (b *Broker) assemble(o *Options) {
 	})
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
-	b.retention = retention.New(st, reg, m)
+	b.retention = retention.New(st, reg, b.Clients, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,

@@ -15,6 +15,8 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -24,16 +26,26 @@ type broadcastMember struct {
 	*client.Client
 	deliveries atomic.Int64
 	hold       sync.RWMutex // locked to block the handlers
+	failing    atomic.Bool  // a first attempt is postponed, and the second one is given up
+	retries    sync.Map     // the shards from which retries were consumed
 }
 
 func joinBroadcast(t *testing.T, all []*member, group, name string, opts ...client.ConsumerOption) *broadcastMember {
 	c, err := client.New(all[0].addr+";"+all[1].addr+";"+all[2].addr, client.WithName(name), client.WithLogger(nil), client.WithTimeout(time.Minute))
 	require.NoError(t, err)
 	m := &broadcastMember{Client: c}
-	_, err = c.Consumer(group, func(context.Context, *client.Delivery) error {
+	_, err = c.Consumer(group, func(_ context.Context, d *client.Delivery) error {
 		m.hold.RLock()
 		defer m.hold.RUnlock()
 		m.deliveries.Add(1)
+		switch failing := m.failing.Load(); {
+		case failing && d.Attempt == 1:
+			return client.Later(time.Second)
+		case failing:
+			return client.DeadLetter(nil)
+		case d.Property(clients.PropertyMember) != "":
+			m.retries.Store(d.Broker, true)
+		}
 		return nil
 	}, append(opts, client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.CommitEvery(20*time.Millisecond))...)
 	require.NoError(t, err)
@@ -68,19 +80,36 @@ func resetBroadcast(t *testing.T, m *member, group string, r manage.Reset) (move
 	return moves
 }
 
-func TestBroadcastMembersHaveLagAndResetsOnThreeShards(t *testing.T) {
+func TestBroadcastMembersHaveLagResetsAndRetriesOnThreeShards(t *testing.T) {
 	t.Parallel()
 	all := startThree(t)
 	defer stopAll(all)
+	checkStoredBroadcastProgress(t, all)
+	checkBroadcastRetries(t, all)
+}
+
+func sendToEachShard(t *testing.T, m *member) {
+	for _, shard := range threeShards {
+		m.at(shard).sends(t, "T")
+	}
+}
+
+// moveSecondLeader gives the second shard another leader.
+func moveSecondLeader(t *testing.T, all []*member) {
+	leader := memberAt(all, awaitPlaces(t, all).Shards[1].Leader)
+	o := all[0].cluster.Operator()
+	o.Shard = "broker-b"
+	operate(t, func(ctx context.Context) (string, error) {
+		return o.MoveLeader(ctx, all[(slices.Index(all, leader)+1)%3].addr, false)
+	})
+}
+
+func checkStoredBroadcastProgress(t *testing.T, all []*member) {
 	first := all[0]
 	first.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "1", "")...)
 	first.does(t, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"G","attributes":{"+broadcast.progress":"server"}}`)
 	everywhere(t, all, func(b *broker.Broker) bool { _, ok := b.Group("G"); return ok })
-	send := func() {
-		for _, shard := range threeShards {
-			first.at(shard).sends(t, "T")
-		}
-	}
+	send := func() { sendToEachShard(t, first) }
 	send()
 	until(t, func() error {
 		err := apiUser{t: t}.try(first, "POST /groups/G/reset", manage.Reset{Topic: "T", To: "1h"}, nil)
@@ -119,12 +148,7 @@ func TestBroadcastMembersHaveLagAndResetsOnThreeShards(t *testing.T) {
 	require.NoError(t, committing.Close())
 	resetBroadcast(t, all[2], "G", manage.Reset{To: "1h"})
 	pulling.awaitDeliveries(t, 18)
-	leader := memberAt(all, awaitPlaces(t, all).Shards[1].Leader)
-	o := first.cluster.Operator()
-	o.Shard = "broker-b"
-	operate(t, func(ctx context.Context) (string, error) {
-		return o.MoveLeader(ctx, all[(slices.Index(all, leader)+1)%3].addr, false)
-	})
+	moveSecondLeader(t, all)
 	awaitBroadcasters(t, all[1], "G", "a false 6 true", "b true 0 false")
 	requireLag(t, all, threeShards, 0)
 	back := joinBroadcast(t, all, "G", "a", client.ProgressOnServer())
@@ -136,6 +160,47 @@ func TestBroadcastMembersHaveLagAndResetsOnThreeShards(t *testing.T) {
 	require.NoError(t, pulling.Close())
 	send()
 	requireLag(t, all, threeShards, 0) // the resets have left the group no offsets of its own
+}
+
+// checkBroadcastRetries uses a group whose progress the server does not store. Each shard has three messages of T.
+func checkBroadcastRetries(t *testing.T, all []*member) {
+	all[0].does(t, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"R","attributes":{"+broadcast.retry":"member"}}`)
+	everywhere(t, all, func(b *broker.Broker) bool { _, ok := b.Group("R"); return ok })
+	healthy, broken := joinBroadcast(t, all, "R", "c"), joinBroadcast(t, all, "R", "d")
+	defer healthy.Close()
+	defer broken.Close()
+	healthy.awaitDeliveries(t, 9)
+	broken.awaitDeliveries(t, 9)
+	awaitBroadcasters(t, all[1], "R", "c true 0 false", "d true 0 false")
+	api := apiUser{t: t}
+
+	// The history has the offsets that undo the reset of a member.
+	resetBroadcast(t, all[2], "R", manage.Reset{To: "2", Member: healthy.ID()})
+	healthy.awaitDeliveries(t, 12)
+	until(t, func() error {
+		var page manage.Page[audit.Event]
+		err := api.try(all[1], "GET /audit?limit=100", nil, &page)
+		return unless(slices.ContainsFunc(page.Items, func(e audit.Event) bool { return e.Name == "R@"+healthy.ID() && e.Before == `{"T":{"0":3}}` }), err, page)
+	})
+
+	broken.failing.Store(true)
+	sendToEachShard(t, all[0])
+	moveSecondLeader(t, all)
+	for _, shard := range threeShards {
+		until(t, func() error {
+			var page manage.Page[struct{ Shard string }]
+			err := api.try(all[1], "GET /dead-letters/R", nil, &page)
+			return unless(slices.Contains(page.Items, struct{ Shard string }{shard}), err, page)
+		})
+	}
+	broken.failing.Store(false)
+	until(t, func() error { return api.try(all[2], "POST /dead-letters/R/resend", struct{}{}, nil) })
+	for _, shard := range threeShards {
+		until(t, func() error { _, ok := broken.retries.Load(shard); return unless(ok, shard) })
+		_, ok := healthy.retries.Load(shard)
+		require.False(t, ok, "the retry of another member")
+	}
+	awaitBroadcasters(t, all[1], "R", "c true 0 false", "d true 0 false")
 }
 
 // awaitOffsets waits until a member is at an offset in all three queues of T.

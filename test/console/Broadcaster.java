@@ -11,7 +11,7 @@ import org.apache.rocketmq.remoting.protocol.heartbeat.MessageModel;
 
 /**
  * Runs broadcast consumers of the official client. Arguments: name servers, group, topic. A line of input names a member, which starts or, if it
- * runs, stops. Each delivery prints a line with "got" and the member's name.
+ * runs, stops; the line "toggled" confirms that. Each delivery prints a line with "got" and the member's name.
  */
 public final class Broadcaster {
     private Broadcaster() {}
@@ -26,6 +26,7 @@ public final class Broadcaster {
             } else {
                 members.put(line, start(args, line));
             }
+            System.out.println("toggled");
         }
         System.exit(0);
     }

@@ -1,6 +1,7 @@
 // A broadcast group of the official Java client: the lag of each member, and resets of one member or all, across a change of leaders.
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
+import { EventEmitter, once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,7 +12,12 @@ import { eventually, gallery, run, snapshots, story, type Visitor, world } from 
 story("broadcast groups", "alone", () => {
   const got: Record<string, number> = { east: 0, west: 0 };
   let java: ChildProcess, home: string, admin: Visitor;
-  const toggle = (member: string) => java.stdin!.write(`${member}\n`);
+  const output = new EventEmitter();
+  /** Starts or stops a member. The wait has no limit of its own, because a busy machine needs minutes to compile and start the program. */
+  async function toggle(member: string): Promise<void> {
+    java.stdin!.write(`${member}\n`);
+    await once(output, "toggled");
+  }
   // An election may repeat messages, so exact numbers are asserted on the dry runs.
   const receives = (member: string, n: number) => eventually(async () => assert.ok(got[member] >= n, JSON.stringify(got)));
   async function send(n: number): Promise<void> {
@@ -25,9 +31,10 @@ story("broadcast groups", "alone", () => {
     home = mkdtempSync(join(tmpdir(), "metaq-broadcast-"));
     java = run("broadcaster", "java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", `-Duser.home=${home}`, "-Drocketmq.client.rebalance.waitInterval=1000",
       "-cp", process.env.JAVA_CLASSPATH!, "Broadcaster.java", world.cluster.nodes.join(";"), "price-caches", "price-changes");
-    createInterface(java.stdout!).on("line", (line) => line.startsWith("got ") && got[line.slice(4)]++);
-    toggle("east");
-    toggle("west");
+    createInterface(java.stdout!).on("line", (line) => (line.startsWith("got ") ? got[line.slice(4)]++ : line === "toggled" && output.emit(line)));
+    java.once("exit", () => output.listenerCount("toggled") && output.emit("error", new Error("the Java client has ended: see out/broadcaster.log")));
+    await toggle("east");
+    await toggle("west");
     admin = await world.admin();
   });
 
@@ -42,7 +49,7 @@ story("broadcast groups", "alone", () => {
     await receives("west", 12);
     await admin.open("groups/price-caches");
     await admin.awaits(/@east price-changes Connected 0 .*@west price-changes Connected 0 /);
-    toggle("west");
+    await toggle("west");
     await admin.awaits(/@west price-changes Not connected 0 /);
     await send(3);
     await admin.awaits(/@east price-changes Connected 0 .*@west price-changes Not connected 3 /);
@@ -67,7 +74,7 @@ story("broadcast groups", "alone", () => {
     await world.failOver(async () => {
       await admin.open("groups/price-caches");
       await admin.awaits(/@east price-changes Connected 0 .*@west price-changes Not connected Has not followed a reset yet 15 /);
-      toggle("west");
+      await toggle("west");
       await receives("west", 27);
       await admin.awaits(/@west price-changes Connected 0 /);
     });

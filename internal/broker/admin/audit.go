@@ -40,7 +40,7 @@ func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.Res
 	}
 	name, before, after := resets[0].Group, offsetState{}, offsetState{}
 	for _, r := range resets {
-		was, now := byQueue(a.f.Store.Committed(r.Group, r.Topic)), byQueue(r.Items)
+		was, now := a.offsetsBefore(r.Group, r.Topic), byQueue(r.Items)
 		for queue := range was {
 			if _, changes := now[queue]; !changes {
 				delete(was, queue)
@@ -54,6 +54,19 @@ func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.Res
 	}
 	change := audit.Change{Action: "reset offsets", Kind: "group", Name: name, Before: before, After: after}
 	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return f(ctx, resets...) })
+}
+
+// offsetsBefore returns the offsets that undo a reset. A broadcast member that commits nothing is where it last pulled.
+func (a *Admin) offsetsBefore(name, topic string) map[int32]message.QueueOffset {
+	offsets := byQueue(a.f.Store.Committed(name, topic))
+	if store.IsMember(name) {
+		for _, b := range a.Backlog(name, topic) {
+			if b.Offset >= 0 {
+				offsets[b.Queue] = b.Offset
+			}
+		}
+	}
+	return offsets
 }
 
 func byQueue(items []entry.QueueAt) map[int32]message.QueueOffset {

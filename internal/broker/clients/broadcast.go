@@ -53,10 +53,15 @@ func KeepsProgress(g *entry.Group) bool {
 	return len(g.Attributes) > 0 && g.Attributes[AttributeProgress] == "server"
 }
 
-// HasStoredProgress reports whether a group keeps the progress of its broadcast members, and has some. REQUIRES: the state lock.
-func HasStoredProgress(st *store.Store, name string) bool {
-	g := st.Groups.Get([]byte(name))
-	return g != nil && KeepsProgress(&g.Group) && len(st.BroadcastersOf(name)) > 0
+// BroadcastOnly reports whether a group's own offsets are unused: all its connected members broadcast, or none is connected and the progress of
+// broadcast members is stored. It lists the connected ones. REQUIRES: the state lock, shared.
+func (t *Table) BroadcastOnly(name string) (members []Member, only bool) {
+	members, others := t.Broadcasters(name)
+	if len(members)+others > 0 {
+		return members, others == 0
+	}
+	g := t.store.Groups.Get([]byte(name))
+	return nil, g != nil && KeepsProgress(&g.Group) && len(t.store.BroadcastersOf(name)) > 0
 }
 
 // CanHaveOffsets reports whether a client ID can be part of a name under which offsets are stored.
@@ -105,8 +110,25 @@ func (m Member) Reads(topic string) bool {
 
 // PullPositions holds the offsets of a broadcast member's latest pulls. It ends with the connection.
 type PullPositions struct {
-	mu sync.Mutex // guards at
-	at map[store.Pair][]message.QueueOffset
+	mu         sync.Mutex // guards the following
+	at         map[store.Pair][]message.QueueOffset
+	committing []string // groups
+}
+
+// SetCommits records that the client commits its progress in a group, so that its pulls do not count as progress there.
+func (p *PullPositions) SetCommits(group string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !slices.Contains(p.committing, group) {
+		p.committing = append(p.committing, group)
+	}
+}
+
+// Commits reports whether SetCommits was called for a group.
+func (p *PullPositions) Commits(group string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Contains(p.committing, group)
 }
 
 // Set records a pull of an existing queue.

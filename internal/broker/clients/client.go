@@ -33,7 +33,6 @@ type Client struct {
 	Release  string // see [Heartbeat]
 	Peer     Peer
 
-	Commits  atomic.Bool // it says how far it is as a member that broadcasts
 	Balances atomic.Bool // it has asked with whom it divides queues
 	Gone     atomic.Bool // its connection has ended, or it has been silent for too long
 

@@ -142,10 +142,10 @@ func (n *notes) take() map[note]message.QueueOffset {
 func (p *Pass) advance(r *Request, q *pull, member string) {
 	if r.Commit >= 0 {
 		p.commitMember(member, r.Topic, r.QueueID, r.Commit)
-		r.Client.Commits.Store(true)
+		r.Client.Pulls.SetCommits(q.group.Name)
 		return
 	}
-	if !r.Client.Commits.Load() && p.store.Offsets.Of([]byte(member), r.Topic).At(r.QueueID) < r.Offset {
+	if !r.Client.Pulls.Commits(q.group.Name) && p.store.Offsets.Of([]byte(member), r.Topic).At(r.QueueID) < r.Offset {
 		p.notes.set(note{member, q.dest.Config.Name, r.QueueID}, r.Offset)
 	}
 }
@@ -242,7 +242,7 @@ func (s *Service) flushNotes(ctx context.Context) {
 
 // commitOwn is Pass.Commit of a member whose progress the server keeps. It goes forth only: a reset takes it back.
 func (p *Pass) commitOwn(r *CommitRequest, member string, o committed) Committed {
-	r.Client.Commits.Store(true)
+	r.Client.Pulls.SetCommits(o.group)
 	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) && !p.awaitAnnounced(member, o, r.Offset) {
 		return CommitKnown
 	}

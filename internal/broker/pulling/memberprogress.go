@@ -39,7 +39,7 @@ func (b *Broadcaster) In(q *queue.Queue) Position {
 	}
 	if b.client != nil && !p.Pending {
 		p.Delivered = b.client.Pulls.At(b.group, b.topic, q.ID())
-		if p.Delivered != offset.None && (p.Consumed == offset.None || !b.client.Commits.Load()) {
+		if p.Delivered != offset.None && (p.Consumed == offset.None || !b.client.Pulls.Commits(b.group)) {
 			p.Consumed = p.Delivered
 		}
 	}
@@ -103,12 +103,9 @@ func (s *Service) LagMembers(name, topic string) (list []Broadcaster, broadcast 
 		}
 		return []Broadcaster{s.Broadcaster(group, topic, id, client)}, true
 	}
-	members, others := s.clients.Broadcasters(name)
-	if others > 0 || len(members) == 0 && !clients.HasStoredProgress(s.store, name) {
-		return nil, false
-	}
-	if message.IsRetryTopic(topic) {
-		return nil, true
+	members, broadcast := s.clients.BroadcastOnly(name)
+	if !broadcast || message.IsRetryTopic(topic) {
+		return nil, broadcast
 	}
 	return s.connectedBroadcasters(name, topic, members), true
 }

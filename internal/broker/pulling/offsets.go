@@ -26,7 +26,7 @@ func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, clien
 	t := p.table(name, o)
 	if m := p.clients.MemberOf(p.store.GroupOf(group), client); m != "" {
 		name, t = m, p.store.Offsets.Named(m, o.topic)
-		client.Commits.Store(true) // a member that resumes from here must not be moved on by its pulls
+		client.Pulls.SetCommits(o.group) // a member that resumes from here must not be moved on by its pulls
 	}
 	if at := t.At(queueID); at != offset.None {
 		return at, nil

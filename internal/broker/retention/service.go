@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -16,6 +17,7 @@ import (
 type Service struct {
 	store    *store.Store
 	registry *registry.Registry
+	clients  *clients.Table
 	meters   *metrics.Meters
 
 	diskFull atomic.Bool  // this node's disk is above disk-stop-use
@@ -24,8 +26,8 @@ type Service struct {
 }
 
 // New makes the service.
-func New(st *store.Store, reg *registry.Registry, m *metrics.Meters) *Service {
-	return &Service{store: st, registry: reg, meters: m}
+func New(st *store.Store, reg *registry.Registry, table *clients.Table, m *metrics.Meters) *Service {
+	return &Service{store: st, registry: reg, clients: table, meters: m}
 }
 
 // Run looks after the log and the disk until ctx ends, on every replica.

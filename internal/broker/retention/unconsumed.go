@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
 )
@@ -32,7 +31,8 @@ func (s *Service) lost(topic string) map[store.Pair]int64 {
 func (s *Service) broadcasts(group string) bool {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
-	return clients.HasStoredProgress(s.store, group)
+	_, only := s.clients.BroadcastOnly(group)
+	return only
 }
 
 // warnLost tells the operator of groups that have lost more than before. REQUIRES: trimming.

@@ -243,7 +243,7 @@ func (r *reset) op() Op[reset, shardMoves] {
 	switch {
 	case len(r.Broadcasters) > 0:
 		return broadcastResetOp
-	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == atOffset && r.Queue == nil || r.LikeGroup != "" && r.Member != "":
+	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == atOffset && r.Queue == nil || r.LikeGroup != "" && (r.Member != "" || r.Queue != nil):
 		return extendedResetOp
 	}
 	return resetOp
@@ -261,6 +261,8 @@ func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, e
 		ineffective = ineffective && p.Ineffective
 	}
 	switch {
+	case r.Queue != nil && len(moves.Queues) == 0 && r.LikeGroup != "":
+		return Moves{}, refusal.New(refusal.InvalidQueue, "group %s has no offset in queue %d of topic %s", r.LikeGroup, *r.Queue, r.Topic)
 	case r.Queue != nil && len(moves.Queues) == 0:
 		return Moves{}, refusal.New(refusal.InvalidQueue, "topic %s has no queue %d that is read", r.Topic, *r.Queue)
 	case len(moves.Queues) < len(r.Offsets):
@@ -312,8 +314,8 @@ func (r *Reset) validate(group string) error {
 	switch {
 	case min(len(r.To), 1)+min(len(r.LikeGroup), 1)+min(len(r.Offsets), 1) != 1:
 		return invalid("a reset needs exactly one of to, like_group and offsets")
-	case r.Queue != nil && r.To == "":
-		return invalid("queue goes only with to")
+	case r.Queue != nil && len(r.Offsets) > 0:
+		return invalid("queue goes only with to or like_group")
 	case r.LikeGroup == group && r.Member == "":
 		return invalid("like_group names another group")
 	case len(queues) < len(r.Offsets):

@@ -2,9 +2,11 @@ package conformance
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -164,4 +166,39 @@ func (s suite) TestOldOffsetsOfABroadcastGroupAreNoLag(t *testing.T) {
 	member.close()
 	eventually(t, func() bool { return r.admin().Backlog("G", "T")[0].Messages == 0 }, "no lag without members")
 	require.EqualValues(t, 2, r.admin().Backlog("G@c1", "T")[0].Messages)
+}
+
+// A client that commits in one group may only pull in another.
+func (s suite) TestCommitsInOneBroadcastGroupDoNotHoldBackAnother(t *testing.T) {
+	r, c := s.start(t, options{queues: 1})
+	var members []*clients.Consumer
+	for _, group := range []string{"G", "H"} {
+		r.broadcastGroup(group, map[string]string{"broadcast.progress": "server"})
+		member := consumer(group, whole([]string{"T"})...)
+		member.Model = clients.Broadcasting
+		members = append(members, member)
+	}
+	c.fill("T", 0, 9, "x")
+	c.beat("c1", members...)
+	require.NoError(t, r.reset("G", "T", 0, 2))
+	c.commit("H", "T", 0, 1)
+	requirePulled(t, c.pullBroadcast("G", "T", 2), pulling.Found, 9, 0, 9)
+	for group, lag := range map[string]int64{"G": 0, "H": 8} {
+		requirePulled(t, c.pullBroadcast(group, "T", 9), pulling.OffsetOverflowOne, 9, 0, 9)
+		require.Equal(t, lag, r.admin().Backlog(group, "T")[0].Messages, group)
+	}
+}
+
+// Retention that passes the unused offsets of a broadcast group has overtaken nobody.
+func (s suite) TestRetentionDoesNotOvertakeTheOldOffsetsOfABroadcastGroup(t *testing.T) {
+	r, c := s.start(t, options{stopped: true, config: func(c *broker.Config) { c.RetentionPeriod = 2 * time.Millisecond }})
+	r.makeWith("T", 1, "+retention.time=1m")
+	c.fill("T", 0, 9, "x")
+	c.commit("G", "T", 0, 1)
+	c.commit("Late", "T", 0, 4)
+	c.joinBroadcast("c1", "G", "T")
+	r.clock.Store(epoch + 90_000)
+	r.trustClock()
+	eventually(t, func() bool { return r.log.has("event=group-overtaken group=Late") }, "a clustering group is overtaken")
+	require.False(t, r.log.has("event=group-overtaken group=G"), "its line would come first")
 }

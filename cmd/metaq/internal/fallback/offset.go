@@ -11,15 +11,16 @@ import (
 )
 
 // PlanReset returns the offsets that a reset would set, for [admin.Client.ApplyReset].
-func PlanReset(ctx context.Context, c *admin.Client, group, topic string, r manage.Reset) ([]admin.Reset, error) {
+func PlanReset(ctx context.Context, c *admin.Client, group, topic string, r manage.Reset) (plan []admin.Reset, err error) {
 	if r.LikeGroup != "" {
-		return c.PlanClone(ctx, r.LikeGroup, group, topic)
+		plan, err = c.PlanClone(ctx, r.LikeGroup, group, topic)
+	} else {
+		plan, err = c.PlanReset(ctx, group, topic, cli.Place(r.To))
 	}
-	plan, err := c.PlanReset(ctx, group, topic, cli.Place(r.To))
 	plan = slices.DeleteFunc(plan, func(q admin.Reset) bool {
 		return r.Queue != nil && q.ID != *r.Queue || r.Shard != "" && q.Broker != r.Shard
 	})
-	if err == nil && len(plan) == 0 {
+	if err == nil && len(plan) == 0 && r.LikeGroup == "" {
 		err = fmt.Errorf("topic %s has no such queue", topic)
 	}
 	return plan, err
