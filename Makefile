@@ -13,16 +13,19 @@ VERSION  ?= $(shell scripts/version)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
-# What test and race look at; "work" is every package of the modules in go.work.
+# What the tests and race look at; "work" is every package of the modules in go.work.
 PACKAGES ?= work
 LISTED    = $(filter-out %/internal/testing/archtest,$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $(PACKAGES)))
 # These mostly wait, so they start first, while the others are compiled.
 WAITING  := %/test/ops
 TESTED    = $(filter $(WAITING),$(LISTED)) $(filter-out $(WAITING),$(LISTED))
+# make test leaves these to make test-slow, so that it ends within ten minutes on two cores, with empty caches.
+MODULE   := github.com/metaqio/metaq
+SLOW     := $(addprefix $(MODULE)/,test/% examples/% internal/protocols/classic internal/server internal/testing/conformance)
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test check format vet arch generated race interop bench fuzz lint tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop bench fuzz lint tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -36,10 +39,19 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data
 
-test: format arch generated ## formatting, architecture rules, generated files and all Go tests
-	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(GO) test -vet=off $(TESTED)
+test: format arch ## formatting, architecture rules and most Go tests (needs only Go)
+	@$(GO) test -vet=off $(filter-out $(SLOW),$(TESTED))
 
-check: test
+test-slow: generated ## generated files and the other Go tests: all scenarios, clusters, killed processes, examples
+	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(GO) test -vet=off $(filter $(SLOW),$(TESTED))
+
+check: test test-slow ## both
+
+# The packages that have code of their own for other systems, and two that run a whole server.
+PORTABLE = . ./metaqtest $(shell grep -rl --include='*.go' '^//go:build.*portable' internal | sed 's,\(.*\)/.*,./\1,' | sort -u)
+
+portable: ## test, on Linux, the code that macOS and Windows use
+	$(GO) test -vet=off -tags portable -skip '$(HISTORIES)' $(PORTABLE)
 
 format:
 	@scripts/format-check
@@ -57,10 +69,10 @@ generated:
 # and more, and other tests of their packages have it look at the same code. `make race HISTORIES=none` runs them with it.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
 
-# RACE_SKIP is a pattern for further tests to leave out.
+# RACE_SKIP is a pattern for further tests to leave out, and RACE_WITHOUT lists packages.
 # The detector needs C; by the tag Pebble does without, as in the program.
 race: ## the Go tests with the race detector (needs a C compiler)
-	@CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(TESTED)
+	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(filter-out $(RACE_WITHOUT),$(TESTED))
 
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
