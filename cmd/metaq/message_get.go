@@ -75,12 +75,12 @@ func newMessageGet() *cobra.Command {
 			case f.topic == "":
 				found, err = finder.byKey(ctx, f)
 			default:
-				found, err = f.find(ctx, c, place)
+				found, err = f.find(ctx, cmd, c, place)
 			}
 			if err != nil {
 				return err
 			}
-			return f.print(cmd, *output, slices.DeleteFunc(found, func(m admin.Message) bool { return !f.only.Has(m.Queue) }), false)
+			return f.print(cmd, *output, found, false)
 		})
 	}
 	return cmd
@@ -96,8 +96,8 @@ func (f *getFlags) check(cmd *cobra.Command, args []string) error {
 		return cli.Usagef("--count must be 1 to 100000")
 	case f.maxSearch < 1:
 		return cli.Usagef("--max-search must be at least 1")
-	case f.topic == "" && len(args) == 0 && (f.count > manage.MaxLimit || f.tag != "*"):
-		return cli.Usagef("--tag, and a --count above %d, need --topic", manage.MaxLimit)
+	case f.topic == "" && len(args) == 0 && (f.count > manage.MaxLimit || f.tag != "*" || f.namesQueues()):
+		return cli.Usagef("--tag, --broker, --queue, and a --count above %d, need --topic", manage.MaxLimit)
 	}
 	if err := search.CheckKeys(f.key); err != nil {
 		return cli.Usagef("--key: %w", err)
@@ -105,11 +105,10 @@ func (f *getFlags) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+func (f *getFlags) namesQueues() bool { return f.only.Broker != "" || f.only.ID >= 0 }
+
 // find finds messages by key or place, the oldest first.
-func (f *getFlags) find(ctx context.Context, c *admin.Client, place admin.Place) ([]admin.Message, error) {
-	if f.key != "" {
-		return c.ByKey(ctx, f.topic, f.key, false, f.count)
-	}
+func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client, place admin.Place) ([]admin.Message, error) {
 	r, err := c.Route(ctx, f.topic)
 	if group, dead := strings.CutPrefix(f.topic, message.DLQPrefix); dead && errors.Is(err, admin.ErrNotThere) {
 		return nil, fmt.Errorf("group %s has no dead letters: there is no topic %s", group, f.topic)
@@ -117,11 +116,69 @@ func (f *getFlags) find(ctx context.Context, c *admin.Client, place admin.Place)
 	if err != nil {
 		return nil, err
 	}
-	queues, err := f.only.Select(f.topic, r.ReadQueues(), "read")
+	var found []admin.Message
+	switch queues, noQueue := f.only.Select(f.topic, r.ReadQueues(), "read"); {
+	case noQueue != nil && (f.key == "" || f.namesQueues()): // a key is also found in a topic that consumers may not read
+		err = noQueue
+	case f.key != "":
+		found, err = f.withKey(ctx, cmd, c, place)
+	default:
+		found, err = f.inQueues(ctx, c, queues, place)
+	}
 	if err != nil {
 		return nil, err
 	}
-	var found []admin.Message
+	slices.SortStableFunc(found, func(a, b admin.Message) int {
+		return cmp.Or(cmp.Compare(a.Stored, b.Stored), cmp.Compare(a.Position, b.Position))
+	})
+	if len(found) > f.count {
+		if f.from == "" {
+			return found[len(found)-f.count:], nil
+		}
+		return found[:f.count], nil
+	}
+	return found, nil
+}
+
+// mostByKey is the largest number of messages with which a broker answers a query for a key.
+const mostByKey = 64
+
+// withKey gets the messages with --key that pass the other filters, which a broker's query does not have.
+func (f *getFlags) withKey(ctx context.Context, cmd *cobra.Command, c *admin.Client, place admin.Place) (found []admin.Message, _ error) {
+	limit := f.count
+	if f.tag != "*" || f.from != "" || f.namesQueues() {
+		limit = max(limit, mostByKey)
+	}
+	all, err := c.ByKey(ctx, f.topic, f.key, false, limit)
+	if err != nil {
+		return nil, err
+	}
+	starts, answered := map[admin.Queue]int64{}, map[string]int{}
+	for _, m := range all {
+		if answered[m.Broker]++; answered[m.Broker] == mostByKey {
+			cli.Done(cmd, "note: %s may have older messages with that key: a query returns only the newest %d", m.Broker, mostByKey)
+		}
+		if !f.only.Has(m.Queue) || !f.hasTag(m.Tag) {
+			continue
+		}
+		if _, known := starts[m.Queue]; !known && f.from != "" {
+			if starts[m.Queue], err = c.Find(ctx, m.Queue, place); err != nil {
+				return nil, err
+			}
+		}
+		if m.Offset >= starts[m.Queue] {
+			found = append(found, m)
+		}
+	}
+	return found, nil
+}
+
+func (f *getFlags) hasTag(tag string) bool {
+	return f.tag == "*" || f.tag == "" || slices.ContainsFunc(strings.Split(f.tag, "||"), func(wanted string) bool { return strings.TrimSpace(wanted) == tag })
+}
+
+// inQueues gets the newest messages of each queue, or those from --from on.
+func (f *getFlags) inQueues(ctx context.Context, c *admin.Client, queues []admin.Queue, place admin.Place) (found []admin.Message, err error) {
 	for _, q := range queues {
 		var of []admin.Message
 		if f.from == "" {
@@ -133,15 +190,6 @@ func (f *getFlags) find(ctx context.Context, c *admin.Client, place admin.Place)
 			return nil, err
 		}
 		found = append(found, of...)
-	}
-	slices.SortStableFunc(found, func(a, b admin.Message) int {
-		return cmp.Or(cmp.Compare(a.Stored, b.Stored), cmp.Compare(a.Position, b.Position))
-	})
-	if len(found) > f.count {
-		if f.from == "" {
-			return found[len(found)-f.count:], nil
-		}
-		return found[:f.count], nil
 	}
 	return found, nil
 }
