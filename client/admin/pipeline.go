@@ -110,9 +110,10 @@ func (p *Pipeline) broker(ctx context.Context, q Queue) (*pipelineBroker, error)
 	}
 	addr, err := p.c.queueAddr(ctx, q)
 	if err == nil {
-		b.addr, err = p.c.proven(ctx, addr)
+		addr, err = p.c.proven(ctx, addr)
 	}
 	if err == nil {
+		b.addr, b.asked = addr, b.asked && addr == b.addr // another node may run an older release
 		b.conn, err = p.c.conn(ctx, b.addr)
 	}
 	return b, err

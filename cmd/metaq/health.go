@@ -36,7 +36,7 @@ func newHealth() *cobra.Command {
 		if err := askReadiness(cmd.Context(), list[0]); err != nil {
 			return fmt.Errorf("%s is not ready: %w", list[0].HostPort, err)
 		}
-		grid := cli.Grid{Header: []any{"node", "state"}}
+		grid := cli.Grid{Header: []any{"NODE", "STATE"}}
 		grid.Add(list[0].HostPort, "ready")
 		return cli.Print(cmd, *output, map[string]any{"node": list[0].HostPort, "ready": true}, grid)
 	}

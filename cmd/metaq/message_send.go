@@ -181,6 +181,10 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	n, err := feed.Send(ctx, c, source, o)
 	status.Clear()
 	switch {
+	case n == 0 && err == nil && !f.linesFromStdin():
+		return cli.Usagef("--lines: %s has only empty lines or none, so nothing was sent", f.lines)
+	case n == 0 && err == nil && !f.quiet:
+		cli.Done(cmd, "0 messages sent")
 	case f.quiet:
 		cli.Done(cmd, "%d messages sent", n)
 		return err

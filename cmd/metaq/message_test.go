@@ -49,6 +49,31 @@ func TestC227C235EachMessageIsShownOnceAndWhole(t *testing.T) {
 	}
 }
 
+func TestAKeyIsCombinedWithTheOtherFilters(t *testing.T) {
+	l := startLive(t)
+	l.ok("topic create orders --queues 2")
+	l.ok("message send -t orders -k k -q 0 --tag new -b first")
+	l.ok("message send -t orders -k k -q 0 --tag paid -b second")
+	l.ok("message send -t orders -k k -q 1 --tag sent -b other --count 12")
+	for flags, want := range map[string]string{
+		"-q 0": "first,second,", "--tag new||lost": "first,", "-q 0 --from 1": "second,", "--from earliest -c 1": "first,", "-c 2": "other,other,",
+	} {
+		require.Equal(t, want, l.ok("message get -t orders -k k --raw --terminator , "+flags), flags)
+	}
+	require.Contains(t, l.fails("message get -t orders -k k --broker other"), "no such queue")
+	l.says(exitUsage, "need --topic", "message get -k k -q 0")
+	l.ok("message send -t orders -k k -q 1 -b other --count 64")
+	l.says(exitDone, "only the newest 64", "message get -t orders -k k -q 0")
+}
+
+func TestAChangeInFullIsEscaped(t *testing.T) {
+	l := startLive(t)
+	l.ok("group create billing --attribute note=a\u202eb")
+	var changes []struct{ ID string }
+	l.json("audit --limit 1", &changes)
+	require.Contains(t, l.ok("audit --id "+changes[0].ID), `a\u202eb`)
+}
+
 // findsByBothIDs waits for a message in a topic, and gets it by its unique key and by its offset id.
 func (l *live) findsByBothIDs(topic, id string) admin.Message {
 	l.t.Helper()

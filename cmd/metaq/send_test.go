@@ -81,6 +81,10 @@ func TestSendSources(t *testing.T) {
 	succeeds(t, saved, "message send -t text -q 0 --file -")
 	require.Equal(t, "a|b|c|"+saved+"|", bodies("text"))
 
+	require.NoError(t, os.WriteFile(path, []byte("\ufeff\r\n"), 0o600))
+	fails(t, "nothing was sent", "", "message send -t text --lines "+path)
+	require.Equal(t, "0 messages sent\n[]\n", succeeds(t, "\n", "message send -t text --output json"))
+
 	out, err := runLine("1\n\n2\n"+strings.Repeat("x", 5000)+"\n"+numberedLines(100), "message send -t long -q 0 --quiet")
 	require.Regexp(t, `^line 4 was not sent: MESSAGE_ILLEGAL.*\nsent before line 4: 2 lines\nnothing else was sent$`, err)
 	require.Equal(t, "2 messages sent\n", out)

@@ -57,7 +57,7 @@ func showChange(ctx context.Context, c cli.Call, id string) error {
 		{"before", e.Before}, {"masked", e.Personal}, {"after", e.After},
 	} {
 		if line[1] != "" {
-			fmt.Fprintf(c.Cmd.OutOrStdout(), "%-7s %s\n", line[0], oneLine(line[1]))
+			fmt.Fprintf(c.Cmd.OutOrStdout(), "%-7s %s\n", line[0], cli.Escape(line[1]))
 		}
 	}
 	return nil
