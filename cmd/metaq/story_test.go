@@ -123,8 +123,10 @@ func TestTheStoryFromAnApplicationToADeadLetterAndBack(t *testing.T) {
 	l.says(exitDone, "waits for an operator", "apply topic shop-orders --queues 4 --retention-hours 72"+details+ada)
 	var seen approval.Application
 	l.json("application show topic shop-orders"+admin, &seen)
+	hooks.await(t, "review-pending", seen.Version)
 	l.says(exitFailed, "nothing was decided", "approve topic shop-orders --if-version 0123"+admin)
 	require.Contains(t, l.ok("approve topic shop-orders --if-version "+seen.Version+admin), "approved")
+	mails.await(t, "ada@example.com", "admin has approved the application for topic shop-orders")
 	require.Contains(t, l.ok("apply producer shop"+details+ada), "approved")
 	require.Contains(t, l.ok("apply group billing"+details+ada), "approved")
 

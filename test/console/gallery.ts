@@ -67,7 +67,7 @@ export async function snapshot(page: Page, name: string): Promise<void> {
 export async function snapshots(page: Page, name: string): Promise<void> {
   const address = page.url();
   for (const language of ["zh", "en"]) {
-    await page.context().addCookies([{ name: "metaq_language", value: language, url: new URL(address).origin }]);
+    await page.context().addCookies([{ name: "metaq_language", value: language === "zh" ? "zh-Hans" : language, url: new URL(address).origin }]);
     await page.goto(address);
     await snapshot(page, `${name}-${language}`);
   }

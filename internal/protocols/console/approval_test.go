@@ -127,6 +127,23 @@ func TestHistoryHasTheOffsetsOfADeletedGroupOnEveryShard(t *testing.T) {
 	}
 }
 
+func TestHistoryHasThePositionOfABroadcastMember(t *testing.T) {
+	b := start(t)
+	b.api(http.MethodPost, "/topics", `{"name":"prices","queues":1}`, nil)
+	c, got := b.client(), make(chan struct{}, 100)
+	p, err := c.Producer()
+	require.NoError(t, err)
+	b.flood(p, "prices", 3)
+	_, err = c.Consumer("caches", func(context.Context, *client.Delivery) error { got <- struct{}{}; return nil },
+		client.Subscribe("prices", ""), client.Broadcast(), client.FromFirst())
+	require.NoError(t, err)
+	<-got
+	b.await("groups/caches", "prices Connected 0 ")
+	b.api(http.MethodPost, "/groups/caches/reset", `{"topic":"prices","to":"earliest"}`, nil)
+	page := b.get(b.get("changes?kind=group").links("changes/")[0])
+	require.Regexp(t, `^metaq offset reset --group 'caches' --member '.+' --topic 'prices' --broker '.+' --queue 0 --to 3 --yes$`, page.code())
+}
+
 func TestOnlyAdministratorsSeeAFormerEmailAddress(t *testing.T) {
 	b := start(t)
 	b.becomeAdministrator()
