@@ -37,7 +37,7 @@ func newGroupProgress() *cobra.Command {
 				return showProgress(ctx, cmd, c, api, *output, args[0], only) // RocketMQ's requests tell most of it
 			}
 			if api == nil {
-				return errors.Join(err, errors.New("--members needs a MetaQ server, and the right to view its groups"))
+				return errors.Join(err, errors.New("--members needs a current release of MetaQ on the server, and the right to view its groups"))
 			}
 			members, err := readBroadcasters(ctx, api, args[0], "")
 			if err != nil {
