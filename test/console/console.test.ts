@@ -208,7 +208,7 @@ story("the console", "first", () => {
     await page.goto("messages");
     await page.getByRole("button", { name: "Copy" }).press("Enter");
     await page.getByRole("button", { name: "Copied" }).waitFor();
-    assert.match(await page.evaluate(() => navigator.clipboard.readText()), /^metaq message tail/);
+    assert.match(await page.evaluate(() => navigator.clipboard.readText()), /^metaq message get --key/);
     await page.context().close();
   });
 
