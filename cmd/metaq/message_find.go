@@ -84,7 +84,7 @@ func (f finder) whole(ctx context.Context, found []manage.Message) (list []admin
 func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlags) ([]admin.Message, error) {
 	api, err := f.server.AnyBroker(ctx, f.client)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("search in bodies: %w", err)
 	}
 	query, err := flags.searchQuery()
 	if err != nil {

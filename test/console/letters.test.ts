@@ -23,24 +23,24 @@ story("dead letters and finding messages", "together", () => {
   const tick = (key: string) => admin.page.locator("tr", { hasText: key }).getByRole("checkbox").check();
 
   before(async () => {
-    admin = await world.admin();
-    await deadLetters("refunds", "refunder", 6);
+    admin = await world.admin({ javaScriptEnabled: true });
+    await deadLetters("chargebacks", "disputes", 6);
   });
 
   test("ticked letters are sent again or dismissed, and not offered twice", async () => {
-    await admin.open("dead-letters/refunder");
+    await admin.open("dead-letters/disputes");
     await admin.sees(/New · 6 Sent again · 0 Dismissed · 0/);
-    await tick("refunds-0");
-    await tick("refunds-201");
+    await tick("chargebacks-0");
+    await tick("chargebacks-201");
     await snapshot(admin.page, "letters-selected");
     await admin.submit("Send selected again");
     await admin.sees(/Selected 2 To be sent 2/);
     await snapshots(admin.page, "letters-confirm");
     await admin.submit("Send again");
     await admin.awaits(/Done 100% 2 0.*New · 4 Sent again · 2/);
-    await admin.misses(/refunds-0|refunds-201/);
+    await admin.misses(/chargebacks-0|chargebacks-201/);
 
-    await tick("refunds-100");
+    await tick("chargebacks-100");
     await admin.submit("Dismiss selected");
     await admin.submit("Dismiss");
     await admin.sees(/New · 3 Sent again · 2 Dismissed · 1/);
@@ -50,16 +50,16 @@ story("dead letters and finding messages", "together", () => {
     await admin.submit("Send again");
     await admin.awaits(/New · 0 Sent again · 5.*No dead letter is in this state/);
     assert.equal(await admin.page.getByRole("link", { name: "Send again", exact: true }).count(), 0);
-    assert.equal((await world.api<Messages>("GET", "/topics/%25RETRY%25refunder+refunds/messages")).items.length, 5);
-    assert.deepEqual(await gallery(world, { "letters-all": "dead-letters/refunder?state=all" }), []);
+    assert.equal((await world.api<Messages>("GET", "/topics/%25RETRY%25disputes+chargebacks/messages")).items.length, 5);
+    assert.deepEqual(await gallery(world, { "letters-all": "dead-letters/disputes?state=all" }), []);
   });
 
   test("a key or an ID needs no topic, and GBK is readable", async () => {
     const gbk = Buffer.from("cdcbbfee203137", "hex").toString("base64"); // 退款 17
-    const { items } = await world.api<{ items: { sent: { id: string } }[] }>("POST", "/topics/refunds/batch", { messages: [{ body_base64: gbk, keys: ["refunds-0"] }] });
+    const { items } = await world.api<{ items: { sent: { id: string } }[] }>("POST", "/topics/chargebacks/batch", { messages: [{ body_base64: gbk, keys: ["chargebacks-0"] }] });
     await admin.open("messages");
-    await admin.submit("Search", { Key: "refunds-0" });
-    await admin.sees(/退款 17.*%RETRY%refunder\+refunds.*%DLQ%refunder/);
+    await admin.submit("Search", { Key: "chargebacks-0" });
+    await admin.sees(/退款 17.*%RETRY%disputes\+chargebacks.*%DLQ%disputes/);
     await snapshots(admin.page, "find-by-key");
     await admin.submit("Search", { Key: "", "Message ID": items[0].sent.id });
     await admin.sees(/退款 17.*Converted from GBK/);
@@ -68,8 +68,8 @@ story("dead letters and finding messages", "together", () => {
 
   test("pickers fill in topic and time for a search in bodies", async () => {
     await admin.open("messages");
-    await admin.page.getByLabel("Topic", { exact: true }).fill("efund");
-    await eventually(async () => assert.deepEqual(await admin.page.locator("#list-topic option").evaluateAll((all) => all.map((o) => o.getAttribute("value"))), ["refunds"]));
+    await admin.page.getByLabel("Topic", { exact: true }).fill("argeback");
+    await eventually(async () => assert.deepEqual(await admin.page.locator("#list-topic option").evaluateAll((all) => all.map((o) => o.getAttribute("value"))), ["chargebacks"]));
     const from = admin.page.locator(".with-calendar").first();
     await from.getByRole("button", { name: "Pick a time" }).click();
     await admin.page.keyboard.press("Escape");
@@ -78,10 +78,10 @@ story("dead letters and finding messages", "together", () => {
       input.dispatchEvent(new Event("input", { bubbles: true }));
     });
     assert.equal(await admin.page.getByLabel("From position").inputValue(), "2020-01-02 03:04");
-    await admin.submit("Search", { Topic: "refunds", "Text in the body": '"refund":20' });
-    await admin.sees(/Searched 7 of 7 messages.*refunds-200.*refunds-201/);
-    await admin.misses(/refunds-100/);
-    assert.deepEqual(await gallery(world, { "find-in-bodies": "messages?topic=refunds&text=%E9%80%80%E6%AC%BE" }), []);
+    await admin.submit("Search", { Topic: "chargebacks", "Text in the body": '"refund":20' });
+    await admin.sees(/Searched 7 of 7 messages.*chargebacks-200.*chargebacks-201/);
+    await admin.misses(/chargebacks-100/);
+    assert.deepEqual(await gallery(world, { "find-in-bodies": "messages?topic=chargebacks&text=%E9%80%80%E6%AC%BE" }), []);
   });
 });
 

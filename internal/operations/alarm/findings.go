@@ -146,7 +146,7 @@ func (fs *findings) group(g *sample.Group) {
 	if d := g.LastDead; d != nil && d.Age < keepResolved {
 		if f := check(DeadLetters, d.Topic, float64(d.Burst)); f != nil {
 			f.event, f.old = d.Stored, d.Age > sample.Recent
-			f.say("Group %s has dead letters (%d new, %d in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
+			f.say("Group %s has dead letters (%d recent, %d new in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
 				g.DeadLetters, orUnknown(d.Reason), orUnknown(d.Topic), orUnknown(d.Attempts), orUnknown(d.Client))
 		}
 	}

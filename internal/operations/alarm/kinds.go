@@ -66,7 +66,7 @@ type KindInfo struct {
 
 var kinds = []KindInfo{
 	{DeadLetters, ofGroup, "messages", "The group gave up on messages, which stay unprocessed until they are sent again.",
-		"Fix the consumer, then send them again from the console or with `metaq message resend`.", 0, 0, Warning},
+		"Fix the consumer, then send them again from the console or with `metaq message resend`, or dismiss them.", 0, 0, Warning},
 	{Lag, ofGroup, "messages", "The group consumes more slowly than messages arrive.",
 		"Run `metaq group progress GROUP`; if all queues are behind, add consumers.", 100_000, 300, Warning},
 	{LagAge, ofGroup, "seconds", "A message has waited long for the group: a consumer hangs, or is too slow.",

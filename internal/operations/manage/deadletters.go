@@ -247,7 +247,7 @@ type DeadLetterQuery struct {
 }
 
 func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*scan, error) {
-	s, err := m.newScan(c, message.DLQTopic(group), MessageQuery{
+	s, err := m.parseScan(message.DLQTopic(group), MessageQuery{
 		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
 	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: q.Topic}
@@ -257,7 +257,16 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
 	}
-	return s, cmp.Or(err, errs[0], errs[1])
+	return s, cmp.Or(m.admitToLetters(c, group), err, errs[0], errs[1])
+}
+
+// admitToLetters admits viewers, and keys that may consume a group's dead letters and therefore see them anyway.
+func (m *Service) admitToLetters(c *broker.Caller, group string) error {
+	topic := admission.Topic.Named(message.DLQTopic(group))
+	if c.Key != "" && m.catalog.Permits(c, admission.ReadMessages, topic) {
+		return nil
+	}
+	return m.Admit(c, admission.View, topic)
 }
 
 // DeadLetters lists a group's dead letters, the oldest first.

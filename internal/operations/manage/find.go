@@ -65,6 +65,11 @@ func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuer
 		return page, invalid("without a topic, from and until are times or ages")
 	}
 	parts, missing, err := findOp.All(ctx, m, c, s)
+	if is(err, refusal.Unsupported) {
+		err = &refusal.Error{
+			Reason: refusal.Unsupported, Text: "a shard's leader runs an older release, which finds an ID or key only in one topic", Next: "name the topic",
+		}
+	}
 	return Page[Message]{Items: newest(slices.Concat(parts...), s.limit()), Missing: missing}, err
 }
 

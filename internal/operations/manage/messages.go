@@ -48,6 +48,12 @@ type scan struct {
 }
 
 func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan, error) {
+	s, err := m.parseScan(topic, q)
+	return s, cmp.Or(m.Admit(c, admission.View, admission.Topic.Named(topic)), err)
+}
+
+// parseScan is newScan without admission.
+func (m *Service) parseScan(topic string, q MessageQuery) (*scan, error) {
 	s := &scan{MessageQuery: q, Topic: topic}
 	var errs [4]error
 	errs[3] = search.CheckKeys(q.Key)
@@ -57,7 +63,7 @@ func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan
 	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == atTime) {
 		s.Begin.Kind = earliest
 	}
-	return s, cmp.Or(m.Admit(c, admission.View, admission.Topic.Named(topic)), cmp.Or(errs[:]...))
+	return s, cmp.Or(errs[:]...)
 }
 
 // Expression is a filter as the broker wants it.

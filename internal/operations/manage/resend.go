@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -65,8 +66,31 @@ type resendJob struct {
 	// From and Until are those of the request, with ages turned into times.
 	From  string `json:"from"`
 	Until string `json:"until,omitempty"`
+	// Positions has the selected letters by shard, in place of Request.Letters: repeating a shard's name for each letter could exceed a record's size.
+	Positions map[string][]int64 `json:"positions,omitempty"`
 	// Shards has what each shard has reported last. The shard's own record may be one step ahead.
 	Shards map[string]letters.Progress `json:"shards,omitempty"`
+}
+
+// newResendJob makes the record of a resend. pinned is its selection in the form of [scan.pinned].
+func newResendJob(r Resend, pinned DeadLetterSelection) resendJob {
+	j := resendJob{Resend: r, From: pinned.From, Until: pinned.Until, Positions: map[string][]int64{}}
+	j.Request.Letters = nil
+	for _, ref := range pinned.Letters {
+		j.Positions[ref.Shard] = append(j.Positions[ref.Shard], ref.Position)
+	}
+	return j
+}
+
+// shown returns the resend with its whole request.
+func (j *resendJob) shown() Resend {
+	r := j.Resend
+	for _, shard := range slices.Sorted(maps.Keys(j.Positions)) {
+		for _, position := range j.Positions[shard] {
+			r.Request.Letters = append(r.Request.Letters, Ref{Shard: shard, Position: position})
+		}
+	}
+	return r
 }
 
 // resendTable has the resends that run, and the last ones that have ended, by ID.
@@ -105,7 +129,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	}
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning
 	r.DeadLetterSelection = s.pinned(r.DeadLetterSelection)
-	begun.Request.Letters = r.Letters
+	job := newResendJob(begun, r.DeadLetterSelection)
 	m.startingResend.Lock()
 	defer m.startingResend.Unlock()
 	changes, err := m.admitResend(group)
@@ -113,12 +137,12 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		err = m.audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
 	}
 	if err == nil {
-		err = m.catalog.Records.Write(ctx, append(changes, resendTable.Put(begun.ID, resendJob{Resend: begun, From: r.From, Until: r.Until}))...)
+		err = m.catalog.Records.Write(ctx, append(changes, resendTable.Put(begun.ID, job))...)
 	}
 	if err != nil {
 		return Resend{}, err
 	}
-	return begun, nil
+	return job.shown(), nil
 }
 
 // admitResend checks the limits for another resend, and returns the changes that forget the oldest ones. REQUIRES: m.startingResend.
@@ -144,7 +168,7 @@ func (m *Service) admitResend(group string) (forget []records.Change, _ error) {
 func (m *Service) resends() []Resend {
 	list := []Resend{}
 	for row := range resendTable.Ascend(m.catalog.Records, "") {
-		list = append(list, row.Value.Resend)
+		list = append(list, row.Value.shown())
 	}
 	slices.SortStableFunc(list, func(a, b Resend) int { return b.Started.Compare(a.Started) })
 	return list
@@ -161,13 +185,16 @@ func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]
 // Resend tells how far one has come.
 func (m *Service) Resend(_ context.Context, c *broker.Caller, id string) (Resend, error) {
 	row, ok := resendTable.Get(m.catalog.Records, id)
-	if err := m.Admit(c, admission.View, admission.Group.Named(row.Value.Group)); err != nil {
-		return Resend{}, err
+	// A key may have the right to start a resend without the right to view the group.
+	if group := admission.Group.Named(row.Value.Group); c.Key == "" || !m.catalog.Permits(c, admission.Redeliver, group) {
+		if err := m.Admit(c, admission.View, group); err != nil {
+			return Resend{}, err
+		}
 	}
 	if !ok {
 		return Resend{}, refusal.New(refusal.NotFound, "there is no resend %.40q: the last %d are kept", id, maxResends)
 	}
-	return row.Value.Resend, nil
+	return row.Value.shown(), nil
 }
 
 // AwaitResend is [Service.Resend] once the resend has ended, or after a time.

@@ -125,7 +125,7 @@ func (m *Service) runResend(ctx context.Context, id string) {
 // stepResend takes a step in one of the pending shards. It returns the change for the resend's record, and an error if the step has to be tried again.
 func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (change func(*resendJob), pending int, _ error) {
 	itself := &broker.Caller{Identity: broker.Identity{Role: broker.Operator}} // the request was admitted at its start
-	selection := job.Request.DeadLetterSelection
+	selection := job.shown().Request.DeadLetterSelection
 	selection.From, selection.Until, selection.AsOf = job.From, job.Until, job.AsOf
 	s, err := m.deadScan(itself, job.Group, DeadLetterQuery{DeadLetterFilter: selection.DeadLetterFilter})
 	if err != nil {

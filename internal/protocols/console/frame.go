@@ -29,7 +29,7 @@ func (v *view) frame() *ui.Frame {
 		Root: root, Language: string(v.language), Environment: v.environmentBadge(),
 		Tools: []ui.Link{other, {Text: v.T("Dark"), Icon: "dark", URL: prefer("theme", "dark")}, {Text: v.T("Light"), Icon: "light", URL: prefer("theme", "light")}},
 		Words: ui.Words{
-			Skip: v.T("Skip to content"), Menu: v.T("Menu"), Search: v.T("Find a topic, group or message ID"), Copy: v.T("Copy"), Copied: v.T("Copied"),
+			Skip: v.T("Skip to content"), Menu: v.T("Menu"), Search: v.T("Find a topic, group, message ID or key"), Copy: v.T("Copy"), Copied: v.T("Copied"),
 			Pause: v.T("Pause updates"), Resume: v.T("Resume updates"), Stale: v.T("The server does not answer. What you see may be out of date."),
 		},
 	}

@@ -1,10 +1,11 @@
 package console
 
 import (
+	"strings"
+
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
-	"strings"
 )
 
 // search looks for topics and groups by a part of their names, and for a message by its ID or key.

@@ -57,7 +57,7 @@ func TestDeadLettersAreCountedFilteredAndSentAgain(t *testing.T) {
 
 func TestAResendKeepsItsRateAndCanBeCancelled(t *testing.T) {
 	r := start(t)
-	r.do("POST /topics/T/batch", `{"messages":[{}`+strings.Repeat(",{}", 299)+"]}")
+	r.do("POST /topics/T/batch", `{"messages":[{"body":""}`+strings.Repeat(`,{"body":""}`, 299)+"]}")
 	r.kill()
 	id := ask[manage.Resend](r, "POST /dead-letters/G/resend", `{"rate":1}`).ID
 	r.refused("409 conflict", "POST /dead-letters/G/resend", "{}")

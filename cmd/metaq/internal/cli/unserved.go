@@ -6,19 +6,25 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Unserved reports whether an error says that the server's release lacks a use case, or that the caller has no right to it.
+var errNoUseCases = errors.New("these brokers are not one MetaQ server of this release")
+
+// Unserved reports whether an error says that the server lacks a use case, or that the caller has no right to it.
 func Unserved(err error) bool {
-	p, answered := errors.AsType[*problem.Problem](err)
-	return classicCode(err) == protocol.RespRequestCodeNotSupported || answered && (p.Status == http.StatusForbidden || p.Code == "unsupported")
+	return errors.Is(err, errNoUseCases) || classicCode(err) == protocol.RespRequestCodeNotSupported || forbidden(err) || ProblemCode(err) == "unsupported"
 }
 
-// AnyBroker is [Admin.UseCases] for a use case that needs no right on the cluster. Without that right, requests go to the first broker and are not repeated.
-func (a *Admin) AnyBroker(ctx context.Context, c *admin.Client) (apiclient.Doer, error) {
+func forbidden(err error) bool {
+	p, answered := errors.AsType[*problem.Problem](err)
+	return classicCode(err) == protocol.RespNoPermission || answered && p.Status == http.StatusForbidden
+}
+
+// AnyBroker is [Admin.UseCases] for use cases that need no right on the cluster; without that right, Shards is empty. If the server has no use cases,
+// [Unserved] is true for the error.
+func (a *Admin) AnyBroker(ctx context.Context, c *admin.Client) (*UseCases, error) {
 	if api, err := a.UseCases(ctx, c, ""); api != nil || err != nil {
 		return api, err
 	}
@@ -26,10 +32,15 @@ func (a *Admin) AnyBroker(ctx context.Context, c *admin.Client) (apiclient.Doer,
 	if err != nil {
 		return nil, err
 	}
-	if len(brokers) != 1 {
-		if shards, _ := c.Shards(ctx); len(shards) != len(brokers) || len(shards) == 0 {
-			return nil, errors.New("these brokers are not the shards of one MetaQ server")
-		}
+	if len(brokers) == 0 {
+		return nil, errNoUseCases
 	}
-	return new(a.client(brokers[0].Addr, true)), nil
+	u := &UseCases{Client: a.client(brokers[0].Addr, true), brokers: brokers}
+	if shards, _ := c.Shards(ctx); len(shards) == len(brokers) { // without an answer, the brokers count as independent
+		u.names = c
+	}
+	if len(brokers) > 1 && u.names == nil || !forbidden(u.Client.Do(ctx, http.MethodGet, "/shards/names", nil, nil)) {
+		return nil, errNoUseCases
+	}
+	return u, nil
 }

@@ -18,8 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
-var errNoStates = errors.New("this needs a MetaQ server that keeps the states of dead letters, and the right to view them; " +
-	"`metaq message get --topic %DLQ%GROUP` shows all dead letters of a group")
+var errNoStates = errors.New("this needs a MetaQ server that keeps the states of dead letters")
 
 // choice is the flags and arguments that choose dead letters.
 type choice struct {
@@ -143,7 +142,7 @@ func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
 	err := api.Do(ctx, http.MethodPost, c.path("resend"), request, &dry)
 	switch {
 	case cli.Unserved(err):
-		return errNoStates
+		return fmt.Errorf("%w: %w", errNoStates, err)
 	case cli.ProblemCode(err) == "group-not-found":
 		return fmt.Errorf("group %s has no dead letters: %w", c.group, err)
 	}
@@ -151,14 +150,27 @@ func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
 	return err
 }
 
-// nowIn returns those of some letters that are now in a state.
+// nowIn returns those of the letters from find that are now in a state. It asks only for their IDs or their span of time, not for all old letters.
 func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []manage.DeadLetter, state letters.State) ([]manage.DeadLetter, error) {
-	f := c.DeadLetterFilter
-	f.State, f.AsOf = string(state), ""
-	now, err := c.list(ctx, api, f, 1, 0)
-	has := map[manage.Ref]bool{}
-	for _, d := range now {
-		has[d.Ref] = true
+	if len(found) == 0 {
+		return nil, nil
 	}
-	return slices.DeleteFunc(slices.Clone(found), func(d manage.DeadLetter) bool { return !has[d.Ref] }), err
+	byTime := func(a, b manage.DeadLetter) int { return a.Stored.Compare(b.Stored) }
+	f, ids := c.DeadLetterFilter, c.ids
+	f.State = string(state)
+	if len(ids) == 0 {
+		f.From, ids = slices.MinFunc(found, byTime).Stored.Format(time.RFC3339Nano), []string{""}
+		f.Until = slices.MaxFunc(found, byTime).Stored.Add(time.Millisecond).Format(time.RFC3339Nano)
+	}
+	has := map[manage.Ref]bool{}
+	for _, f.ID = range ids {
+		now, err := c.list(ctx, api, f, 1, 0)
+		if err != nil {
+			return nil, err
+		}
+		for _, d := range now {
+			has[d.Ref] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(found), func(d manage.DeadLetter) bool { return !has[d.Ref] }), nil
 }

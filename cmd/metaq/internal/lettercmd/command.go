@@ -1,8 +1,11 @@
 package lettercmd
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
@@ -17,4 +20,15 @@ func New() *cobra.Command {
 	})
 	cmd.AddCommand(newList(), NewResend("dead-letter"), newDismiss())
 	return cmd
+}
+
+// run is [cli.Admin.RunOn] also for a key that has rights only on its group. api is nil if the server has no use cases.
+func run(cmd *cobra.Command, server *cli.Admin, fn func(ctx context.Context, c *admin.Client, api *cli.UseCases) error) error {
+	return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
+		api, err := server.AnyBroker(ctx, c)
+		if err != nil && !cli.Unserved(err) {
+			return err
+		}
+		return fn(ctx, c, api)
+	})
 }

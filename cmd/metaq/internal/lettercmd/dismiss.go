@@ -30,7 +30,7 @@ func newDismiss() *cobra.Command {
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, "dismiss dead letters of group "+c.group); err != nil {
 			return err
 		}
-		return server.RunOn(cmd, "", func(ctx context.Context, _ *admin.Client, api *cli.UseCases) error {
+		return run(cmd, server, func(ctx context.Context, _ *admin.Client, api *cli.UseCases) error {
 			if err := c.pin(ctx, api); err != nil {
 				return err
 			}

@@ -3,6 +3,7 @@ package lettercmd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,52 +27,47 @@ func newList() *cobra.Command {
 	}
 	server, output, c := cli.AdminFlags(cmd), cli.OutputFlag(cmd), choiceFlags(cmd)
 	c.stateFlag(cmd)
-	count := cmd.Flags().IntP("count", "c", 100, "how many; 0: all")
+	limit := cmd.Flags().IntP("limit", "l", 100, "how many; 0: all")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch err := c.parse(nil); {
 		case err != nil:
 			return err
-		case *count < 0:
-			return cli.Usagef("--count must not be negative")
+		case *limit < 0:
+			return cli.Usagef("--limit must not be negative")
 		case c.group == "" && c.DeadLetterFilter != (manage.DeadLetterFilter{State: c.State}):
 			return cli.Usagef("filters other than --state need --group")
 		}
-		return server.RunOn(cmd, "", func(ctx context.Context, _ *admin.Client, api *cli.UseCases) (err error) {
+		return run(cmd, server, func(ctx context.Context, _ *admin.Client, api *cli.UseCases) error {
 			switch {
 			case api == nil:
-				return errNoStates
+				return fmt.Errorf("%w; `metaq message get --topic %%DLQ%%GROUP` shows all dead letters of a group", errNoStates)
 			case c.group == "":
-				err = listGroups(ctx, cmd, api, *output, c.State, *count)
-			default:
-				err = c.listLetters(ctx, cmd, api, *output, *count)
+				return listGroups(ctx, cmd, api, *output, c.State, *limit)
 			}
-			if cli.Unserved(err) {
-				return errNoStates
-			}
-			return err
+			return c.listLetters(ctx, cmd, api, *output, *limit)
 		})
 	}
 	return cmd
 }
 
-// oneMore is the limit that shows whether a list is longer than a count.
-func oneMore(count int) int { return count + min(count, 1) }
+// oneMore is how many items show whether a list exceeds a limit.
+func oneMore(limit int) int { return limit + min(limit, 1) }
 
-// first cuts a list at a count, and says so.
-func first[T any](cmd *cobra.Command, list []T, count int) []T {
-	if count == 0 || len(list) <= count {
+// first cuts a list at a limit, and says so.
+func first[T any](cmd *cobra.Command, list []T, limit int) []T {
+	if limit == 0 || len(list) <= limit {
 		return list
 	}
-	cli.Done(cmd, "only the first %d are shown; --count 0 shows all", count)
-	return list[:count]
+	cli.Done(cmd, "only the first %d are shown; --limit 0 shows all", limit)
+	return list[:limit]
 }
 
-func listGroups(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, output cli.Format, state string, count int) error {
-	groups, err := apiclient.All[manage.DeadLetterCount](ctx, api, "/dead-letters?state="+state, oneMore(count))
+func listGroups(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, output cli.Format, state string, limit int) error {
+	groups, err := apiclient.All[manage.DeadLetterCount](ctx, api, "/dead-letters?state="+state, oneMore(limit))
 	if err != nil {
 		return err
 	}
-	groups = first(cmd, groups, count)
+	groups = first(cmd, groups, limit)
 	g := cli.Grid{Header: []any{"GROUP", "NEW", "RESENT", "DISMISSED", "LAST NEW"}}
 	for _, d := range groups {
 		g.Add(d.Group, d.Count, d.Resent, d.Dismissed, cli.Moment(d.Newest.UnixMilli()))
@@ -79,16 +75,16 @@ func listGroups(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, outp
 	return cli.Print(cmd, output, groups, g)
 }
 
-func (c *choice) listLetters(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, output cli.Format, count int) error {
+func (c *choice) listLetters(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, output cli.Format, limit int) error {
 	bodyLimit := previewBytes
 	if output == cli.FormatJSON {
 		bodyLimit = 0
 	}
-	list, err := c.list(ctx, api, c.DeadLetterFilter, bodyLimit, oneMore(count))
+	list, err := c.list(ctx, api, c.DeadLetterFilter, bodyLimit, oneMore(limit))
 	if err != nil {
 		return err
 	}
-	list = first(cmd, list, count)
+	list = first(cmd, list, limit)
 	g := cli.Grid{Header: []any{"DIED", "ID", "STATE", "REASON", "TOPIC", "ATTEMPTS", "CONSUMER", "KEYS", "BODY"}}
 	for _, d := range list {
 		body := cmp.Or(d.Body, d.BodyGBK)

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// oneByOne chooses and sends the letters in the command: for older releases, and for a key that may consume dead letters but not view them.
+// oneByOne chooses and sends the letters in the command: for older releases, independent brokers, and callers that may resend dead letters but not list them.
 func (r *resend) oneByOne(ctx context.Context, c *admin.Client) error {
 	flags := r.cmd.Flags()
 	if r.DeadLetterFilter != (manage.DeadLetterFilter{State: r.State, From: r.From}) || flags.Changed("rate") || flags.Changed("state") && r.State != manage.AllStates {

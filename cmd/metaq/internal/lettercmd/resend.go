@@ -77,7 +77,7 @@ func NewResend(parent string) *cobra.Command {
 		if err := cli.CanConfirm(cmd, *r.yes || *r.dryRun, "send dead letters of group "+r.group+" again"); err != nil {
 			return err
 		}
-		return server.RunOn(cmd, "", r.run)
+		return run(cmd, server, r.run)
 	}
 	return cmd
 }
