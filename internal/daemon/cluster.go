@@ -93,6 +93,9 @@ func ReadSecret(file, given string) (string, error) {
 func SecretWarning(secret string) string {
 	const advice = ", so the secret differs from the same text in another file or in METAQ_CLUSTER_SECRET: give every node and command a copy of this file"
 	decoded, err := textfile.Decode([]byte(secret))
+	if err != nil { // trimming has cut the last line end of big-endian UTF-16 in half
+		decoded, err = textfile.Decode([]byte(secret + "\n"))
+	}
 	switch {
 	case err != nil || decoded == secret || !utf8.ValidString(decoded):
 		return ""

@@ -63,7 +63,7 @@ func TestAClusterSecretKeepsItsBytes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "secret")
 	for content, warning := range map[string]string{
 		text: "", "two lines\n" + text: "", "\x9c\r\x00" + text: "", "\ufeff" + text: "byte order mark", "two lines\r\n" + text: "end with CR",
-		"\xff\xfe" + strings.Repeat("s\x00", 16): "UTF-16",
+		"\xff\xfe" + strings.Repeat("s\x00", 16): "UTF-16", "\xfe\xff" + strings.Repeat("\x00s", 16) + "\x00": "UTF-16", // without its last LF
 	} {
 		require.NoError(t, os.WriteFile(file, []byte(content), 0o600))
 		got, err := ReadSecret(file, "")

@@ -17,10 +17,10 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// ReadDocument reads a YAML or JSON file into a struct of strings, integers, slices and structs. Keys are the fields' JSON names, in any case and
-// with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
-func ReadDocument(path string, into any) error {
-	content, err := readText(path)
+// ReadDocument reads the text of a YAML or JSON file into a struct of strings, integers, booleans, pointers, slices and structs. Keys are the fields' JSON
+// names, in any case and with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
+func ReadDocument(text string, into any) error {
+	content, err := decodeText([]byte(text))
 	if err != nil {
 		return err
 	}
@@ -73,9 +73,14 @@ func jsonAsYAML(content string) string {
 // wholeNumber leaves out what is ambiguous: 010, 1.000 and 1,000.
 var wholeNumber = regexp.MustCompile(`^(0|[1-9][\d_]*)(\.0)?$`)
 
+var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
+
 func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 	wrong := func(what string) error { return fmt.Errorf("line %d: %s %s", n.Line, name, what) }
 	switch n = anchored(n); {
+	case v.Kind() == reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		return decodeNode(n, name, v.Elem())
 	case v.Kind() == reflect.Struct && n.Kind == yaml.MappingNode:
 		return decodeFields(n, v)
 	case v.Kind() == reflect.Struct:
@@ -99,6 +104,12 @@ func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 		return wrong("has a placeholder that nobody filled in")
 	case v.Kind() == reflect.String:
 		v.SetString(strings.TrimSpace(n.Value))
+	case v.Kind() == reflect.Bool:
+		value, known := booleans[strings.ToLower(strings.TrimSpace(n.Value))]
+		if !known {
+			return wrong(fmt.Sprintf("is %q: write true or false", n.Value))
+		}
+		v.SetBool(value)
 	default:
 		digits := wholeNumber.FindStringSubmatch(strings.TrimSpace(n.Value))
 		if digits == nil {

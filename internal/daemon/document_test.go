@@ -2,8 +2,6 @@ package daemon
 
 import (
 	"encoding/binary"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,12 +15,11 @@ type sampleRule struct {
 type sampleDocument struct {
 	TermDays int          `json:"term_days"`
 	Rules    []sampleRule `json:"rules"`
+	Enabled  *bool        `json:"enabled"`
 }
 
-func readSample(t *testing.T, content string) (d sampleDocument, err error) {
-	path := filepath.Join(t.TempDir(), "rules")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	err = ReadDocument(path, &d)
+func readSample(content string) (d sampleDocument, err error) {
+	err = ReadDocument(content, &d)
 	return d, err
 }
 
@@ -32,20 +29,26 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 		plain, "\ufeff" + strings.ReplaceAll(plain, "\n", "\r\n"), inUTF16(binary.LittleEndian, plain), "```yaml\n" + plain + "```\n", "---\n" + plain + "---\n",
 		strings.ReplaceAll(plain, " ", "\u00a0"), "termDays: 24000h\nrules: [{hint: no}]", "Term-Days: 1_000 # caf\xe9\nrules: [{hint: no}]", "{\n\t\"termDays\": \"1000\",\n\t\"rules\": [{\"hint\": \"no\"},]\n}",
 	} {
-		d, err := readSample(t, content)
+		d, err := readSample(content)
 		require.NoError(t, err, content)
-		require.Equal(t, sampleDocument{1000, []sampleRule{{"no"}}}, d, content)
+		require.Equal(t, sampleDocument{1000, []sampleRule{{"no"}}, nil}, d, content)
 	}
-	d, err := readSample(t, "// rules\n"+`{"rules": [{"hint": "\ud83d\ude00 \u00e4\/\\/"}]}`)
+	d, err := readSample("// rules\n" + `{"rules": [{"hint": "\ud83d\ude00 \u00e4\/\\/"}]}`)
 	require.NoError(t, err)
 	require.Equal(t, `😀 ä/\/`, d.Rules[0].Hint)
+	for value, want := range map[string]bool{"true": true, "Yes": true, `"on"`: true, "FALSE": false, "no": false} {
+		d, err := readSample("enabled: " + value)
+		require.NoError(t, err)
+		require.Equal(t, &want, d.Enabled, value)
+	}
 	for content, want := range map[string]string{
+		"enabled: 1": "write true or false", "enabled:": "has no value",
 		"# nothing": "is empty", plain + "---\n" + plain: "line 4: a second document", plain + "term-days: 2": "line 4: term-days is set in line 1",
 		"term_days: 1.000": "whole number", "term_days: 010": "whole number", "term_days: 36h": "whole number", "term_days:": "has no value", "rules:": "[] for none",
 		"rules:\n- hnit: x": `line 2: "hnit" is not known here; possible are hint`, "rules:\n- hint: [a-z]": "in quotes", "rules:\n- hint: caf\xe9": "not UTF-8",
 		"rules:\n\t- hint: x": "tab",
 	} {
-		_, err := readSample(t, content)
+		_, err := readSample(content)
 		require.ErrorContains(t, err, want, content)
 	}
 }
@@ -53,7 +56,7 @@ func TestDocumentsAsPeopleSaveThem(t *testing.T) {
 func FuzzReadDocument(f *testing.F) {
 	f.Add("term_days: 1\nrules: &a [{hint: x}, *a]")
 	f.Fuzz(func(t *testing.T, content string) {
-		d, _ := readSample(t, content)
+		d, _ := readSample(content)
 		require.GreaterOrEqual(t, d.TermDays, 0)
 	})
 }

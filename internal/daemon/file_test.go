@@ -85,6 +85,7 @@ func TestYAMLAsPeopleWriteIt(t *testing.T) {
 	} {
 		requireMeans(t, "metaq.yaml", c[0], c[1])
 	}
+	requireMeans(t, "metaq.json", "// by hand\n"+`{"shard": "east", "data": "\/srv\/mq"}`, "shard=east|data=/srv/mq")
 	requireMeans(t, "metaq.json", `{"shard": "east", "advertise": {"broker": "h:1"}}`, "shard=east|advertise=broker=h:1")
 }
 

@@ -15,7 +15,7 @@ import (
 
 // parseYAML reads all documents of a file. They may be parts or alternatives, so they must not contradict each other.
 func parseYAML(content string) (pairs []pair, err error) {
-	decoder, seen := yaml.NewDecoder(strings.NewReader(content)), map[string]pair{}
+	decoder, seen := yaml.NewDecoder(strings.NewReader(jsonAsYAML(content))), map[string]pair{}
 	for {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {

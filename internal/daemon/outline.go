@@ -26,9 +26,9 @@ type Element struct {
 	Children []Element
 }
 
-// ReadOutline reads a YAML or JSON file for a caller that reports on each line. Errors quote nothing of the file, which may hold secrets.
-func ReadOutline(path string) (Element, error) {
-	content, err := readText(path)
+// ReadOutline reads the text of a YAML or JSON file for a caller that reports on each line. Errors quote nothing of the file, which may hold secrets.
+func ReadOutline(text string) (Element, error) {
+	content, err := decodeText([]byte(text))
 	if err != nil {
 		return Element{}, err
 	}

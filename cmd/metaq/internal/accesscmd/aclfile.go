@@ -50,8 +50,8 @@ var (
 	plainNumber   = regexp.MustCompile(`^[1-9]\d*$`)
 )
 
-func readACL(path string) (*aclFile, error) {
-	root, err := daemon.ReadOutline(path)
+func readACL(text string) (*aclFile, error) {
+	root, err := daemon.ReadOutline(text)
 	if err != nil {
 		return nil, err
 	}

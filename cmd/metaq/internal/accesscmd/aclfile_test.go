@@ -3,7 +3,6 @@ package accesscmd
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -12,17 +11,11 @@ import (
 
 const sample = "testdata/plain_acl.yml"
 
-func readACLText(t testing.TB, content string) (*aclFile, error) {
-	path := filepath.Join(t.TempDir(), "acl.yml")
-	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
-	return readACL(path)
-}
-
 func TestACLFileBecomesRules(t *testing.T) {
 	content, err := os.ReadFile(sample)
 	require.NoError(t, err)
 	for _, text := range []string{string(content), "\ufeff" + strings.ReplaceAll(string(content), "\n", "\r\n") + "\r\n"} {
-		f, err := readACLText(t, text)
+		f, err := readACL(text)
 		require.NoError(t, err)
 		require.Len(t, f.accounts, 2)
 		shop, operations := f.accounts[0], f.accounts[1]
@@ -68,7 +61,7 @@ func TestACLLinesThatAreNotWhatTheySeem(t *testing.T) {
 		"accounts: &a [*a]":    `levels`,
 		"brokerName: broker-a": `has no accounts`,
 	} {
-		f, err := readACLText(t, text)
+		f, err := readACL(text)
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint(f.report())
@@ -83,7 +76,7 @@ func FuzzACLFile(f *testing.F) {
 	require.NoError(f, err)
 	f.Add(string(content))
 	f.Fuzz(func(t *testing.T, text string) {
-		file, err := readACLText(t, text)
+		file, err := readACL(text)
 		if err != nil {
 			return
 		}

@@ -23,7 +23,11 @@ func newImport() *cobra.Command {
 	}
 	dryRun := cli.DryRunFlag(cmd)
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
-		f, err := readACL(c.Args[0])
+		text, err := cli.ReadText(cmd, c.Args[0])
+		if err != nil {
+			return err
+		}
+		f, err := readACL(text)
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.Args[0], err)
 		}

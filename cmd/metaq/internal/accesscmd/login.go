@@ -90,7 +90,7 @@ func (s *signIn) choose(user, contextName string, c cli.Context) (string, cli.Lo
 	case s.askToken, user != "":
 		return user, cli.Login{}, nil
 	}
-	given, err := s.api.GivenLogin()
+	given, err := s.api.GivenLogin(s.cmd)
 	switch {
 	case err != nil, given != cli.Login{}, s.cmd.Flags().Changed("tls-cert"):
 		return "", given, err

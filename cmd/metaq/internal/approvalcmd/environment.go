@@ -70,13 +70,24 @@ func newEnvironmentSet() *cobra.Command {
 func baseEnvironment(ctx context.Context, c cli.Call, file string) (e approval.Environment, err error) {
 	if file == "" {
 		err = c.Do(ctx, http.MethodGet, "/environment", nil, &e)
-	} else if err = daemon.ReadDocument(file, &e); err != nil {
-		err = cli.Usagef("%s: %w", file, err)
+	} else {
+		err = readEnvironment(c.Cmd, file, &e)
 	}
 	if e.Name == e.Mode { // the default, which follows the mode
 		e.Name = ""
 	}
 	return e, err
+}
+
+func readEnvironment(cmd *cobra.Command, file string, e *approval.Environment) error {
+	text, err := cli.ReadText(cmd, file)
+	if err != nil {
+		return cli.Usagef("%w", err)
+	}
+	if err := daemon.ReadDocument(text, e); err != nil {
+		return cli.Usagef("%s: %w", file, err)
+	}
+	return nil
 }
 
 func consequence(e approval.Environment) string {
@@ -95,7 +106,7 @@ func printEnvironment(c cli.Call, e approval.Environment) error {
 		if e.TermDays > 0 {
 			term = fmt.Sprintf("last %d days", e.TermDays)
 		}
-		fmt.Fprintf(c.Cmd.OutOrStdout(), "%s (%s): %s.\nApprovals %s. Warnings come %d days ahead.\n\n", e.Name, e.Mode, consequence(e), term, e.WarnDays)
+		fmt.Fprintf(c.Cmd.OutOrStdout(), "%s (%s): %s.\nApprovals %s. Warnings come %d days ahead.\n\n", cli.Escape(e.Name), e.Mode, consequence(e), term, e.WarnDays)
 	}
 	g := cli.Grid{Header: []any{"RULE", "CHECK", "KIND", "PASSES", "OTHERWISE"}}
 	for _, r := range e.Rules {

@@ -1,23 +1,50 @@
 package cli
 
 import (
+	"fmt"
 	"io"
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
 // Stdin is the file name that stands for standard input.
 const Stdin = "-"
 
-// ReadFile reads a file that the command line names, or standard input.
-func ReadFile(cmd *cobra.Command, name string) ([]byte, error) {
+// Open opens a file that the command line names, or standard input.
+func Open(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 	if name != Stdin {
-		return os.ReadFile(name)
+		return os.Open(name)
 	}
 	in := cmd.InOrStdin()
 	cmd.SetIn(usedStdin{})
-	return io.ReadAll(in)
+	return io.NopCloser(in), nil
+}
+
+// ReadFile reads all bytes of a file that the command line names, or of standard input.
+func ReadFile(cmd *cobra.Command, name string) ([]byte, error) {
+	f, err := Open(cmd, name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(f)
+}
+
+// ReadText is ReadFile for a text of limited size, which it decodes as [textfile.Read] does. Errors name the file.
+func ReadText(cmd *cobra.Command, name string) (string, error) {
+	f, err := Open(cmd, name)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	text, err := textfile.Read(f)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
 }
 
 // usedStdin keeps a second reader from taking standard input for empty.

@@ -42,18 +42,18 @@ func (f *loginFlags) add(cmd *cobra.Command) {
 func (f *loginFlags) hasCredential() bool { return f.tokenFile+f.accessKey+f.secretKeyFile != "" }
 
 // read returns the credential of the flags or else, unless they name a context, that of the environment.
-func (f *loginFlags) read() (l Login, err error) {
+func (f *loginFlags) read(cmd *cobra.Command) (l Login, err error) {
 	variable := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 	switch {
 	case f.tokenFile != "" && f.accessKey+f.secretKeyFile != "":
 		return l, Usagef("--token-file and a key are two credentials: give one of them")
 	case f.tokenFile != "":
-		l.Token, err = readSecret("--token-file", f.tokenFile)
+		l.Token, err = readSecret(cmd, "--token-file", f.tokenFile)
 		return l, err
 	case f.hasCredential():
 		l.AccessKey, l.SecretKey = cmp.Or(f.accessKey, variable(AccessKeyVariable)), variable(SecretKeyVariable)
 		if f.secretKeyFile != "" {
-			l.SecretKey, err = readSecret("--secret-key-file", f.secretKeyFile)
+			l.SecretKey, err = readSecret(cmd, "--secret-key-file", f.secretKeyFile)
 		}
 	case f.context == "":
 		l = Login{variable(TokenVariable), variable(AccessKeyVariable), variable(SecretKeyVariable)}
@@ -69,10 +69,14 @@ func (f *loginFlags) read() (l Login, err error) {
 }
 
 // readSecret reads a file with one line. An empty file is an error, because the command would run without a login.
-func readSecret(flag, file string) (string, error) {
-	secret, err := textfile.ReadSecret(file)
+func readSecret(cmd *cobra.Command, flag, file string) (string, error) {
+	text, err := ReadText(cmd, file)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", flag, err)
+	}
+	secret, err := textfile.Secret([]byte(text))
+	if err != nil {
+		return "", fmt.Errorf("%s: %s: %w", flag, file, err)
 	}
 	return secret, nil
 }

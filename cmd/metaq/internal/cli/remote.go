@@ -114,11 +114,11 @@ func (r *Remote) Select(cmd *cobra.Command, saved *Contexts) (name string, c Con
 }
 
 // GivenLogin is the credential of the flags or the environment, if there is one.
-func (r *Remote) GivenLogin() (Login, error) { return r.loginFlags.read() }
+func (r *Remote) GivenLogin(cmd *cobra.Command) (Login, error) { return r.loginFlags.read(cmd) }
 
 // Resolve decides where the command connects, and as whom.
 func (r *Remote) Resolve(cmd *cobra.Command) error {
-	given, err := r.GivenLogin()
+	given, err := r.GivenLogin(cmd)
 	saved := new(Contexts)
 	if err == nil && r.ContextName() != NoContext {
 		saved, err = LoadContexts()

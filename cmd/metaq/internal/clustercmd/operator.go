@@ -48,9 +48,25 @@ func addSecretFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "cluster-secret-file", os.Getenv("METAQ_CLUSTER_SECRET_FILE"), "`FILE` with the cluster secret, in place of METAQ_CLUSTER_SECRET")
 }
 
+// readSecret returns the cluster secret of a file, of standard input or of the environment.
+func readSecret(cmd *cobra.Command, file string) (string, error) {
+	if file != cli.Stdin {
+		return daemon.ReadSecret(file, os.Getenv("METAQ_CLUSTER_SECRET"))
+	}
+	given, err := cli.ReadFile(cmd, file)
+	if err != nil {
+		return "", fmt.Errorf("--cluster-secret-file: %w", err)
+	}
+	secret, err := daemon.ReadSecret("", string(given))
+	if err == nil && secret == "" {
+		err = cli.Usagef("--cluster-secret-file: standard input is empty")
+	}
+	return secret, err
+}
+
 // run calls fn with the first node that tells the status. It acts as the user of the login, unless the cluster secret is given and no flag names a login.
 func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operator, cluster.Status) error) error {
-	secret, err := daemon.ReadSecret(f.secretFile, os.Getenv("METAQ_CLUSTER_SECRET"))
+	secret, err := readSecret(cmd, f.secretFile)
 	if err == nil {
 		err = f.Resolve(cmd)
 	}

@@ -3,12 +3,10 @@ package clustercmd
 import (
 	"context"
 	"errors"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
 )
 
@@ -52,7 +50,7 @@ func newRecover() *cobra.Command {
 }
 
 func recoverNode(cmd *cobra.Command, folder, secretFile string, yes, dryRun bool) (err error) {
-	secret, err := daemon.ReadSecret(secretFile, os.Getenv("METAQ_CLUSTER_SECRET"))
+	secret, err := readSecret(cmd, secretFile)
 	if err != nil {
 		return err
 	}
