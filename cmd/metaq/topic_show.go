@@ -34,6 +34,10 @@ func newTopicShow() *cobra.Command {
 			if t.TopicUsage != nil && t.Warnings.LargeBodies > 0 {
 				cli.Done(cmd, "note: messages with a body above 16 KiB: %d; the largest had %d bytes", t.Warnings.LargeBodies, t.Warnings.LargestBody)
 			}
+			if t.TopicUsage != nil && t.Warnings.AmbiguousTags > 0 {
+				cli.Done(cmd, "note: messages with an ambiguous tag, such as %q: %d; a message has one tag, without blanks or ||, and the attribute tag.policy=strict refuses others",
+					t.Warnings.ExampleTag, t.Warnings.AmbiguousTags)
+			}
 			return cli.Print(cmd, *output, t, g)
 		})
 	}

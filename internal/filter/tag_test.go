@@ -21,3 +21,15 @@ func TestATagIsNameableIfItsOwnExpressionSelectsIt(t *testing.T) {
 	}
 	require.True(t, Nameable(nil))
 }
+
+func TestATagWithABlankOrTwoBarsIsAmbiguous(t *testing.T) {
+	for _, tag := range []string{"a b", " a", "a ", " ", "a\tb", "a\r\n", "a||b", "||", "*", "订单\u3000退款", "\u00a0a"} {
+		require.True(t, Ambiguous([]byte(tag)), "%q", tag)
+	}
+	for _, tag := range []string{"", "paid", "a|b", "|a|", "a*", "订单", "\xb6\xa0\x85"} {
+		require.False(t, Ambiguous([]byte(tag)), "%q", tag)
+		require.True(t, Nameable([]byte(tag)), "%q", tag)
+	}
+	long := []byte("a-tag-that-is-longer-than-a-buffer-on-the-stack")
+	require.Zero(t, testing.AllocsPerRun(10, func() { Ambiguous(long) }))
+}

@@ -30,6 +30,20 @@ story("topics and charts", "together", () => {
     await admin.page.context().close();
   });
 
+  test("a topic shows its ambiguous tags, and refuses them when it is strict", async () => {
+    await world.api("POST", "/topics", { name: "refunds", queues: 1 });
+    for (let i = 0; i < 3; i++) await world.post("messages/send", { topic: "refunds", tag: "new || paid", body: "x" });
+    await world.api("PATCH", "/topics/refunds", { attributes: { "tag.policy": "strict" } });
+    await assert.rejects(world.api("POST", "/topics/refunds/batch", { messages: [{ tag: "new paid", body: "x" }] }), /tag\.policy=strict/);
+    const admin = await world.admin();
+    await admin.open("topics?q=refunds");
+    await admin.awaits(/refunds Ambiguous tags: 3/);
+    await admin.follow("refunds");
+    await admin.awaits(/Ambiguous tags: 3 One of them is “new \|\| paid”/);
+    await snapshots(admin.page, "topic-ambiguous-tags");
+    await admin.page.context().close();
+  });
+
   test("direction marks and control characters are shown, and reorder nothing", async () => {
     await world.api("POST", "/topics", { name: "invoices", queues: 1 });
     await world.post("messages/send", { topic: "invoices", tag: "bill\u202efdp.exe", keys: "k\u200b1", body: "pay \u202e001\u202c to \x1b[8mB" });

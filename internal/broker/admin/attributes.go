@@ -34,6 +34,7 @@ var topicAttributes = map[string]attribute{
 	"queue.type":                      {values: []string{"SimpleCQ", "BatchCQ"}, fixed: true},
 	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}, fixed: true},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
+	sending.AttributeTagPolicy:        {values: []string{sending.TagsLenient, sending.TagsStrict}},
 	"reserve.time":                    {min: -1, max: 1<<63 - 1, stored: storedCount(time.Hour)},
 	lite.AttributeExpiration:          {min: -1, max: 43200, stored: storedCount(time.Minute)},
 	sending.AttributeShard:            {text: true},

@@ -31,6 +31,7 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 		BornTime: r.BornTime, BornHost: r.BornHost, StoreHost: r.StoreHost,
 	}
 	keys, claims := len(b.Keys), len(b.Claims)
+	p.ambiguous = false
 	err := p.addMembers(r, &rec, d, d.queues.Queues[queueID])
 	if size := len(b.Records) - records; err == nil && size > p.store.Shard.MaxBatch() {
 		err = refusal.New(refusal.MessageIllegal, "the batch has %d bytes as it would be stored, the limit is %d (ring-bytes / 8)", size, p.store.Shard.MaxBatch())
@@ -41,6 +42,9 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 			err = refusal.New(refusal.MessageIllegal, "the batch has no message in it")
 		}
 		return Ticket{}, err
+	}
+	if p.ambiguous {
+		p.noteAmbiguousMembers(r, d)
 	}
 	return Ticket{extent: extent{first: int32(msgs), count: uint16(len(b.Msgs) - msgs)}, queue: queueID, to: d}, nil
 }
@@ -63,7 +67,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
 		}
 		if d.ruled {
-			if err := p.obey(r, d, &info); err != nil {
+			if err := p.obey(r, d, props, &info); err != nil {
 				return err
 			}
 		}
@@ -100,9 +104,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		if dst, err = message.EndRecord(dst, start, at); err != nil {
 			return badMember(members.Len(), err)
 		}
-		if tag := info.tag(props); !filter.Nameable(tag) {
-			p.noteUnnameable(r, d, tag)
-		}
+		p.ambiguous = p.ambiguous || filter.Ambiguous(info.tag(props))
 		b.Records = dst
 		addMsg(b, q, start, info.tagHash(props), len(lights) > 0)
 		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)

@@ -33,6 +33,8 @@ type destination struct {
 
 	admitted bool // a controlled environment lets producer send to it
 	producer []byte
+
+	exampleTag string // the first ambiguous tag, kept so that counting does not allocate
 }
 
 // find looks up a topic; nil when there is none.

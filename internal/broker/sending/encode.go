@@ -63,8 +63,8 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 		lights = nil
 	}
 	p.also(lights, lightsAt)
-	if tag := info.tag(dst[props:]); !filter.Nameable(tag) {
-		p.noteUnnameable(r, d, tag)
+	if tag := info.tag(dst[props:]); filter.Ambiguous(tag) {
+		p.noteAmbiguous(r, d, tag)
 	}
 	b.Records = dst
 	addMsg(b, target.queues.Queues[rec.QueueID], start, tag, park.on() || len(lights) > 0)

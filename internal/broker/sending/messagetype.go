@@ -50,13 +50,15 @@ func (s *scanned) messageType() string {
 type rules struct {
 	kind string // "": any
 	keys bool   // they need KEYS
+
+	strictTags bool // ambiguous tags are refused
 }
 
 func rulesOf(t *topic.Topic) (r rules) {
 	if len(t.Attributes) == 0 {
 		return r
 	}
-	return rules{kind: RequiredType(&t.Topic), keys: t.Compacted()}
+	return rules{kind: RequiredType(&t.Topic), keys: t.Compacted(), strictTags: t.Attributes[AttributeTagPolicy] == TagsStrict}
 }
 
 // RequiredType returns the type of the messages that a topic is for, or "" if it is for all.
@@ -68,7 +70,10 @@ func RequiredType(t *entry.Topic) string {
 }
 
 // obey refuses a message that is not what its topic is for.
-func (p *Pass) obey(r *Request, d *destination, info *scanned) error {
+func (p *Pass) obey(r *Request, d *destination, props []byte, info *scanned) error {
+	if err := checkTag(r, d, info.tag(props)); err != nil {
+		return err
+	}
 	if d.rules.keys && info.keysLen == 0 {
 		return refusal.New(refusal.MessageIllegal, "topic %s keeps the newest message of each key (cleanup.policy=COMPACTION), so a message needs a key (KEYS)", d.topic.Name)
 	}

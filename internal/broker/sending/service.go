@@ -55,6 +55,7 @@ type Pass struct {
 	own     []byte // properties that the broker adds to each message
 
 	lightQueues []*queue.Queue // that the message at hand names
+	ambiguous   bool           // a member of the current batch has an ambiguous tag
 }
 
 // In makes the pass that goes with a Tx.

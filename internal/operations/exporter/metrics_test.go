@@ -34,11 +34,11 @@ import (
 func fill(t testing.TB, b *broker.Broker, topic string, messages int) {
 	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: topic, ReadQueues: 4, WriteQueues: 4, Perm: 6}))
 	for i := range messages {
-		body := []byte("x")
+		body, properties := []byte("x"), ""
 		if topic == "A" && i == 0 {
-			body = make([]byte, sending.LargeBody+1)
+			body, properties = make([]byte, sending.LargeBody+1), "TAGS\x01a b\x02"
 		}
-		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte(topic), Body: body, MaxReconsume: -1})
+		_, err := b.Send(t.Context(), tester, &sending.Request{Topic: []byte(topic), Body: body, Properties: []byte(properties), MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 }
@@ -100,6 +100,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			`rocketmq_consumer_connections{.*group=".other.".*node_id="%s".*} 4`,
 			`metaq_broadcast_member_lag_messages{group="Readers",member="reader",shard="%s",topic="News"} 0`,
 			`metaq_topic_large_bodies_total{shard="%s",topic="A"} 1`,
+			`metaq_topic_ambiguous_tags_total{shard="%s",topic="A"} 1`,
 			`metaq_topic_stored_bytes{shard="%s",topic="[^"]+"} 1\d{4}`,
 			`metaq_group_lag_left_out_messages{shard="%s"} 5`,
 			`metaq_group_delivery_latency_seconds_count{group="GA",shard="%s"} 1`,

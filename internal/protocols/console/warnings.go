@@ -1,6 +1,8 @@
 package console
 
 import (
+	"strings"
+
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -15,15 +17,30 @@ func (v *view) sendWarnings(w sample.SendWarnings) (notices []ui.Block) {
 				size(float64(w.LargestBody))),
 		})
 	}
+	if w.AmbiguousTags > 0 {
+		notices = append(notices, ui.Notice{
+			Tone: ui.Warn, Title: v.ambiguousTags(w),
+			Text: v.T("One of them is “%s”. A message has one tag, without blanks or ||; a subscription to a part of this tag does not get the message. Correct the producer, then set the attribute tag.policy=strict to refuse such tags. The count starts again when a leader restarts or changes.",
+				w.ExampleTag),
+		})
+	}
 	return notices
 }
 
 // warningNote is the short form of sendWarnings, for a list of topics.
 func (v *view) warningNote(w sample.SendWarnings) string {
-	if w.LargeBodies == 0 {
-		return ""
+	var notes []string
+	if w.LargeBodies > 0 {
+		notes = append(notes, v.largeBodies(w))
 	}
-	return v.largeBodies(w)
+	if w.AmbiguousTags > 0 {
+		notes = append(notes, v.ambiguousTags(w))
+	}
+	return strings.Join(notes, " · ")
+}
+
+func (v *view) ambiguousTags(w sample.SendWarnings) string {
+	return v.T("Ambiguous tags: %s", count(w.AmbiguousTags))
 }
 
 func (v *view) largeBodies(w sample.SendWarnings) string {

@@ -64,6 +64,8 @@ var codeOfDetail = map[refusal.Detail]v2.Code{
 	refusal.WrongType: v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE,
 	refusal.LiteName:  v2.Code_ILLEGAL_LITE_TOPIC,
 	refusal.LiteQuota: v2.Code_LITE_SUBSCRIPTION_QUOTA_EXCEEDED,
+
+	refusal.AmbiguousTag: v2.Code_ILLEGAL_MESSAGE_TAG,
 }
 
 // statusOf is the one mapping from errors to the protocol.

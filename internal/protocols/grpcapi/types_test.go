@@ -70,3 +70,19 @@ func requireMostUrgentFirst(t *testing.T, c *rawClient, topic string, shards []s
 	}
 	require.Equal(t, want, got)
 }
+
+func TestAStrictTopicRefusesATagWithABlank(t *testing.T) {
+	t.Parallel()
+	server := metaqtest.Start(t)
+	server.CreateTopic("strict", 1, "tag.policy=strict")
+	server.CreateTopic("plain", 1)
+	c := dial(t, server.Addr())
+	send := func(topic, tag string) *v2.Status {
+		m := newMessage(topic, "x")
+		m.GetSystemProperties().Tag = &tag
+		return c.trySend(m).GetStatus()
+	}
+	requireStatus(t, send("strict", "new paid"), v2.Code_ILLEGAL_MESSAGE_TAG, `"new paid"`, "tag.policy=strict")
+	requireStatus(t, send("strict", "paid"), v2.Code_OK)
+	requireStatus(t, send("plain", "new paid"), v2.Code_OK)
+}
