@@ -236,6 +236,7 @@ story("the console", "first", () => {
     await admin.sees(/To be sent 2/);
     await admin.submit("Send again", { "Messages per second": "10" });
     await admin.awaits(/Done 100% 2 0/);
+    await admin.follow("Sent again · 2");
     await admin.follow(/./, "order-101");
     await admin.awaits(/Attempt 1 failed.*Became a dead letter.*Sent again.*Acknowledged/);
   });
