@@ -16,7 +16,9 @@ import (
 func TestManualNamesSettingsAndDefaults(t *testing.T) {
 	hyphenated := regexp.MustCompile(`^[a-z]+(-[a-z]+)+$`)
 	withDefault := regexp.MustCompile("`([a-z-]+)`\\s\\(default\\s`([^`]*)`\\)")
-	otherWords := []string{"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked"}
+	otherWords := []string{
+		"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
+	}
 	for _, page := range doctest.Pages(t) {
 		for _, word := range page.Spans() {
 			if hyphenated.MatchString(word) && !strings.HasPrefix(word, "rocketmq-") && !slices.Contains(otherWords, word) {
