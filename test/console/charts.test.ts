@@ -31,14 +31,14 @@ story("topics and charts", "together", () => {
   });
 
   test("a topic shows its ambiguous tags, and refuses them when it is strict", async () => {
-    await world.api("POST", "/topics", { name: "refunds", queues: 1 });
-    for (let i = 0; i < 3; i++) await world.post("messages/send", { topic: "refunds", tag: "new || paid", body: "x" });
-    await world.api("PATCH", "/topics/refunds", { attributes: { "tag.policy": "strict" } });
-    await assert.rejects(world.api("POST", "/topics/refunds/batch", { messages: [{ tag: "new paid", body: "x" }] }), /tag\.policy=strict/);
+    await world.api("POST", "/topics", { name: "parcels", queues: 1 });
+    for (let i = 0; i < 3; i++) await world.post("messages/send", { topic: "parcels", tag: "new || paid", body: "x" });
+    await world.api("PATCH", "/topics/parcels", { attributes: { "tag.policy": "strict" } });
+    await assert.rejects(world.api("POST", "/topics/parcels/batch", { messages: [{ tag: "new paid", body: "x" }] }), /tag\.policy=strict/);
     const admin = await world.admin();
-    await admin.open("topics?q=refunds");
-    await admin.awaits(/refunds Ambiguous tags: 3/);
-    await admin.follow("refunds");
+    await admin.open("topics?q=parcels");
+    await admin.awaits(/parcels Ambiguous tags: 3/);
+    await admin.follow("parcels");
     await admin.awaits(/Ambiguous tags: 3 One of them is “new \|\| paid”/);
     await snapshots(admin.page, "topic-ambiguous-tags");
     await admin.page.context().close();
