@@ -84,7 +84,9 @@ func (v *view) quantity(x float64, unit string) string {
 
 func (v *view) alarmsPage() *ui.Page {
 	p := v.livePage("Alarms", "What is wrong, why, and what to do.")
-	p.Tabs = []ui.Link{v.tab("Alarms", at("alarms")), v.tab("Silences", at("alarms", "silences")), v.tab("Rules", at("alarms", "rules"))}
+	p.Tabs = []ui.Link{
+		v.tab("Alarms", at("alarms")), v.tab("Silences", at("alarms", "silences")), v.tab("Rules", at("alarms", "rules")), v.tab("Receivers", at("alarms", "receivers")),
+	}
 	return p
 }
 

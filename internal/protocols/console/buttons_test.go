@@ -45,6 +45,7 @@ type button struct{ page, address string }
 type presser struct {
 	*browser
 	user, password string
+	hook           string
 	actions        *http.ServeMux
 	pressed        map[string]bool // by route
 	names          int
@@ -119,7 +120,7 @@ func (p *presser) fill(page answer, form string) url.Values {
 	p.names++
 	input := map[string]string{
 		"name": fmt.Sprint("new-", p.names), "topic": "own", "to": "earliest", "group": "failing", "user": "shop", "resource": "Topic:own", "actions": "pub",
-		"owner": cmp.Or(p.user, "root"), "old": p.password, "new": p.password,
+		"owner": cmp.Or(p.user, "root"), "old": p.password, "new": p.password, "address": p.hook,
 	}
 	if m := actionSubject.FindStringSubmatch(page.html); m != nil {
 		input["confirm"] = html.UnescapeString(m[1])
@@ -192,7 +193,7 @@ func (b *browser) furnishOddities(owner string) {
 // newPresser starts a furnished server, with a user who has a role. Without a role, the server has no users.
 func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool) *presser {
 	root := start(t)
-	p := &presser{browser: root, actions: http.NewServeMux(), pressed: pressed}
+	p := &presser{browser: root, hook: root.acceptingHook(), actions: http.NewServeMux(), pressed: pressed}
 	for _, pattern := range console.Actions {
 		p.actions.Handle("/"+pattern, http.NotFoundHandler())
 	}

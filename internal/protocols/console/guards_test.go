@@ -44,6 +44,7 @@ func (b *browser) furnishAccess() {
 
 // furnishMessaging is the part of furnish that needs no users.
 func (b *browser) furnishMessaging() {
+	b.furnishReceiver()
 	b.act("topics-new", "name", oddTopic, "queues", "1")
 	c := b.client(client.WithName(markup))
 	b.consume(c, "stuck", oddTopic, markup, b.hang)

@@ -41,6 +41,8 @@ func subjectAt(kind, name string) string {
 		return at(kind+"s", name)
 	case "node", "shard":
 		return at("nodes")
+	case "receiver":
+		return at("alarms", "receivers")
 	case "application":
 		kind, _, _ = strings.Cut(name, "/")
 		return with(at("applications"), "kind", kind)

@@ -40,7 +40,9 @@ type answer struct {
 }
 
 func start(t testing.TB, options ...metaqtest.Option) *browser {
-	options = append([]metaqtest.Option{metaqtest.Setting("sample-interval", "100ms"), metaqtest.Logger(slog.New(slog.DiscardHandler))}, options...)
+	options = append([]metaqtest.Option{
+		metaqtest.Setting("sample-interval", "100ms"), metaqtest.Setting("alarm-allow", "127.0.0.1"), metaqtest.Logger(slog.New(slog.DiscardHandler)),
+	}, options...)
 	s := metaqtest.Start(t, options...)
 	return (&browser{TB: t, server: s, addr: s.Addr()}).another()
 }
