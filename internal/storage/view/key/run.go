@@ -170,7 +170,7 @@ func (r *run) each(hash uint64, f func(message.Position) bool) (more bool, err e
 	if err != nil {
 		return false, err
 	}
-	var buf [readStep * entrySize]byte
+	buf := make([]byte, min(to-from, readStep)*entrySize)
 	read := func(i, n uint64) ([]byte, error) {
 		b := buf[:n*entrySize]
 		if _, err := r.file.ReadAt(b, headerSize+int64(i)*entrySize); err != nil {

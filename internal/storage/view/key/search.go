@@ -11,6 +11,8 @@ import (
 type Search struct {
 	items blocks // in memory
 	runs  []*run
+	// present lists, for each run that Narrow has read whole, which of the wanted hashes it has.
+	present map[*run]map[uint64]bool
 }
 
 // Search takes down the index as it is now. REQUIRES: the state lock, shared.
@@ -34,7 +36,7 @@ func (s *Search) Each(h Hash, begin, end int64, f func(message.Position) bool) e
 		}
 	}
 	for _, r := range slices.Backward(s.runs) {
-		if r.Last < begin || r.First > end {
+		if present, read := s.present[r]; r.Last < begin || r.First > end || read && !present[h.short()] {
 			continue
 		}
 		more, err := r.each(h.short(), f)
@@ -48,21 +50,48 @@ func (s *Search) Each(h Hash, begin, end int64, f func(message.Position) bool) e
 	return nil
 }
 
-// Narrow keeps only some hashes in memory, so that Each does not pass over all other keys once for each of them.
+// entriesPerLookup is about how many entries of a run can be scanned in the time of one lookup.
+const entriesPerLookup = 100
+
+// Narrow prepares Each for many hashes; it finds no others afterwards. Keys in memory and small runs are scanned once, not once for each hash.
 func (s *Search) Narrow(hashes []Hash) {
-	wanted := make(map[Hash]bool, len(hashes))
+	wanted := make(map[uint64]bool, len(hashes))
 	for _, h := range hashes {
-		wanted[h] = true
+		wanted[h.short()] = true
 	}
 	var kept []item
 	for _, items := range s.items {
 		for _, i := range items {
-			if wanted[i.hash] {
+			if wanted[i.hash.short()] {
 				kept = append(kept, i)
 			}
 		}
 	}
-	s.items = blocks{kept}
+	s.items, s.present = blocks{kept}, map[*run]map[uint64]bool{}
+	for _, r := range s.runs {
+		if r.Count > entriesPerLookup*uint64(len(hashes)) {
+			continue
+		}
+		if present, err := r.intersect(wanted); err == nil { // otherwise Each reports the damage that concerns it
+			s.present[r] = present
+		}
+	}
+}
+
+// intersect reads the whole run, and returns the wanted short hashes that it has.
+func (r *run) intersect(wanted map[uint64]bool) (map[uint64]bool, error) {
+	present, source, items := map[uint64]bool{}, &runSource{of: r}, make([]item, sourceStep)
+	for {
+		n, err := source.read(items)
+		if n == 0 {
+			return present, err
+		}
+		for _, i := range items[:n] {
+			if wanted[i.hash.short()] {
+				present[i.hash.short()] = true
+			}
+		}
+	}
 }
 
 // Close ends the search.

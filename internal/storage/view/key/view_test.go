@@ -137,6 +137,38 @@ func TestEverythingIsFound(t *testing.T) {
 	}
 }
 
+func TestANarrowedSearchFindsTheSame(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	store := openStore(t, vfs.NewMem())
+	v := loaded(t, store)
+	hashes := []Hash{Hash(rng.Uint64()), Hash(rng.Uint64()), Hash(rng.Uint64()), Hash(rng.Uint64())}
+	var pos message.Position
+	for part, entries := range []int{10 * entriesPerLookup, 20, 20} { // a run for lookups, a run to scan, and memory
+		for i := range entries {
+			h := Hash(rng.Uint64())
+			if i%10 == 0 {
+				h = hashes[part]
+			}
+			pos++
+			v.Append(uint64(h), shard.At{Position: pos, Time: 1})
+		}
+		if part < 2 {
+			keep(t, store, v)
+		}
+	}
+	s := v.Search()
+	defer s.Close()
+	s.Narrow(hashes)
+	require.Len(t, s.runs, 2)
+	require.Len(t, s.present, 1)
+	for i, h := range hashes {
+		var found []message.Position
+		require.NoError(t, s.Each(h, 0, 2, func(p message.Position) bool { found = append(found, p); return true }))
+		require.Len(t, found, []int{entriesPerLookup, 2, 2, 0}[i])
+		require.Equal(t, always(t, v, h), found)
+	}
+}
+
 func TestSearchIsOfItsMoment(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	v := loaded(t, s)
