@@ -21,7 +21,8 @@ WAITING  := %/test/ops
 TESTED    = $(filter $(WAITING),$(LISTED)) $(filter-out $(WAITING),$(LISTED))
 # make test leaves these to make test-slow, so that it ends within ten minutes on two cores, with empty caches.
 MODULE   := github.com/metaqio/metaq
-SLOW     := $(addprefix $(MODULE)/,test/% examples/% internal/protocols/classic internal/server internal/testing/conformance)
+SLOW     := $(addprefix $(MODULE)/,test/% examples/% client $(addprefix internal/,server testing/conformance storage/shard \
+	transport/remoting protocols/classic protocols/console protocols/grpcapi))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
@@ -42,7 +43,7 @@ run: build ## build, then start the server with its data in ./data, on the usual
 test: format arch ## formatting, architecture rules and most Go tests (needs only Go)
 	@$(GO) test -vet=off $(filter-out $(SLOW),$(TESTED))
 
-test-slow: generated ## generated files and the other Go tests: all scenarios, clusters, killed processes, examples
+test-slow: generated ## generated files and the other Go tests: Go client, protocols, console, clusters, examples
 	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(GO) test -vet=off $(filter $(SLOW),$(TESTED))
 
 check: test test-slow ## both
