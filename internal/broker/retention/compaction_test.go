@@ -18,7 +18,7 @@ import (
 // A topic is deleted and made again while it is compacted. What was found out of the old one takes nothing away from the new one.
 func TestCompactionSparesATopicThatWasMadeAgain(t *testing.T) {
 	st, ctx, put := storetest.Open(t), t.Context(), storetest.Topic("C")
-	b := New(st, registry.New(st), metrics.New(st))
+	b := New(st, registry.New(st), nil, metrics.New(st))
 	producer := sending.New(st, b.registry, nil, nil, b.meters, nil, nil, dedup.New())
 	put.Topic.Attributes = map[string]string{entry.AttributeCleanup: entry.Compaction}
 	fill := func() {

@@ -49,7 +49,9 @@ func TestTopicsAreCreatedChangedListedAndDeleted(t *testing.T) {
 	require.Len(t, all[manage.TopicSummary](r, "/topics?limit=1&search=b"), 2)
 	require.True(t, items[manage.TopicSummary](r, "GET /topics?system=true&search=TBW")[0].System)
 	first := ask[manage.Page[manage.TopicSummary]](r, "GET /topics?limit=2", "")
-	require.Equal(t, manage.TopicSummary{Name: "T", Shards: []string{"broker-a"}, Queues: 2, Messages: 3}, first.Items[0])
+	usage := first.Items[0].TopicUsage
+	require.Positive(t, usage.Bytes)
+	require.Equal(t, manage.TopicSummary{Name: "T", Shards: []string{"broker-a"}, Queues: 2, Messages: 3, TopicUsage: usage}, first.Items[0])
 	r.do("DELETE /topics/aB", "")
 	require.Equal(t, "b", items[manage.TopicSummary](r, "GET /topics?cursor="+first.Next)[0].Name, "the cursor outlives its item")
 

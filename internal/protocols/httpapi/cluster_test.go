@@ -83,7 +83,9 @@ func TestAFollowerAnswersForAllShards(t *testing.T) {
 		call[any](n, "POST /topics/T/messages?key=k&order_key="+key, key)
 		call[any](n, "POST /topics/T/messages?delay=99h&order_key="+key, key)
 	}
-	require.Equal(t, []manage.TopicSummary{{Name: "T", Shards: c.Shards(), Queues: 6, Messages: 6}}, list[manage.TopicSummary](n, "/topics"))
+	topics := list[manage.TopicSummary](n, "/topics")
+	require.Equal(t, []manage.TopicSummary{{Name: "T", Shards: c.Shards(), Queues: 6, Messages: 6, TopicUsage: topics[0].TopicUsage}}, topics)
+	require.Len(t, topics[0].ShardSizes, 3)
 	for _, target := range []string{"/topics/T/messages?from=earliest&limit=1", "/topics/T/messages?key=k", "/timers?limit=1", "/groups/G/offsets/T?limit=4"} {
 		require.Len(t, list[any](n, target), 6, target)
 	}

@@ -58,8 +58,8 @@ func TestABatchEntryNeedsABody(t *testing.T) {
 		p := r.refused("422 invalid-parameter", "POST /topics/Stock/batch", `{"messages": [{"keys": ["a"], "body": "1"}, `+entry+`]}`)
 		require.Contains(t, p.Cause, "messages[1] has no body")
 	}
-	r.do("POST /topics/Stock/batch", `{"messages": [{"keys": ["a"], "body": ""}, {"keys": ["b"], "body_base64": ""}]}`)
-	require.Equal(t, []string{"", ""}, bodies(items[manage.Message](r, "GET /topics/Stock/messages?from=earliest")))
+	r.do("POST /topics/Stock/batch", `{"messages": [{"keys": ["a"], "body": ""}, {"keys": ["b"], "body_base64": "Mg=="}]}`)
+	require.Equal(t, []string{"", "2"}, bodies(items[manage.Message](r, "GET /topics/Stock/messages?from=earliest")))
 }
 
 func TestAKeyWithASpaceIsRefused(t *testing.T) {

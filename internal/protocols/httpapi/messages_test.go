@@ -95,7 +95,7 @@ func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
 	require.Equal(t, []string{"0", "2", "4"}, bodies(r.receive("queue=1&max=9")))
 	require.Equal(t, []string{"1"}, bodies(r.receive("max=9")))
 
-	response := r.open("POST /topics/T/batch", `{"messages":[{"queue":0},{"queue":99},{"queue":1}]}`)
+	response := r.open("POST /topics/T/batch", `{"messages":[{"queue":0,"body":""},{"queue":99,"body":""},{"queue":1,"body":""}]}`)
 	require.Equal(t, http.StatusMultiStatus, response.StatusCode)
 	require.NoError(t, json.NewDecoder(response.Body).Decode(&page))
 	require.Equal(t, []string{"invalid-queue", "not-attempted"}, []string{page.Items[1].Problem.Code, page.Items[2].Problem.Code})

@@ -22,7 +22,7 @@ func TestAControlledEnvironmentCreatesNothingByUse(t *testing.T) {
 	call[any](n, "POST /topics/old/messages", nil)
 	call[any](n, "PUT /environment", object{"mode": "controlled"})
 	for target, body := range map[string]object{
-		"/topics/new/messages": nil, "/topics/new/batch": {"messages": []object{{}}}, "/topics/%25new/messages": nil, "/topics/old/receive?group=new": nil,
+		"/topics/new/messages": nil, "/topics/new/batch": {"messages": []object{{"body": ""}}}, "/topics/%25new/messages": nil, "/topics/old/receive?group=new": nil,
 		"/topics": {"name": "new"}, "/groups": {"name": "new"},
 	} {
 		require.ErrorContains(t, n.Do(t.Context(), "POST", target, body, nil), "metaq apply", target)
