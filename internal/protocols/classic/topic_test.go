@@ -255,6 +255,9 @@ func TestABadGroupIsRefused(t *testing.T) {
 	}
 	require.Equal(t, int32(1), c.call(protocol.ReqUpdateAndCreateSubscriptiongroup, nil, []byte("{")).Code)
 	require.Equal(t, int32(1), c.call(protocol.ReqUpdateAndCreateSubscriptiongroup, nil, nil).Code)
+	_, ok := r.b.Group("Good")
+	require.False(t, ok, "a list is stored whole or not at all")
+	c.ok(protocol.ReqUpdateAndCreateSubscriptiongroupList, nil, []byte(`{"groupConfigList":[{"groupName":"Good"}]}`))
 	g, ok := r.b.Group("Good")
 	require.True(t, ok)
 	require.True(t, g.ConsumeEnable, "what an old tool does not say is on")
