@@ -15,7 +15,7 @@ const heapShare = 0.6
 // 0 without one.
 func LimitMemory() (int64, error) {
 	limit, err := memlimit.FromCgroup()
-	if errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, memlimit.ErrNoLimit) {
+	if errors.Is(err, memlimit.ErrNoCgroup) || errors.Is(err, memlimit.ErrNoLimit) || errors.Is(err, memlimit.ErrCgroupsNotSupported) {
 		return 0, nil
 	}
 	if err != nil {

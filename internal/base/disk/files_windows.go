@@ -49,11 +49,26 @@ func openShared(name string, access, disposition uint32) (vfs.File, error) {
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
 	}
-	return sharedFile{os.NewFile(uintptr(handle), name)}, nil
+	return sharedFile{os.NewFile(uintptr(handle), name), access&windows.GENERIC_WRITE != 0}, nil
 }
 
 // sharedFile adds the methods of vfs.File to an os.File.
-type sharedFile struct{ *os.File }
+type sharedFile struct {
+	*os.File
+	writable bool
+}
+
+// Sync also works on a file that is open for reading, as on Unix. Windows flushes only through a handle that may write.
+func (f sharedFile) Sync() error {
+	if f.writable {
+		return f.File.Sync()
+	}
+	writer, err := openShared(f.Name(), windows.GENERIC_WRITE, windows.OPEN_EXISTING)
+	if err != nil {
+		return err
+	}
+	return errors.Join(writer.Sync(), writer.Close())
+}
 
 func (sharedFile) Prefetch(int64, int64) error    { return nil }
 func (sharedFile) Preallocate(int64, int64) error { return nil }
