@@ -127,6 +127,10 @@ func (h host) start(cmd *exec.Cmd, hostname string) error {
 	go func() {
 		runtime.LockOSThread() // never unlocked, so that no other goroutine gets these namespaces
 		namespace, err := os.Open("/run/netns/" + h.namespace)
+		if err != nil {
+			started <- err
+			return
+		}
 		defer namespace.Close()
 		for _, step := range []func() error{
 			func() error { return unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET) },
