@@ -89,7 +89,7 @@ func TestAStopEndsTheWaitForOtherNodes(t *testing.T) {
 	g[0].stop()
 	g[0].start() // the folder belongs to no cluster yet
 	g[0].awaitReady()
-	g[0].awaitAnswer("start it with --join", "cluster", "status")
+	g[0].awaitAnswer("a single server", "cluster", "status")
 }
 
 // TestASurvivorGoesOnAlone does what the manual says about going back to a single server.
