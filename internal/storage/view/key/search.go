@@ -55,14 +55,11 @@ const entriesPerLookup = 100
 
 // Narrow prepares Each for many hashes; it finds no others afterwards. Keys in memory and small runs are scanned once, not once for each hash.
 func (s *Search) Narrow(hashes []Hash) {
-	wanted := make(map[uint64]bool, len(hashes))
-	for _, h := range hashes {
-		wanted[h.short()] = true
-	}
+	wanted := newHashSet(hashes)
 	var kept []item
 	for _, items := range s.items {
 		for _, i := range items {
-			if wanted[i.hash.short()] {
+			if wanted.has(i.hash) {
 				kept = append(kept, i)
 			}
 		}
@@ -78,8 +75,38 @@ func (s *Search) Narrow(hashes []Hash) {
 	}
 }
 
+// hashSet is a set of short hashes. The bitmap answers for most others without a search.
+type hashSet struct {
+	bitmap [1 << 13]uint64
+	sorted []uint64
+}
+
+func newHashSet(hashes []Hash) *hashSet {
+	s := &hashSet{sorted: make([]uint64, len(hashes))}
+	for i, h := range hashes {
+		word, bit := s.locate(h)
+		*word |= bit
+		s.sorted[i] = h.short()
+	}
+	slices.Sort(s.sorted)
+	return s
+}
+
+func (s *hashSet) locate(h Hash) (word *uint64, bit uint64) {
+	return &s.bitmap[h.short()/64%uint64(len(s.bitmap))], 1 << (h.short() % 64)
+}
+
+func (s *hashSet) has(h Hash) bool {
+	word, bit := s.locate(h)
+	if *word&bit == 0 {
+		return false
+	}
+	_, found := slices.BinarySearch(s.sorted, h.short())
+	return found
+}
+
 // intersect reads the whole run, and returns the wanted short hashes that it has.
-func (r *run) intersect(wanted map[uint64]bool) (map[uint64]bool, error) {
+func (r *run) intersect(wanted *hashSet) (map[uint64]bool, error) {
 	present, source, items := map[uint64]bool{}, &runSource{of: r}, make([]item, sourceStep)
 	for {
 		n, err := source.read(items)
@@ -87,7 +114,7 @@ func (r *run) intersect(wanted map[uint64]bool) (map[uint64]bool, error) {
 			return present, err
 		}
 		for _, i := range items[:n] {
-			if wanted[i.hash.short()] {
+			if wanted.has(i.hash) {
 				present[i.hash.short()] = true
 			}
 		}
