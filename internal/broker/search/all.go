@@ -11,7 +11,7 @@ import (
 )
 
 // QueryAll is Query for an ID or key in several topics. It calls visit with the newest q.Max messages that allowed accepts, the newest first, until visit
-// returns false. The index hashes topic and key together, so each topic that has messages costs one lookup.
+// returns false. The index hashes topic and key together, so each topic costs one lookup.
 func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allowed, visit func(*message.Record) bool) error {
 	leave, err := s.store.Budget.Enter(ctx)
 	if err != nil {
@@ -39,10 +39,6 @@ func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allow
 func (s *Service) findInAll(ctx context.Context, q *Query, topics []string, allowed func(*message.Record) bool) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	index := s.keys.Search()
-	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool {
-		t := s.store.Queues.Topic([]byte(name))
-		return t == nil || !slices.ContainsFunc(t.Queues, func(in *queue.Queue) bool { return in.End() > 0 })
-	})
 	s.store.Shard.RUnlock()
 	defer func() { err = errors.Join(err, index.Close()) }()
 	hashes := make([]key.Hash, len(topics))
@@ -54,6 +50,9 @@ func (s *Service) findInAll(ctx context.Context, q *Query, topics []string, allo
 		q.Topic = topics[i]
 		var ended error
 		err := index.Each(hashes[i], q.Begin, q.End, func(pos message.Position) bool {
+			if !s.hasMessages(q.Topic) { // the entry is of a deleted topic with this name
+				return false
+			}
 			at, known := slices.BinarySearch(found, pos)
 			if known || at == 0 && len(found) >= q.Max {
 				return known
@@ -71,4 +70,11 @@ func (s *Service) findInAll(ctx context.Context, q *Query, topics []string, allo
 		}
 	}
 	return found, nil
+}
+
+func (s *Service) hasMessages(topic string) bool {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	t := s.store.Queues.Topic([]byte(topic))
+	return t != nil && slices.ContainsFunc(t.Queues, func(in *queue.Queue) bool { return in.End() > 0 })
 }
