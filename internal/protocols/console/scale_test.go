@@ -94,7 +94,7 @@ func BenchmarkPages(b *testing.B) {
 		require.Regexp(b, `\d of [\d,]+\.| Next `, s.get(address).text(), "%s says what it leaves out", address)
 	}
 	for _, address := range []string{
-		"", "topics", "topics?sort=stored", "topics/topic-7", "groups?sort=age", "groups/group-7", "search?q=7", "messages/tail?topic=topic-7",
+		"", "topics", "topics?sort=stored", "topics/topic-7", "groups?sort=age", "groups/group-7", "search?q=7", "search?q=nowhere", "messages/tail?topic=topic-7",
 		"messages/tail?topic=topic-0&sql=colour%3D'red'", s.get("messages?topic=topic-7").links("messages/broker-a")[0], "dead-letters",
 		"dead-letters/failing-0", "delayed", "transactions", "clients", "nodes", "alarms", "applications/unowned", "changes",
 	} {
