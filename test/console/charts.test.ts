@@ -59,19 +59,19 @@ story("topics and charts", "together", () => {
 
 story("the history", "alone", () => {
   test("charts keep their past when the leader is killed, and when it leads again", async () => {
-    await world.api("POST", "/topics", { name: "receipts", queues: 1 });
-    for (let i = 0; i < 7; i++) await world.post("messages/send", { topic: "receipts", body: "x" });
-    const past = async (): Promise<void> => assert.equal(Math.max(...(await stored("receipts")).values), 7);
+    await world.api("POST", "/topics", { name: "vouchers", queues: 1 });
+    for (let i = 0; i < 7; i++) await world.post("messages/send", { topic: "vouchers", body: "x" });
+    const past = async (): Promise<void> => assert.equal(Math.max(...(await stored("vouchers")).values), 7);
     await eventually(past);
-    await world.api("DELETE", "/topics/receipts"); // from now on, only the history knows of seven messages
+    await world.api("DELETE", "/topics/vouchers"); // from now on, only the history knows of seven messages
     const deleted = Date.now();
     await eventually(async () => assert.ok(world.cluster.nodes.every((node) => savedUntil(node) > deleted), "every node has saved the messages"));
 
     await world.failOver(() => eventually(past));
     await eventually(past);
-    await world.api("POST", "/topics", { name: "receipts", queues: 1 });
+    await world.api("POST", "/topics", { name: "vouchers", queues: 1 });
     const admin = await world.admin();
-    await admin.open("topics/receipts");
+    await admin.open("topics/vouchers");
     await admin.awaits(/Stored 0 8 4 0 .* peak 7/);
     await admin.open("");
     await snapshots(admin.page, "charts-after-fail-over");
