@@ -88,14 +88,14 @@ story("dead letters and finding messages", "together", () => {
 story("a resend outlasts its leader", "alone", () => {
   test("each letter is sent once", async () => {
     const admin = await world.admin();
-    await deadLetters("reminders", "reminder", 30);
-    await admin.open("dead-letters/reminder");
+    await deadLetters("warranties", "warranter", 30);
+    await admin.open("dead-letters/warranter");
     await admin.act("Send again", { "Messages per second": "6" });
     await snapshots(admin.page, "letters-running");
     await world.failOver(async () => {
-      await eventually(() => admin.open("dead-letters/reminder").then(() => admin.sees(/Done 100% 30 0.*New · 0 Sent again · 30/)));
+      await eventually(() => admin.open("dead-letters/warranter").then(() => admin.sees(/Done 100% 30 0.*New · 0 Sent again · 30/)));
     });
-    const { items } = await world.api<Messages>("GET", "/topics/%25RETRY%25reminder+reminders/messages");
+    const { items } = await world.api<Messages>("GET", "/topics/%25RETRY%25warranter+warranties/messages");
     assert.equal(new Set(items.map((m) => m.id)).size, 30);
     assert.equal(items.length, 30);
   });
