@@ -51,6 +51,7 @@ type pullCursor struct {
 
 	client    *clients.Client
 	name      string              // see role
+	began     message.QueueOffset // where its pulls began, or last jumped ahead to; offset.None before the first
 	committed message.QueueOffset // last, or offset.None
 	strayed   bool                // it has pulled once more since the reader did
 	void      bool                // the offset was set since it lost the queue: what it says to have consumed is to be read again
@@ -146,7 +147,7 @@ func (r *reading) leftFrom(addr netip.Addr) bool {
 func (r *reading) join(client *clients.Client, name string) *pullCursor {
 	c := r.cursor(client)
 	if c == nil {
-		c = &pullCursor{client: client, name: name, committed: offset.None}
+		c = &pullCursor{client: client, name: name, began: offset.None, committed: offset.None}
 		c.lead(offset.None)
 		r.cursors = slices.Insert(r.cursors, 0, c)
 		for i := len(r.cursors) - 1; i > 0 && len(r.cursors) > maxCursors; i-- {
@@ -176,6 +177,9 @@ func (r *reading) pull(c *pullCursor, off message.QueueOffset) {
 	r.promote(c)
 	for _, other := range r.cursors {
 		other.strayed = other.strayed && other.name != c.name
+	}
+	if off > c.at() {
+		c.began = off
 	}
 	c.lead(off)
 	r.pulled.Store(int64(off))

@@ -49,6 +49,9 @@ func (p *Pass) arrange(r *reading, o committed, s *clients.Split) {
 		if h == nil || !h.Came.Equal(g.Came) {
 			h = &share{}
 			h.restart(p.table(g.Name, o).At(o.queue))
+			if c := r.reader(g.Name); c != nil && h.from == offset.None { // otherwise the other subgroups would begin behind its first commit
+				h.from = c.began
+			}
 		}
 		h.Subgroup, h.heldAt, h.filter = g, offset.None, g.Consumer.Of([]byte(o.topic)).Filter.MatchProperties
 		if o.topic == message.RetryTopic(o.group) {

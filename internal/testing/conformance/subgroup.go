@@ -76,6 +76,22 @@ func (s suite) TestAMessageThatTwoSubscriptionsWantGoesToOne(t *testing.T) {
 	}
 }
 
+// The group has no offset yet, and its only pull has waited since before the second subscription came.
+func (s suite) TestANewSubscriptionBeginsWhereTheGroupWasWaiting(t *testing.T) {
+	r, _ := s.start(t, options{})
+	old := r.subscriber("c1", "a")
+	r.makeTopic("T", 1)
+	old.tagged("x")
+	waiting := old.pullLater("G", "T", 0, 1, asMember(1))
+	r.untilWaiting(1)
+	next := r.subscriber("c2", "a||b")
+	next.tagged("b", "a")
+	require.Equal(t, []string{"a"}, bodies(wait(t, waiting).records))
+	old.commit("G", "T", 0, 3)
+	next.requireCommitted("G", "T", 0, 1)
+	require.Equal(t, []string{"b"}, next.gets("T", 1))
+}
+
 func (s suite) TestAnOrderedQueueKeepsWhatTheNextHolderWants(t *testing.T) {
 	r, _ := s.start(t, options{})
 	old, next := r.subscriber("c1", "a"), r.subscriber("c2", "a||b")
