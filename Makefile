@@ -52,7 +52,7 @@ check: test test-slow ## both
 PORTABLE = . ./metaqtest $(shell grep -rl --include='*.go' '^//go:build.*portable' internal | sed 's,\(.*\)/.*,./\1,' | sort -u)
 
 portable: ## test, on Linux, the code that macOS and Windows use
-	$(GO) test -vet=off -tags portable -skip '$(HISTORIES)' $(PORTABLE)
+	$(GO) test -vet=off -timeout 5m -tags portable -skip '$(HISTORIES)' $(PORTABLE)
 
 format:
 	@scripts/format-check

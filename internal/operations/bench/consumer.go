@@ -184,7 +184,7 @@ func (cs *consumer) run() error {
 			first = false
 			cs.goal.begun()
 		}
-		if cs.open == 0 && len(cs.due)+len(cs.busy) == 0 && cs.link.rest == nil {
+		if cs.open == 0 && len(cs.due)+len(cs.busy) == 0 {
 			return nil
 		}
 		if len(cs.busy) > 0 {
@@ -211,7 +211,7 @@ func (cs *consumer) run() error {
 // pull sends the pulls that are to be sent.
 func (cs *consumer) pull() error {
 	for len(cs.due) > 0 || cs.popper != nil && cs.popper.open > 0 {
-		idle, err := cs.link.idle()
+		idle, err := cs.link.idle(cs.open == 0)
 		if err != nil || !idle {
 			return err
 		}

@@ -77,18 +77,18 @@ func (l *link) encrypt(addr string, config *tls.Config) error {
 	return nil
 }
 
-// idle tells whether out may be filled: nobody else is writing it.
-func (l *link) idle() (bool, error) {
+// idle tells whether out may be filled: nobody else is writing it. If all requests are answered, it waits for the writing goroutine,
+// because no further answer would end the caller's next read.
+func (l *link) idle(allAnswered bool) (bool, error) {
 	if l.rest == nil {
 		return true, nil
 	}
-	select {
-	case err := <-l.rest:
-		l.rest = nil
-		return true, err
-	default:
+	if !allAnswered && len(l.rest) == 0 {
 		return false, nil
 	}
+	err := <-l.rest
+	l.rest = nil
+	return true, err
 }
 
 // flush gives out to the socket. What that does not take at once is left to a goroutine; until it is done idle is false.

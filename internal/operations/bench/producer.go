@@ -182,7 +182,7 @@ func (p *producer) loop() error {
 // fill sends until the window is full.
 func (p *producer) fill() error {
 	for {
-		idle, err := p.link.idle()
+		idle, err := p.link.idle(len(p.free) == len(p.slots))
 		if err != nil || !idle {
 			return err
 		}

@@ -42,7 +42,7 @@ func TestReadsOfAllAges(t *testing.T) {
 				require.NoError(t, err)
 				require.Equal(t, "before", string(b[:6]))
 				requireSame(t, payload(e.index, e.size), b[6:])
-				if runtime.GOOS == "linux" || name == "memory" { // it was just read
+				if mapsFiles || name == "memory" { // it was just read
 					require.True(t, l.Resident(e.pos, e.size+HeaderSize))
 				}
 				f, err := l.FrameAt(e.pos)
@@ -228,6 +228,9 @@ func TestALogIsOpenOnce(t *testing.T) {
 func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 	for _, real := range []bool{false, true} {
 		o := Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 64 << 10, RingBytes: 64 << 10}
+		if real && !mapsFiles {
+			continue // nothing tells what the page cache holds
+		}
 		if real {
 			o.FS, o.Dir = vfs.Default, t.TempDir()
 		}

@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"math/big"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -143,7 +142,7 @@ func (d driverCase) looped() bool { return strings.Contains(d.name, "loop") }
 // overDrivers runs a test once for each way to drive connections that this system has.
 func overDrivers(t *testing.T, test func(t *testing.T, d driverCase)) {
 	for _, d := range driverCases {
-		if d.looped() && runtime.GOOS != "linux" {
+		if d.looped() && !hasLoops {
 			continue
 		}
 		t.Run(d.name, func(t *testing.T) { test(t, d) })

@@ -1,0 +1,6 @@
+//go:build !portable
+
+package remoting
+
+// hasLoops says whether this build has event loops.
+const hasLoops = true
