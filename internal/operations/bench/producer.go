@@ -93,6 +93,7 @@ type producer struct {
 	mu       sync.Mutex
 	slots    []slot
 	free     []uint16
+	unsent   int // commits in ends, which count as in flight; only fill uses it
 	sentAll  bool
 	cmd      protocol.Command // for answers that are looked at closely
 	response protocol.SendMessageResponse
@@ -182,7 +183,7 @@ func (p *producer) loop() error {
 // fill sends until the window is full.
 func (p *producer) fill() error {
 	for {
-		idle, err := p.link.idle(len(p.free) == len(p.slots))
+		idle, err := p.link.idle(p.inFlight() == p.unsent)
 		if err != nil || !idle {
 			return err
 		}
@@ -192,6 +193,7 @@ func (p *producer) fill() error {
 		}
 		p.mu.Lock()
 		p.link.out, p.ends = append(p.link.out, p.ends...), p.ends[:0]
+		p.unsent = 0
 		for p.left > 0 && len(p.free) > 0 && len(p.link.out) < chunk {
 			p.add(now, now)
 		}
@@ -311,7 +313,9 @@ func (p *producer) commit(frame []byte, at int) {
 	if err == nil {
 		p.ends, s.ends = p.ending.append(p.ends, opaqueBase+int32(at)+int32(s.use)<<slotBits, &p.response)
 	}
-	if !s.ends { // nothing that could be committed
+	if s.ends {
+		p.unsent++
+	} else { // nothing that could be committed
 		p.badAcks++
 		s.busy = false
 		p.free = append(p.free, uint16(at))
