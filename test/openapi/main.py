@@ -49,7 +49,7 @@ def wait(what: str, happened: Callable[[], object]) -> None:
 def fill() -> list[int]:
     """Stores messages, a timer and dead letters, and returns their positions."""
     call("/groups", {"name": "billing", "retry_max": 0})
-    sent = call("/topics/orders/batch", {"messages": [{"body": "x", "tag": "a", "keys": ["k"]}] * 5 + [{"delay_ms": 3_600_000}]})
+    sent = call("/topics/orders/batch", {"messages": [{"body": "x", "tag": "a", "keys": ["k"]}] * 5 + [{"body": "", "delay_ms": 3_600_000}]})
     call("/topics/orders/receive?group=billing&max=2&invisible=1ms", {})
     wait("dead letters", lambda: call("/dead-letters/billing")["items"])
     return [o["sent"]["position"] for o in sent["items"]] + [d["position"] for d in call("/dead-letters/billing")["items"]]
