@@ -62,7 +62,8 @@ type network struct {
 // newNetwork takes further options of dnsmasq.
 func newNetwork(t *testing.T, search string, dnsOptions ...string) *network {
 	n := &network{t: t, search: search, hostsFile: filepath.Join(t.TempDir(), "hosts"), addresses: map[string][]string{}}
-	ip(t, "link add bridge0 type bridge")
+	// Without an address of its own a bridge takes the lowest of its ports, and is unreachable for seconds whenever that changes.
+	ip(t, "link add bridge0 address 02:00:00:00:00:01 type bridge")
 	ip(t, "address add %s/24 dev bridge0", gateway)
 	ip(t, "link set bridge0 up")
 	require.NoError(t, os.WriteFile(n.hostsFile, nil, 0o644))
