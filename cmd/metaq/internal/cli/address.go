@@ -15,6 +15,8 @@ import (
 // DefaultPort is the port of an address that has none: that of the name server.
 const DefaultPort = "9876"
 
+const defaultNodePort = "10911"
+
 // Address is one server of a list.
 type Address struct {
 	HostPort string
@@ -44,6 +46,21 @@ func ParseAddresses(text, defaultPort string) (list Addresses, err error) {
 		return nil, Usagef("the addresses %q mix http:// and https://: use TLS for all or for none", text)
 	}
 	return list, nil
+}
+
+// ParseNode reads the address of one node of a cluster. Its default port is the broker's. HOST:PORT stays as it is written, because a node
+// is known by its text in --join.
+func ParseNode(text string) (string, error) {
+	list, err := ParseAddresses(text, defaultNodePort)
+	switch text = strings.TrimSpace(text); {
+	case err != nil:
+		return "", err
+	case len(list) > 1:
+		return "", Usagef("%q names %d nodes: name one", text, len(list))
+	case strings.EqualFold(text, list[0].HostPort):
+		return text, nil
+	}
+	return list[0].HostPort, nil
 }
 
 func parseAddress(text, defaultPort string) (Address, error) {

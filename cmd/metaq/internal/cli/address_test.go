@@ -46,3 +46,15 @@ func TestASavedLoginIsFoundByAnyFormOfItsAddress(t *testing.T) {
 		require.Equal(t, want, name, server)
 	}
 }
+
+func TestParseNode(t *testing.T) {
+	for text, want := range map[string]string{"b": "b:10911", " Node-B:1\r": "Node-B:1", "http://b:10921/console/nodes": "b:10921", "::1": "[::1]:10911"} {
+		got, err := ParseNode(text)
+		require.NoError(t, err, text)
+		require.Equal(t, want, got)
+	}
+	for text, want := range map[string]string{"a,b": "names 2 nodes", "b:x": "port"} {
+		_, err := ParseNode(text)
+		require.ErrorContains(t, err, want)
+	}
+}

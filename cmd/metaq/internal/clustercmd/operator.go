@@ -112,3 +112,18 @@ func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, oper
 		return err
 	})
 }
+
+// changeNodes is change for a command that names nodes. An empty name stays empty.
+func (f *operatorFlags) changeNodes(cmd *cobra.Command, names []string, fn func(context.Context, operator, []string) (string, error)) error {
+	nodes := make([]string, len(names))
+	for i, name := range names {
+		if name == "" {
+			continue
+		}
+		var err error
+		if nodes[i], err = cli.ParseNode(name); err != nil {
+			return err
+		}
+	}
+	return f.change(cmd, func(ctx context.Context, o operator) (string, error) { return fn(ctx, o, nodes) })
+}

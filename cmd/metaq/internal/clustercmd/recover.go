@@ -32,9 +32,9 @@ func newRecover() *cobra.Command {
 		case node.shard == "":
 			return recoverNode(cmd, args[0], node.secretFile, *yes, *dryRun)
 		}
-		return node.change(cmd, func(ctx context.Context, o operator) (string, error) {
+		return node.changeNodes(cmd, []string{*from}, func(ctx context.Context, o operator, nodes []string) (string, error) {
 			if *dryRun || !*yes {
-				statement, err := o.RecoverShard(ctx, *from, true)
+				statement, err := o.RecoverShard(ctx, nodes[0], true)
 				if err != nil || *dryRun {
 					return statement, err
 				}
@@ -43,7 +43,7 @@ func newRecover() *cobra.Command {
 			if err := cli.Confirm(cmd, *yes, "give up the other replicas of "+node.shard+" for good"); err != nil {
 				return "", err
 			}
-			return o.RecoverShard(ctx, *from, false)
+			return o.RecoverShard(ctx, nodes[0], false)
 		})
 	}
 	return cmd

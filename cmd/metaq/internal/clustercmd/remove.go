@@ -22,7 +22,9 @@ func newRemove() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
 			return err
 		}
-		return node.change(cmd, func(ctx context.Context, o operator) (string, error) { return o.Remove(ctx, args[0], *dryRun) })
+		return node.changeNodes(cmd, args, func(ctx context.Context, o operator, nodes []string) (string, error) {
+			return o.Remove(ctx, nodes[0], *dryRun)
+		})
 	}
 	return cmd
 }

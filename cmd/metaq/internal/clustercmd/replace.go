@@ -22,7 +22,9 @@ func newReplace() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes || *dryRun || old == by, "remove node "+old); err != nil {
 			return err
 		}
-		return node.change(cmd, func(ctx context.Context, o operator) (string, error) { return o.Replace(ctx, old, by, *dryRun) })
+		return node.changeNodes(cmd, []string{old, by}, func(ctx context.Context, o operator, nodes []string) (string, error) {
+			return o.Replace(ctx, nodes[0], nodes[1], *dryRun)
+		})
 	}
 	return cmd
 }
