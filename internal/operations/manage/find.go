@@ -27,7 +27,10 @@ type FindQuery struct {
 // findOp asks the index of keys for the newest messages in all topics.
 var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found []Message, _ error) {
 	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: q.Begin.At, Max: q.limit()}
-	if q.ID != "" {
+	switch {
+	case q.OrKey:
+		query.Kind = search.AnyKey
+	case q.ID != "":
 		query.Kind = search.UniqueKey
 	}
 	if q.End.Kind == atTime {
@@ -35,7 +38,7 @@ var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found [
 	}
 	d := reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
 	err := s.admin().QueryAll(ctx, &query, func(r *message.Record) bool {
-		if q.wants(s, r) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
+		if (q.OrKey || q.wants(s, r)) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
 			found = append(found, d.message(r))
 		}
 		return !d.full()
@@ -45,13 +48,18 @@ var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found [
 
 // FindMessages lists the newest messages with an ID or key, the oldest first, in all topics that the caller may read. They include retries, dead letters and
 // delayed messages.
-func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (page Page[Message], err error) {
+func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (Page[Message], error) {
+	return m.findInAll(ctx, c, q, false)
+}
+
+// findInAll takes q.ID for a key too, with orKey.
+func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
 	if c.Key == "" { // the shards apply the rules of a key to each topic
 		if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 			return page, err
 		}
 	}
-	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}}
+	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
 	errs[2] = search.CheckKeys(q.Key)
 	s.Begin, errs[0] = m.parsePlace("from", q.From)
@@ -85,7 +93,7 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	var err error
 	if topic != "" && id != "" {
 		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
-	} else if page, err = m.findAnywhere(ctx, c, id); len(page.Items) > 0 {
+	} else if page, err = m.findAnywhere(ctx, c, FindQuery{ID: id}, false); len(page.Items) > 0 {
 		return Original(page.Items), nil
 	}
 	if len(page.Items) > 0 {
@@ -99,8 +107,18 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	}
 }
 
+// FindIDOrKey lists the newest messages that have a text as their ID or as a key, with the first byte of their bodies. It reads the index once for both.
+func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string) (Page[Message], error) {
+	page, err := m.findAnywhere(ctx, c, FindQuery{ID: text, BodyLimit: 1}, true)
+	if len(page.Items) == 0 { // a shard that did not answer may have it
+		err = whole(page.Missing, err)
+	}
+	return page, err
+}
+
 // findAnywhere tries an ID as an offset ID first, which needs no index, and which older releases serve too.
-func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, id string) (page Page[Message], err error) {
+func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
+	id := q.ID
 	if id == "" {
 		return page, m.Admit(c, admission.View, admission.Topic.Any())
 	}
@@ -114,7 +132,8 @@ func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, id string)
 			return page, nil
 		}
 	}
-	return m.FindMessages(ctx, c, FindQuery{ID: id, Limit: DefaultLimit})
+	q.Limit = DefaultLimit
+	return m.findInAll(ctx, c, q, orKey)
 }
 
 // Original chooses among messages with one ID, given the oldest first: the newest that is not a retry, a dead letter or waiting for its time; else the oldest.

@@ -44,6 +44,7 @@ type scan struct {
 	Wait       time.Duration
 	Body       string // a text that the body has to contain
 	State      string // of dead letters, or AllStates; empty for other messages
+	OrKey      bool   // for findOp: ID may also be a key
 	Letters    []Ref  // if there are any, only these dead letters
 }
 

@@ -90,3 +90,13 @@ func TestEmptyPagesOfferACommand(t *testing.T) {
 		require.Regexp(t, commands, b.get(address).text())
 	}
 }
+
+func TestTheOverviewLeavesOutWhatWasDeletedSinceTheSample(t *testing.T) {
+	b := start(t, metaqtest.Setting("sample-interval", "2s"))
+	b.act("messages/send", "topic", "orders", "body", "x")
+	b.act("groups-new", "name", "billing")
+	b.act("groups/billing/reset?topic=orders&to=earliest")
+	b.await("", "Oldest waiting billing")
+	b.act("groups/billing/delete", "confirm", "billing")
+	require.Empty(t, b.get("").links("groups/billing"))
+}

@@ -69,14 +69,14 @@ func (v *view) health(firing firingAlarms) ui.Notice {
 	return ui.Notice{Tone: ui.Good, Title: v.T("All is well: every node answers, and no alarm is firing."), Text: v.T("Measured %s.", v.relative(v.sample.At))}
 }
 
-// top picks the few items with the highest positive values.
-func top[T any](items []T, value func(*T) float64) (best []*T) {
+// top picks the few items with the highest positive values. It leaves out what has been deleted since the sample.
+func top[T any](items []T, value func(*T) float64, exists func(*T) bool) (best []*T) {
 	for i := range items {
 		x, place := value(&items[i]), len(best)
 		for place > 0 && value(best[place-1]) < x {
 			place--
 		}
-		if x > 0 && place < fewRows {
+		if x > 0 && place < fewRows && exists(&items[i]) {
 			best = head(slices.Insert(best, place, &items[i]), fewRows)
 		}
 	}
@@ -86,7 +86,8 @@ func top[T any](items []T, value func(*T) float64) (best []*T) {
 func (v *view) furthestBehind() *ui.Table {
 	t := v.table("Group", "Lag", "Oldest waiting")
 	t.Empty = v.empty("No group is behind.", "")
-	for _, g := range top(v.sample.Groups, func(g *sample.Group) float64 { return g.LagAge.Seconds() + float64(min(g.Lag, 1)) }) {
+	lagAge := func(g *sample.Group) float64 { return g.LagAge.Seconds() + float64(min(g.Lag, 1)) }
+	for _, g := range top(v.sample.Groups, lagAge, func(g *sample.Group) bool { return v.Manage.HasGroup(g.Name) }) {
 		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), amount), v.oldestWaiting(g))
 	}
 	return t
@@ -101,7 +102,7 @@ func (v *view) busiest() *ui.Table {
 		}
 		return s.InRate
 	}
-	for _, s := range top(v.sample.Topics, inRate) {
+	for _, s := range top(v.sample.Topics, inRate, func(s *sample.Topic) bool { return v.Manage.HasTopic(s.Name) }) {
 		t.Add(topicLink(s.Name), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate))
 	}
 	return t

@@ -1,9 +1,8 @@
 package console
 
 import (
-	"strings"
+	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -20,21 +19,15 @@ func (v *view) search() (*ui.Page, error) {
 	if len(topics)+len(groups) > 0 {
 		return p.Add(ui.Columns{v.card("Topics", v.matches("topics", topics)), v.card("Groups", v.matches("groups", groups))}), nil
 	}
-	m, err := v.Manage.FindMessage(v.ctx, v.caller, q, "")
-	if err == nil {
-		return v.redirect(messageAt(m.Ref))
-	}
-	if refusal.Of(err).Reason != refusal.NoMessage { // a shard that did not answer may have it
+	found, err := v.Manage.FindIDOrKey(v.ctx, v.caller, q)
+	byID := slices.DeleteFunc(slices.Clone(found.Items), func(m manage.Message) bool { return m.ID != q && slices.Contains(m.Keys, q) })
+	switch {
+	case err != nil:
 		return p.Add(v.fail(err)), nil
-	}
-	if q != "" && !strings.Contains(q, " ") {
-		found, err := v.Manage.FindMessages(v.ctx, v.caller, manage.FindQuery{Key: q, Limit: 1, BodyLimit: 1})
-		if err != nil {
-			return p.Add(v.fail(err)), nil
-		}
-		if len(found.Items)+len(found.Missing) > 0 {
-			return v.redirect(with(at("messages"), "key", q))
-		}
+	case len(byID) > 0:
+		return v.redirect(messageAt(manage.Original(byID).Ref))
+	case len(found.Items) > 0:
+		return v.redirect(with(at("messages"), "key", q))
 	}
 	inBodies := v.filters(v.topicField().Needed(), v.field("Text in the body", "text", q))
 	inBodies.URL = at("messages")
