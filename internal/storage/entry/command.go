@@ -51,6 +51,9 @@ const (
 
 	KindRenewPops   Kind = 95
 	KindPostponePop Kind = 96
+
+	KindSkipOffsets Kind = 100
+	KindBackdate    Kind = 101
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

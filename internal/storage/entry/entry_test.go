@@ -43,6 +43,7 @@ func samples() []Command {
 		&AckPops{}, &AckPops{Group: "G", Topic: "T", Items: []Acked{{}, {3, 1 << 41, 8, 1<<64 - 1}}},
 		&ReturnPops{}, &ReturnPops{Group: "G", Topic: "T", Items: []Acked{{3, 1 << 41, 8, 5}}},
 		&RenewPops{}, &RenewPops{Group: "G", Topic: "T", Items: []Acked{{Queue: 1, Time: 1 << 41, Base: 7, Bits: 5}}, Until: 1<<41 + 9},
+		&SkipOffsets{}, &SkipOffsets{Topic: "T", Items: []QueueAt{{Queue: 2, Offset: 1 << 40}}}, &Backdate{}, &Backdate{Oldest: 1 << 41},
 		&PostponePop{}, &PostponePop{HidePop{Group: "G", Topic: "T", Offset: 8, Was: 1 << 41, Time: 1 << 41, Invisible: -1 << 41}},
 		&HidePop{}, &HidePop{Group: "G", Topic: "T", Queue: 3, Offset: 8, Was: 1 << 41, Time: 1<<41 + 5, Invisible: 10_000},
 		&EndPops{}, &EndPops{Before: 1 << 41}, &EndPops{Back: 3600_000}, &PopMode{}, &PopMode{Group: "G", Topic: "T", Pop: true, Share: -1, Actor: "a"},

@@ -51,12 +51,16 @@ var kinds = map[Kind]struct {
 	KindPopFIFO:      {"pop by message group", func() Command { return new(PopFIFO) }},
 	KindRequeuePop:   {"requeue popped message", func() Command { return new(RequeuePop) }},
 	KindFilterQueued: {"filter queued messages", func() Command { return new(FilterQueued) }},
+
+	KindSkipOffsets: {"skip offsets", func() Command { return new(SkipOffsets) }},
+	KindBackdate:    {"backdate", func() Command { return new(Backdate) }},
 }
 
 // formats are the kinds that not every program knows, with the format of data folders that came with them.
 var formats = map[Kind]int{
 	KindOwnQueues: 2, KindPutOverride: 3, KindDeleteOverride: 3, KindDeleteOffsets: 3, KindPutRecord: 5,
 	KindPopFIFO: 8, KindRequeuePop: 8, KindFilterQueued: 8, KindRenewPops: 8, KindPostponePop: 8,
+	KindSkipOffsets: FormatImport, KindBackdate: FormatImport,
 }
 
 // Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would

@@ -70,6 +70,8 @@ type Batch struct {
 	Lazy bool
 	// Late says that the batch may wait for the next one, a few ms at the most: nobody waits for it.
 	Late bool
+	// KeepsTimes says that the records have their store times already. The batch needs an [entry.Backdate].
+	KeepsTimes bool
 	// Term, when it is not 0, is the leadership (see [Shard.LeadingTerm]) in which the batch makes sense: it was decided
 	// by what views said then. In another one it fails with ErrNotLeader.
 	Term uint64
@@ -97,7 +99,7 @@ func (b *Batch) Reset() {
 	clear(b.Claims)
 	clear(b.omitted)
 	b.Claims, b.Epoch, b.omitted, b.earlier, b.fetched = b.Claims[:0], 0, b.omitted[:0], nil, false
-	b.Lazy, b.Late, b.Term, b.Base, b.Time, b.Err = false, false, 0, 0, 0, nil
+	b.Lazy, b.Late, b.KeepsTimes, b.Term, b.Base, b.Time, b.Err = false, false, false, 0, 0, 0, nil
 }
 
 // Empty says whether there is nothing in it.

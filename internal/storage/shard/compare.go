@@ -62,7 +62,7 @@ func (s *Shard) difference(b *Batch, i int, logged *seenMsg, record []byte) stri
 	switch {
 	case at.parse(r, record) != nil || m.Size != logged.size:
 		return "its size"
-	case m.Offset != logged.offset || r.Position != b.Position(i) || r.StoreTime != b.Time:
+	case m.Offset != logged.offset || r.Position != b.Position(i) || r.StoreTime != b.Time && !b.KeepsTimes:
 		return "its offset, position or time"
 	case m.Tag != logged.tag:
 		return "its tag"

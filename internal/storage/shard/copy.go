@@ -198,3 +198,9 @@ func keepOnly(fs vfs.FS, dir, prefix string) error {
 	}
 	return err
 }
+
+// Erase deletes all files of a closed replica, with its votes. It is for a shard that no longer exists.
+func Erase(o Options) error {
+	o.ensureDefaults()
+	return errors.Join(o.FS.RemoveAll(o.Dir), o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix), syncFolder(o.FS, o.FS.PathDir(o.Dir)))
+}

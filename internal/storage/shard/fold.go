@@ -177,5 +177,7 @@ func stampOne(r []byte, b *Batch, i int) {
 	be, m := binary.BigEndian, &b.Msgs[i]
 	be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
 	be.PutUint64(r[message.RecordPositionAt:], uint64(b.Position(i)))
-	be.PutUint64(r[m.TimeAt:], uint64(b.Time))
+	if !b.KeepsTimes {
+		be.PutUint64(r[m.TimeAt:], uint64(b.Time))
+	}
 }

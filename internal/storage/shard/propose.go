@@ -161,7 +161,9 @@ func stamp(records []byte, b *Batch) {
 		r := records[start : start+m.Size]
 		be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
 		be.PutUint64(r[message.RecordPositionAt:], uint64(b.Base)+uint64(start))
-		be.PutUint64(r[m.TimeAt:], uint64(b.Time))
+		if !b.KeepsTimes {
+			be.PutUint64(r[m.TimeAt:], uint64(b.Time))
+		}
 	}
 }
 

@@ -59,6 +59,10 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.Compact{Topic: simCompacted, Queue: items[0].Queue, Before: items[0].Offset, Left: rng.Int64N(10), Gone: gone}
 	case entry.KindTrimQueues: // of messages that nobody looks for afterwards
 		return &entry.TrimQueues{Topic: []string{topic, message.TopicTimer, message.TopicHalf}[rng.IntN(3)], Items: []entry.QueueAt{{Offset: message.QueueOffset(rng.IntN(8))}}, Reason: "test"}
+	case entry.KindSkipOffsets:
+		return &entry.SkipOffsets{Topic: topic, Items: items}
+	case entry.KindBackdate:
+		return &entry.Backdate{Oldest: rng.Int64N(c.w.clock + 1)}
 	case entry.KindTimerDone:
 		if len(c.parked) == 0 {
 			return nil

@@ -68,10 +68,18 @@ func (v *View) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 }
 
 // Commands implements shard.CommandView.
-func (v *View) Commands() []entry.Kind { return []entry.Kind{entry.KindDropLog} }
+func (v *View) Commands() []entry.Kind { return []entry.Kind{entry.KindDropLog, entry.KindBackdate} }
 
 // FoldCommand implements shard.CommandView.
 func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
+	if c.Kind == entry.KindBackdate {
+		var b entry.Backdate
+		err := b.ParseBody(c.Body)
+		if err == nil {
+			v.first = min(v.first, b.Oldest)
+		}
+		return err
+	}
 	var d entry.DropLog
 	if err := d.ParseBody(c.Body); err != nil {
 		return err
@@ -186,7 +194,7 @@ func (c *checkpoint) merge() error {
 	var sources []source
 	for _, r := range small {
 		s.Count += r.Count
-		s.Last = max(s.Last, r.Last)
+		s.First, s.Last = min(s.First, r.First), max(s.Last, r.Last)
 		sources = append(sources, &runSource{of: r})
 	}
 	kept := c.runs

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -62,6 +63,34 @@ func (q *Queue) startAt(off message.QueueOffset) bool {
 	q.end, q.persisted = off, off
 	q.raise(off)
 	return true
+}
+
+// skip has queues continue at the offsets of a command.
+func (v *View) skip(c *entry.SkipOffsets) {
+	t := v.topics[c.Topic]
+	if t == nil || t.kind == light {
+		return
+	}
+	for _, it := range c.Items {
+		if it.Queue < 0 || int(it.Queue) >= len(t.Queues) || it.Offset <= t.Queues[it.Queue].end {
+			continue
+		}
+		q := t.Queues[it.Queue]
+		if t.kind == dense || q.end == 0 {
+			q.dropChunks()
+			q.startAt(it.Offset)
+		}
+		q.end, q.next = it.Offset, max(q.next, it.Offset)
+		q.mark()
+	}
+}
+
+// dropChunks frees the entries that a queue has in memory.
+func (q *Queue) dropChunks() {
+	for _, c := range q.mem {
+		q.topic.view.mem.leave(c)
+	}
+	q.mem, q.newest = nil, nil
 }
 
 var _ shard.QueueView = (*View)(nil)

@@ -127,9 +127,9 @@ func (q *Queue) grow(no int64) error {
 		if err != nil {
 			return fmt.Errorf("index of %s queue %d, chunk %d: %w", q.topic.Name, q.id, no, err)
 		}
-		if q.Min() >= q.end { // what was there is gone, and need not be in the store: see startAt
-			clear(c[found:])
-		} else if want := int(q.end % chunkEntries); found < want {
+		if want := int(q.end % chunkEntries); found < want && q.Min() >= q.end { // what was there is gone, and need not be in the store: see startAt
+			clear(c[:]) // all of it, because packed positions must ascend
+		} else if found < want {
 			return fmt.Errorf("%w: index of %s queue %d: chunk %d has %d entries instead of %d", kv.ErrDamaged, q.topic.Name, q.id, no, found, want)
 		}
 	}

@@ -80,7 +80,7 @@ func (v *View) Arrived(fn func(*Queue)) {
 
 // Commands implements shard.CommandView.
 func (v *View) Commands() []entry.Kind {
-	return []entry.Kind{entry.KindPutTopic, entry.KindDeleteTopic, entry.KindDropLog, entry.KindTrimQueues, entry.KindPutLights, entry.KindCompact}
+	return []entry.Kind{entry.KindPutTopic, entry.KindDeleteTopic, entry.KindDropLog, entry.KindTrimQueues, entry.KindPutLights, entry.KindCompact, entry.KindSkipOffsets}
 }
 
 // FoldCommand implements shard.CommandView.
@@ -113,6 +113,12 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 			return err
 		}
 		v.trim(t.Topic, t.Items)
+	case entry.KindSkipOffsets:
+		var s entry.SkipOffsets
+		if err := s.ParseBody(c.Body); err != nil {
+			return err
+		}
+		v.skip(&s)
 	case entry.KindCompact:
 		var p entry.Compact
 		if err := p.ParseBody(c.Body); err != nil {
@@ -187,10 +193,8 @@ func (v *View) drop(name string) {
 		v.queues -= len(t.Queues)
 	}
 	for _, q := range t.Queues {
-		for _, c := range q.mem {
-			v.mem.leave(c)
-		}
-		q.mem, q.newest, q.recent = nil, nil, nil
+		q.dropChunks()
+		q.recent = nil
 		if !q.woken && !q.Waiters.Empty() { // they are told that the topic is gone
 			q.woken = true
 			v.arrived = append(v.arrived, q)

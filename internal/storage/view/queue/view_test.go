@@ -420,3 +420,26 @@ func TestCompactionLeavesGaps(t *testing.T) {
 	require.Len(t, found, 1)
 	require.Negative(t, next)
 }
+
+func TestAQueueSkipsOffsets(t *testing.T) {
+	for _, from := range []int{0, 10, 200} {
+		for _, gap := range []message.QueueOffset{5, 64, 1 << 40} {
+			s := openStore(t)
+			v := loaded(t, s, 2)
+			fold(t, v, putTopic("T", 1, 1))
+			q := v.Topic([]byte("T")).Queues[0]
+			appendTo(t, q, from)
+			checkpoint(t, s, v)
+			require.Equal(t, q.End(), q.Assign(1))
+			to := q.End() + gap
+			fold(t, v, &entry.SkipOffsets{Topic: "T", Items: []entry.QueueAt{{Offset: to}, {Offset: to - 1}, {Queue: 1, Offset: 7}}})
+			require.Equal(t, []message.QueueOffset{to, to, to}, []message.QueueOffset{q.Min(), q.End(), q.Assign(1)})
+			appendTo(t, q, 300)
+			requireAll(t, q, to)
+			checkpoint(t, s, v)
+			q = loaded(t, s, 2).Topic([]byte("T")).Queues[0]
+			require.Equal(t, []message.QueueOffset{to, to + 300}, []message.QueueOffset{q.Min(), q.End()})
+			requireAll(t, q, to)
+		}
+	}
+}
