@@ -28,6 +28,8 @@ const (
 	opRebalance  = "rebalance"
 
 	opRecoverShard = "recover-shard"
+	opAddShard     = "add-shard"
+	opDropShard    = "drop-shard"
 )
 
 var errNoLeader = errors.New("the cluster has no leader, or that is changing: try again, or see `metaq cluster status`")
@@ -225,6 +227,10 @@ func (n *Node) command(ctx context.Context, r request) (outcome string, err erro
 		return n.rebalance(ctx, r)
 	case opRecoverShard:
 		return n.recoverShard(ctx, r)
+	case opAddShard:
+		return n.addShard(ctx, r)
+	case opDropShard:
+		return n.dropShard(ctx, r)
 	}
 	return "", fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
 }

@@ -39,7 +39,12 @@ func (n *Node) hosts(l placement.Layout) (addresses []string) {
 
 // plan is a layout with so many shards at least, balanced over the nodes that there are now.
 func (n *Node) plan(l placement.Layout, shards int) placement.Layout {
-	next, members := l.Grow(n.control.name, shards), n.control.state().members()
+	return n.place(l, l.Grow(n.control.name, shards))
+}
+
+// place balances a layout that has the shards of l and maybe more, and founds the new ones.
+func (n *Node) place(l, next placement.Layout) placement.Layout {
+	members := n.control.state().members()
 	if len(l.Shards) == 0 {
 		next.Shards[0].Preferred = n.Self().Address // the lead need not move
 	}

@@ -135,9 +135,8 @@ func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
 		}
 	}
 	changes := l.Changes(next)
-	unready := slices.IndexFunc(status.Nodes, func(s NodeStatus) bool { return !s.Learner && !s.InSync() })
-	if len(changes) > 0 && unready >= 0 {
-		return "", fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", status.Nodes[unready].Address)
+	if err := status.checkAllReady(); len(changes) > 0 && err != nil {
+		return "", err
 	}
 	lines, err := n.checkSpace(ctx, l, next)
 	if err != nil {

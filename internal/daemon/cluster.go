@@ -119,12 +119,12 @@ func (s Settings) validateJoin(fail func(format string, args ...any)) {
 			fail("learner: it copies a cluster, so name that with --join")
 		}
 		if s.Shards > 1 {
-			fail("shards: a single server has one; more need a cluster (--join)")
+			fail("shards: a single server has one; more need a cluster (--join), which may have one node (join-nodes)")
 		}
 		return
 	}
-	if _, err := netip.ParseAddrPort(s.Join[0]); len(s.Join) == 1 && err == nil {
-		fail("join: %s is one address: name each node, this one too, or give a DNS name for all", s.Join[0])
+	if _, err := netip.ParseAddrPort(s.Join[0]); len(s.Join) == 1 && err == nil && s.JoinNodes != 1 {
+		fail("join: %s is one address: name each node, this one too, or give a DNS name for all; for a cluster of one node, add --set join-nodes=1", s.Join[0])
 	}
 	if s.BrokerPort <= 0 {
 		fail("broker-port: the nodes of a cluster reach each other on it, so it cannot be %d: give the port that --join names for this node", s.BrokerPort)

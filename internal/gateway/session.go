@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ type Session struct {
 	running sync.WaitGroup
 
 	mu     sync.Mutex // guards the following
-	shards int        // so many of the router's shards have a goroutine that keeps the session attached
+	shards []string   // those that have a goroutine that keeps the session attached
 	beat   *clients.Heartbeat
 	beatAt time.Time
 	leases leases
@@ -72,9 +73,11 @@ func (s *Session) target(shard string) (leader.Target, error) {
 func (s *Session) attachNewShards() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for all := s.router.Shards(); s.shards < len(all) && s.life.Err() == nil; s.shards++ {
-		shard := all[s.shards]
-		s.running.Go(func() { s.stayAttached(shard) })
+	for _, shard := range s.router.Shards() {
+		if !slices.Contains(s.shards, shard) && s.life.Err() == nil {
+			s.shards = append(s.shards, shard)
+			s.running.Go(func() { s.stayAttached(shard) })
+		}
 	}
 }
 

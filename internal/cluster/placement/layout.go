@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -19,6 +20,8 @@ type Layout struct {
 	Shards  []Shard  `json:"shards"`            // the first is the control shard, which is on all nodes
 	Leaving []uint64 `json:"leaving,omitempty"` // ids of the nodes that are being removed
 	Version uint64   `json:"-"`                 // of the record that it was read from
+
+	Dropped map[string]int `json:"dropped,omitempty"` // the last epoch of each shard that was dropped; replaced, never changed
 }
 
 // Shard is where one shard should be.
@@ -61,14 +64,39 @@ func (l Layout) Names() (names []string) {
 // orders by orders-2.
 func (l Layout) Grow(first string, n int) Layout {
 	l = l.Clone()
-	for i := len(l.Shards); i < n; i++ {
+	for i := len(l.Shards); len(l.Shards) < n; i++ {
 		name := first
 		if stem, ok := strings.CutSuffix(first, "-a"); ok {
 			name = fmt.Sprintf("%s-%c", stem, 'a'+i)
 		} else if i > 0 {
 			name = fmt.Sprintf("%s-%d", first, i+1)
 		}
-		l.Shards = append(l.Shards, Shard{Name: name})
+		l = l.With(name)
+	}
+	return l
+}
+
+// With is the layout with a shard of that name. If one of the name was dropped, the new shard is a fork of it: a node that has missed the drop
+// sets its old replica aside.
+func (l Layout) With(name string) Layout {
+	if l = l.Clone(); l.Find(name) == nil {
+		s := Shard{Name: name, Epoch: l.Dropped[name]}
+		if s.Epoch > 0 {
+			s.Fork = s.Epoch + 1
+		}
+		l.Shards = append(l.Shards, s)
+	}
+	return l
+}
+
+// Without is the layout in which a shard is dropped.
+func (l Layout) Without(name string) Layout {
+	l = l.Clone()
+	if s := l.Find(name); s != nil {
+		dropped := map[string]int{}
+		maps.Copy(dropped, l.Dropped)
+		dropped[name] = s.Epoch
+		l.Dropped, l.Shards = dropped, slices.DeleteFunc(l.Shards, func(s Shard) bool { return s.Name == name })
 	}
 	return l
 }
@@ -88,6 +116,11 @@ func (l Layout) Changes(next Layout) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s: on %s instead of %s; led by %s", s.Name, nodes, strings.Join(old.Nodes, ", "), s.Preferred))
 		case old.Preferred != s.Preferred:
 			lines = append(lines, fmt.Sprintf("%s: led by %s instead of %s", s.Name, s.Preferred, old.Preferred))
+		}
+	}
+	for _, s := range l.Shards {
+		if next.Find(s.Name) == nil {
+			lines = append(lines, s.Name+": dropped")
 		}
 	}
 	return lines

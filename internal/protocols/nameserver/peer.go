@@ -58,6 +58,14 @@ func (p *peer) run(ctx context.Context) {
 		case <-p.changed: // what changed until now is told below
 		default:
 		}
+		if paused := p.r.opts.Paused; paused != nil && paused() {
+			select {
+			case <-ctx.Done():
+			case <-p.changed:
+			case <-time.After(backoffMin):
+			}
+			continue
+		}
 		if err := p.register(ctx); err != nil {
 			if ctx.Err() != nil {
 				return

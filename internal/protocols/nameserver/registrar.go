@@ -52,6 +52,8 @@ type RegistrarOptions struct {
 	// Ordered, when set, gets the order configurations that a name server answered with, when they are others than before: topic to
 	// "broker:queues;…". It is called by the goroutine of that name server, and must not change the map.
 	Ordered func(nameserver string, order map[string]string)
+	// Paused, when set, says that the broker must not register now.
+	Paused func() bool
 	// Log gets what an operator should know. Default: nothing is logged.
 	Log *slog.Logger
 }

@@ -166,6 +166,27 @@ func (s *Server) AddShard(l Local) {
 	s.addLocal(&l)
 }
 
+// DropShard undoes AddShard.
+func (s *Server) DropShard(name string) {
+	s.localMu.Lock()
+	defer s.localMu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var kept []*localBroker
+	for _, l := range s.locals {
+		if l.Name == name {
+			s.table.removeLocal(l)
+			continue
+		}
+		if b := s.table.brokers[l.Name]; b != nil && b.member(l.BrokerID) != nil {
+			b.member(l.BrokerID).shard = len(kept)
+		}
+		kept = append(kept, l)
+	}
+	s.locals = kept
+	s.table.generation++
+}
+
 // addLocal needs localMu held.
 func (s *Server) addLocal(l *Local) {
 	b := &localBroker{Local: l, shapes: map[string]shape{}}

@@ -37,6 +37,7 @@ type Options struct {
 	Connections remoting.Options
 
 	Added    func(shard string)                                // it has its port now
+	Dropped  func(shard string)                                // it has no port any more
 	Register func(ctx context.Context, b *broker.Broker) error // runs while b leads
 	Refresh  func()                                            // puts the settings of the control shard's log into force
 	Log      *slog.Logger
@@ -73,7 +74,10 @@ func (h *Host) addUnits() bool {
 	h.adding.Lock()
 	defer h.adding.Unlock()
 	names := Layout(h.opts.Control).Names()
-	for i := len(h.all()) + 1; i < len(names); i++ {
+	for i := 1; i < len(names); i++ {
+		if slices.Contains(h.Names(), names[i]) {
+			continue
+		}
 		p, err := h.openPort(names[i], i)
 		if err != nil {
 			h.noteFailure(names[i], fmt.Errorf("open its port: %w", err))
@@ -105,15 +109,17 @@ func (h *Host) all() []*unit {
 // Run runs the shards until ctx ends.
 func (h *Host) Run(ctx context.Context) error {
 	var g errgroup.Group
-	for running := 0; ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		changed := layouts.Changed(h.opts.Control.Records)
 		var again <-chan time.Time
-		if h.opts.Node.Refresh(); !h.addUnits() {
+		h.opts.Node.Refresh()
+		if dropped, added := h.dropUnits(), h.addUnits(); !dropped || !added {
 			again = time.After(minReopenPause)
 		}
-		for _, u := range h.all()[running:] {
-			running++
-			g.Go(func() error { return u.run(ctx) })
+		for _, u := range h.all() {
+			if u.stop == nil {
+				g.Go(u.start(ctx))
+			}
 		}
 		select {
 		case <-ctx.Done():

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,9 @@ type port struct {
 func (h *Host) openPort(name string, index int) (p port, err error) {
 	s, held := &h.opts.Settings, h.opts.Node.Holding(name)
 	usual := s.BrokerPort + index*portStep
+	for held.Port == 0 && slices.ContainsFunc(h.Names(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
+		usual += portStep // a shard before it was dropped
+	}
 	wanted := cmp.Or(held.Port, usual)
 	for _, number := range []int{wanted, usual, 0} {
 		if p.Listener, err = h.listen(number); err == nil {

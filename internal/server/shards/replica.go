@@ -87,7 +87,13 @@ func (u *unit) awaitData(ctx context.Context, o shard.Options, place *placement.
 	}
 }
 
-func (u *unit) epoch() int { return Layout(u.opts.Control).Find(u.name).Epoch }
+// epoch is 0 if the shard is dropped.
+func (u *unit) epoch() int {
+	if s := Layout(u.opts.Control).Find(u.name); s != nil {
+		return s.Epoch
+	}
+	return 0
+}
 
 // enterEpoch deletes what is left of an earlier log of the shard, which a copy must not go on with. It tries until ctx ends.
 func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {

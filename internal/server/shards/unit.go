@@ -34,6 +34,7 @@ type unit struct {
 	port   port
 	log    *slog.Logger
 	server atomic.Pointer[remoting.Server]
+	stop   func() // ends run, and waits for that; belongs to Host.Run
 
 	mu      sync.Mutex // held to lend, configure or take away the replica
 	replica atomic.Pointer[replica]
@@ -45,6 +46,10 @@ func (u *unit) listener() string { return "shard-" + u.name }
 func (u *unit) run(ctx context.Context) (err error) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
 		begun, place := time.Now(), Layout(u.opts.Control).Find(u.name)
+		if place == nil { // the host stops the unit, unless the shard is added again first
+			u.awaitLayout(ctx, func() bool { return u.epoch() != 0 })
+			continue
+		}
 		if err = u.runOnce(ctx, place); err == nil || ctx.Err() != nil {
 			continue
 		}
