@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/lite"
 	"github.com/metaqio/metaq/internal/broker/longpoll"
@@ -105,6 +106,7 @@ type Broker struct {
 	Sampler  *sampling.Sampler
 	Records  *records.Store
 	Audit    *audit.Trail
+	Importer *importing.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -204,6 +206,7 @@ func (b *Broker) assemble(o *Options) {
 	})
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
+	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.retention = retention.New(st, reg, b.Clients, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{

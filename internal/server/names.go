@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"net/netip"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -32,7 +31,7 @@ func (n *Server) openNames(dir string) (err error) {
 	local.Address = func(c nameserver.Conn) string { return n.addresses.route(c.Local().Addr()) }
 	local.ToolAddress = func(c nameserver.Conn) string { return n.addresses.route(n.forTools(c.Local().Addr())) }
 	if len(n.opts.Settings.Nameservers) > 0 {
-		n.registrar, err = n.newRegistrar(local, func(local netip.AddrPort) string { return n.addresses.public(local.Addr()) })
+		n.registrar, err = nameserver.NewRegistrar(n.registrarOptions(local, n.controlAddress))
 		if err != nil {
 			return err
 		}
@@ -59,6 +58,7 @@ func (n *Server) topicsChanged(names []string) {
 	for _, name := range names {
 		n.names.LocalTopicChanged(name)
 	}
+	n.importedTopicsChanged(n.opts.Settings.Shard)
 	if n.registrar != nil {
 		n.registrar.Changed()
 	}
@@ -67,6 +67,9 @@ func (n *Server) topicsChanged(names []string) {
 // allTopicsChanged tells the name servers that topics are to be shown differently.
 func (n *Server) allTopicsChanged() {
 	n.names.LocalChanged()
+	for _, shard := range n.Shards() {
+		n.importedTopicsChanged(shard)
+	}
 	if n.registrar != nil {
 		n.registrar.Changed()
 	}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net/netip"
@@ -25,11 +26,19 @@ func (n *Server) openRegistrationTLS() (err error) {
 	return nil
 }
 
-// newRegistrar makes the registrar of a shard with the other name servers.
-func (n *Server) newRegistrar(shard nameserver.Local, addressOf func(local netip.AddrPort) string) (*nameserver.Registrar, error) {
+// registrarOptions are those of a shard for the other name servers. While a shard is imported, its import decides where it registers.
+func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local netip.AddrPort) string) nameserver.RegistrarOptions {
 	s := n.opts.Settings
-	return nameserver.NewRegistrar(nameserver.RegistrarOptions{
+	return nameserver.RegistrarOptions{
 		Nameservers: s.Nameservers, Broker: shard, AddressOf: addressOf, Log: n.log,
 		TLS: n.registrationTLS, Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
-	})
+		Paused: func() bool { _, imported := n.importOf(shard.Name); return imported },
+	}
+}
+
+// controlAddress is the address that the control shard registers.
+func (n *Server) controlAddress(local netip.AddrPort) string { return n.addresses.public(local.Addr()) }
+
+func (n *Server) registerImportedControl(ctx context.Context) error {
+	return n.registerImported(ctx, n.opts.Settings.Shard, n.controlAddress)
 }

@@ -69,6 +69,7 @@ func (n *Server) sharer() func(before, after nameserver.State) error {
 func (n *Server) openReplica() {
 	n.replica.file = n.names.State()
 	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: func(ctx context.Context) error { return register(ctx, n.registrar) }})
+	n.broker.AddDuty(broker.Duty{Begin: func(context.Context) error { return nil }, Run: n.registerImportedControl})
 	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.door.Accept(c, n.remote) })
 }
 
@@ -118,6 +119,7 @@ func (n *Server) followNames() {
 }
 
 func (n *Server) followOverrides() {
+	n.followImports()
 	n.replica.mu.Lock()
 	defer n.replica.mu.Unlock()
 	stored := n.storedOverrides()

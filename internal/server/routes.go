@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
@@ -94,16 +96,19 @@ func endpoint(e cluster.Endpoint, reached netip.Addr) string {
 
 // registerShard keeps a shard registered with other name servers while it is led here.
 func (n *Server) registerShard(ctx context.Context, b *broker.Broker) error {
-	if len(n.opts.Settings.Nameservers) == 0 {
-		return nil
+	shard := b.Config().Name
+	addressOf := func(local netip.AddrPort) string {
+		return endpoint(cluster.Endpoint{Holding: n.cluster.Holding(shard)}, n.addresses.outside(local.Addr()))
 	}
-	l := n.localShard(b.Config().Name)
-	r, err := n.newRegistrar(l, func(local netip.AddrPort) string {
-		return endpoint(cluster.Endpoint{Holding: n.cluster.Holding(l.Name)}, n.addresses.outside(local.Addr()))
-	})
+	r, err := nameserver.NewRegistrar(n.registrarOptions(n.localShard(shard), addressOf))
 	if err != nil {
 		return err
 	}
-	b.OnTopics(func([]string) { r.Changed() })
-	return register(ctx, r)
+	b.OnTopics(func([]string) { r.Changed(); n.importedTopicsChanged(shard) })
+	var g errgroup.Group
+	g.Go(func() error { return n.registerImported(ctx, shard, addressOf) })
+	if len(n.opts.Settings.Nameservers) > 0 {
+		g.Go(func() error { return register(ctx, r) })
+	}
+	return g.Wait()
 }

@@ -77,6 +77,7 @@ type Server struct {
 	place    cluster.Record // in it, at the start
 	newcomer bool           // it has founded or joined it in this run
 	replica  replica
+	imports  imports
 	host     *shards.Host // nil without a cluster
 
 	registrationTLS *tls.Config // nil: other name servers are reached in plain text
@@ -349,6 +350,9 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
 		g.Add("registration", n.registrar.Run)
+	}
+	if n.cluster == nil {
+		g.Add("imports", n.registerImportedControl)
 	}
 	g.Add("http", n.http.Run)
 	g.Add("monitor", n.runMonitor)

@@ -22,6 +22,7 @@ const storeAgain = time.Second
 // followSettings puts the stored overrides into force, and all changes from now on. Retention must not have begun.
 func (n *Server) followSettings() {
 	n.opts.Reload.Restore(n.storedOverrides().of(""))
+	n.readHolds()
 	cancel := n.opts.Reload.Subscribe(func(s daemon.State) {
 		values := map[string]string{}
 		for name, o := range s.Overrides {

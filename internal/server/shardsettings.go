@@ -134,6 +134,7 @@ func (n *Server) configure(s daemon.State) {
 		}
 		c.PerShard = perShard
 	}
+	n.applyHolds(&c)
 	n.broker.Configure(c.Of(c.Name))
 	n.host.Configure()
 	n.allTopicsChanged()

@@ -73,7 +73,7 @@ func (a *Admin) PinTopics(ctx context.Context) error {
 	for _, t := range topics {
 		kind := sending.RequiredType(&t)
 		byKey := t.Order || kind == sending.TypeFIFO || kind == sending.TypeLite || t.Attributes[entry.AttributeCleanup] == entry.Compaction
-		if (byKey || deduplicates(&t) || t.WriteQueues == 1) && HomeOf(&t) == "" && t.Name[0] != '%' && !slices.Contains(system, t.Name) {
+		if (byKey || deduplicates(&t) || t.WriteQueues == 1) && HomeOf(&t) == "" && t.Shards == nil && t.Name[0] != '%' && !slices.Contains(system, t.Name) {
 			setHome(&t, a.f.Store.Config().Name)
 			commands = append(commands, &entry.PutTopic{Topic: t, Actor: a.caller.Actor()})
 		}

@@ -17,13 +17,18 @@ import (
 
 // PutTopicsOn is PutTopicOn for a list. If it refuses one topic, it changes none. An attribute without a sign, as RocketMQ exports it, is set.
 func (a *Admin) PutTopicsOn(ctx context.Context, topics []entry.Topic, only string) (note string, err error) {
+	return a.putTopics(ctx, topics, only, false)
+}
+
+// putTopics is PutTopicsOn, or with exact DefineTopics.
+func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string, exact bool) (note string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
 	if only, err = a.named(only); err != nil {
 		return "", err
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
-	plan := topicPlan{rows: map[string]*entry.Topic{}}
+	plan := topicPlan{rows: map[string]*entry.Topic{}, exact: exact}
 	for i := range topics {
 		if err := a.addToPlan(ctx, &plan, topics[i], only); err != nil {
 			return "", inList(err, i, len(topics), topics[i].Name)
@@ -48,19 +53,30 @@ type topicPlan struct {
 	created int                     // new topics
 	windows int                     // messages by which the deduplication windows grow
 	note    string
+	exact   bool // see DefineTopics
 }
 
 // addToPlan checks a topic, with the limits that the topics before it have used up. REQUIRES: Registry.Changing.
 func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, only string) error {
-	if err := a.checkTopicName(t.Name); err != nil {
-		return err
-	}
-	old := cmp.Or(plan.rows[t.Name], a.topicRow(t.Name))
-	change, note, err := a.planTopic(ctx, t.Name, old, only, func(config *entry.Topic) (*entry.Topic, error) {
+	check, edit := a.checkTopicName, func(config *entry.Topic) (*entry.Topic, error) {
 		edited := t
 		edited.Attributes = withSigns(t.Attributes, config)
 		return &edited, nil
-	})
+	}
+	if plan.exact {
+		check, edit = a.checkDefinedName, exactly(t)
+	}
+	if err := check(t.Name); err != nil {
+		return err
+	}
+	old := cmp.Or(plan.rows[t.Name], a.topicRow(t.Name))
+	if plan.exact && old == nil && isDrained(&t) { // only a topic that exists can be drained
+		if err := a.addToPlan(ctx, plan, undrained(t), only); err != nil {
+			return err
+		}
+		old = plan.rows[t.Name]
+	}
+	change, note, err := a.planTopic(ctx, t.Name, old, only, edit)
 	if plan.note = cmp.Or(plan.note, note); err != nil || change == nil {
 		return err
 	}

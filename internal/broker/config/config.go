@@ -73,6 +73,8 @@ type Config struct {
 	Shards func() []string         // the names of all shards of the cluster; nil: the same
 	Others OtherShards             // nil: the same
 
+	Hold *Hold
+
 	// PerShard has the settings of the shards that have their own, and under "" those of the others. It is nil if no shard has its own.
 	PerShard map[string]ShardSettings
 }

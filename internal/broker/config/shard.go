@@ -1,6 +1,9 @@
 package config
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // ShardSettings are the settings that may differ between the shards of a cluster. All that delete messages are among them.
 type ShardSettings struct {
@@ -9,6 +12,18 @@ type ShardSettings struct {
 	RetentionBytes int64
 	CompactionLag  time.Duration
 	DiskMaxUse     float64
+	Hold           *Hold
+}
+
+// Hold says which sends a shard refuses because of an import. Nil refuses none.
+type Hold struct {
+	All    bool // also the broker's own: the queues must stay equal to the source's
+	Topics []string
+}
+
+// Covers says whether clients' sends to a topic are refused. "*" among the topics stands for all.
+func (h *Hold) Covers(topic string) bool {
+	return h != nil && (h.All || slices.Contains(h.Topics, topic) || slices.Contains(h.Topics, "*"))
 }
 
 // SettingsOf returns the settings of any shard of the cluster.
@@ -19,13 +34,13 @@ func (c *Config) SettingsOf(shard string) ShardSettings {
 	if s, ok := c.PerShard[""]; ok {
 		return s
 	}
-	return ShardSettings{c.Permission, c.RetentionTime, c.RetentionBytes, c.CompactionLag, c.DiskMaxUse}
+	return ShardSettings{c.Permission, c.RetentionTime, c.RetentionBytes, c.CompactionLag, c.DiskMaxUse, c.Hold}
 }
 
 // Of returns the configuration of any shard of the cluster.
 func (c *Config) Of(shard string) Config {
 	own, s := *c, c.SettingsOf(shard)
 	own.Name, own.Permission, own.RetentionTime, own.RetentionBytes = shard, s.Permission, s.RetentionTime, s.RetentionBytes
-	own.CompactionLag, own.DiskMaxUse = s.CompactionLag, s.DiskMaxUse
+	own.CompactionLag, own.DiskMaxUse, own.Hold = s.CompactionLag, s.DiskMaxUse, s.Hold
 	return own
 }

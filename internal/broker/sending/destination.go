@@ -55,7 +55,7 @@ func (p *Pass) learn(name []byte) *destination {
 	}
 	d := &destination{
 		name: []byte(t.Name), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
-		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t), lights: message.HasLights(t.Name), rules: rulesOf(t),
+		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
 	d.ruled = d.rules != rules{}
 	if len(p.known) >= store.MaxKnown {
@@ -157,6 +157,10 @@ func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) 
 	}
 	if p.elsewhere(d.topic) && !r.internal {
 		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
+	}
+	if h := p.tx.Config.Hold; h.Covers(d.topic.Name) && (h.All || !r.internal) {
+		return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no messages of topic %s yet, because it is being imported: see `metaq import rocketmq status`",
+			p.tx.Config.Name, d.topic.Name)
 	}
 	name, ok := message.GroupOfRetryTopic(d.topic.Name)
 	if !ok || r.internal {

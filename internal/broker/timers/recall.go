@@ -117,6 +117,18 @@ func (s *Service) recallAt(ctx context.Context, at timer.Place, actor string) er
 	return refusal.New(refusal.IllegalOperation, "recall failed, it is too late: the message was due at %s, and has been delivered or recalled", time.UnixMilli(at.Due).UTC().Format(time.RFC3339Nano))
 }
 
+// RecallParked ends the wait of the message in a parked record. It is no error if that is not pending any more.
+func (s *Service) RecallParked(ctx context.Context, rec *message.Record, actor string) error {
+	due, ok := dueOf(rec)
+	if !ok {
+		return nil
+	}
+	if err := s.recallAt(ctx, timer.Place{Due: due, Position: rec.Position}, actor); err != nil && refusal.Of(err).Reason != refusal.IllegalOperation {
+		return err
+	}
+	return nil
+}
+
 // RecallRequest asks for a message not to be delivered.
 type RecallRequest struct {
 	Topic  string

@@ -17,8 +17,8 @@ type named[T any] struct {
 func defineChange[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	return Define(name, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		defer func() {
-			if settle := s.m.opts.Settle; settle != nil && err == nil {
-				settle(ctx)
+			if err == nil {
+				s.m.settle(ctx)
 			}
 		}()
 		select {

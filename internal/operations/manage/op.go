@@ -23,13 +23,13 @@ func (s Shard) admin() *admin.Admin { return s.Admin(s.Caller) }
 // Op is the part of a use case that runs at the leader of a shard. The use case has admitted the caller.
 type Op[In, Out any] struct{ op leader.Op[In, Out] }
 
-// definitions add the operations to the router of a new service. They do not change once the program is initialized.
-var definitions []func(*Service)
+// handlers add the operations to the router of a new service. They do not change once the program is initialized.
+var handlers []func(*Service)
 
 // Define makes an operation. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	op := leader.Op[In, Out]{Name: name}
-	definitions = append(definitions, func(m *Service) {
+	handlers = append(handlers, func(m *Service) {
 		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
 			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
 		})

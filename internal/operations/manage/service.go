@@ -2,6 +2,7 @@ package manage
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 
@@ -19,6 +20,9 @@ type Options struct {
 	// Settings lists those of the process, and Set changes them.
 	Settings func() []protocol.Setting
 	Set      func(context.Context, map[string]string, *broker.Caller) error
+	// Host is the store host of a shard's messages, and Reach says why this node could not register with name servers.
+	Host  func(shard string) netip.AddrPort
+	Reach func(ctx context.Context, nameservers []string) error
 }
 
 // Service has the use cases. Its methods may block, and be called by any goroutine.
@@ -29,12 +33,13 @@ type Service struct {
 	changing chan struct{}  // taken by who reads a configuration to change it
 
 	startingResend sync.Mutex // held from checking the limits of resends until the new one is stored
+	importing      sync.Mutex // held while an import begins or is abandoned
 }
 
 // New makes a service, and adds its operations to the router.
 func New(router *leader.Router, o Options) *Service {
 	m := &Service{opts: o, router: router, catalog: router.Catalog(), changing: make(chan struct{}, 1)}
-	for _, define := range definitions {
+	for _, define := range handlers {
 		define(m)
 	}
 	return m

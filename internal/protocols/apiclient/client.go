@@ -32,10 +32,13 @@ type Client struct {
 // DropCredential makes further requests anonymous. A route that needs no credential still refuses one that has expired.
 func (c *Client) DropCredential() { c.Token, c.AccessKey, c.SecretKey = "", "", "" }
 
+// Bytes is the body of a request that is sent as it is.
+type Bytes []byte
+
 // Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
-	var body []byte
-	if in != nil {
+	body, raw := in.(Bytes)
+	if in != nil && !raw {
 		if body, err = json.Marshal(in); err != nil {
 			return err
 		}

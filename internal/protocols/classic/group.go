@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/operations/definitions"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -21,29 +22,12 @@ func groupConfig(g *entry.Group) protocol.SubscriptionGroupConfig {
 		c.Attributes = map[string]string{}
 	}
 	if g.RetryPolicy != "" {
-		// It was written by groupEntry, so it can be read.
+		// It was written by definitions.GroupEntry, so it can be read.
 		if err := protocol.ParseJSON([]byte(g.RetryPolicy), &c.GroupRetryPolicy); err != nil {
 			c.GroupRetryPolicy = protocol.GroupRetryPolicy{Type: protocol.RetryCustomized}
 		}
 	}
 	return c
-}
-
-// groupEntry is the same the other way round.
-func groupEntry(c *protocol.SubscriptionGroupConfig) entry.Group {
-	g := entry.Group{
-		Name: c.GroupName, ConsumeEnable: c.ConsumeEnable, FromMinEnable: c.ConsumeFromMinEnable, BroadcastEnable: c.ConsumeBroadcastEnable,
-		Orderly: c.ConsumeMessageOrderly, RetryQueues: c.RetryQueueNums, RetryMaxTimes: c.RetryMaxTimes, BrokerID: c.BrokerId,
-		SlowBrokerID: c.WhichBrokerWhenConsumeSlowly, NotifyIDsChanged: c.NotifyConsumerIdsChangedEnable, SysFlag: c.GroupSysFlag,
-		TimeoutMinutes: c.ConsumeTimeoutMinute, Attributes: c.Attributes,
-	}
-	if p := c.GroupRetryPolicy; p.Type != protocol.RetryCustomized || p.CustomizedRetryPolicy != nil {
-		g.RetryPolicy = string(protocol.AppendJSON(nil, &p))
-	}
-	if len(g.Attributes) == 0 {
-		g.Attributes = nil
-	}
-	return g
 }
 
 // UPDATE_AND_CREATE_SUBSCRIPTIONGROUP (200)
@@ -70,7 +54,7 @@ func putGroups(ctx context.Context, r *request, groups []protocol.SubscriptionGr
 	}
 	entries := make([]entry.Group, len(groups))
 	for i := range groups {
-		entries[i] = groupEntry(&groups[i])
+		entries[i] = definitions.GroupEntry(&groups[i])
 	}
 	if err := r.admin().PutGroups(ctx, entries); err != nil {
 		return r.fail(err)

@@ -18,17 +18,24 @@ import (
 // Limits of the bodies of requests, in bytes.
 const (
 	maxBody    = 256 << 10 // unless it has messages
+	maxBulk    = 20 << 20  // of an import
 	maxReading = 256 << 20 // of all that are larger, together
 )
 
 // messageRoom is the key in an operation's metadata that says how many times max-message-bytes its body may have.
 const messageRoom = "messageRoom"
 
+// bulkBody is the key of the operations to which an administrator may send maxBulk bytes.
+const bulkBody = "bulkBody"
+
 // readBody reads the body of a request. held was added to a.reading, also after an error.
 func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (body []byte, held int64, err error) {
 	limit, setting := int64(maxBody), ""
 	if times, ok := op.Metadata[messageRoom].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
+	}
+	if op.Metadata[bulkBody] != nil && c.Role == broker.Administrator {
+		limit = maxBulk
 	}
 	step := int64(maxBody)
 	if hasNoRights(c) {
@@ -58,4 +65,9 @@ func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (b
 		}
 		_, err = io.CopyN(buffer, r.Body, step)
 	}
+}
+
+// ofBytes says that the body of an operation is not JSON.
+func ofBytes(op *huma.Operation) {
+	op.RequestBody = &huma.RequestBody{Content: map[string]*huma.MediaType{bytesType: {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
 }

@@ -27,8 +27,7 @@ func (a *API) produceRoutes(r routes) {
 	}
 	route(r, "POST /topics/{topic}/messages", "send", "Send the request's body as a message", a.send, func(op *huma.Operation) {
 		op.Metadata = map[string]any{messageRoom: 1}
-		op.RequestBody = &huma.RequestBody{Content: map[string]*huma.MediaType{bytesType: {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
-	})
+	}, ofBytes)
 	op := operation("POST /topics/{topic}/batch", "send-batch", "Send several messages")
 	op.Metadata = map[string]any{messageRoom: 2} // base64 and JSON take room
 	huma.Register(r.API, op, a.sendBatch)

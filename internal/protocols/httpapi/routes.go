@@ -20,4 +20,7 @@ func (a *API) register(r routes) {
 	a.alarmRoutes(r)
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
+	a.definitionRoutes(r)
+	a.importRoutes(r)
+	a.importDataRoutes(r)
 }

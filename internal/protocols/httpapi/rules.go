@@ -146,6 +146,21 @@ var routeRules = map[string]routeRule{
 	"POST /receivers":             {action: admission.ChangeReceivers, resource: admission.Alarm},
 	"DELETE /receivers/{name}":    {action: admission.ChangeReceivers, resource: admission.Alarm},
 
+	// Definitions and imports.
+	"GET /definitions":              {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /definitions":             {action: admission.Configure, resource: admission.Cluster},
+	"GET /imports":                  {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /imports":                 {action: admission.Configure, resource: admission.Cluster},
+	"PATCH /imports/{shard}":        {action: admission.Configure, resource: admission.Cluster},
+	"GET /imports/{shard}/queues":   {action: admission.Configure, resource: admission.Cluster, repeatable: true},
+	"POST /imports/{shard}/abandon": {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/finish":  {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/skip":    {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/offsets": {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/copy":    {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/adopt":   {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/compare": {action: admission.Configure, resource: admission.Cluster},
+
 	// The server and the cluster.
 	"GET /version":              {action: admission.Public, resource: admission.Cluster, repeatable: true},
 	"GET /openapi.json":         {action: admission.Public, resource: admission.Cluster, repeatable: true, anyNode: true},

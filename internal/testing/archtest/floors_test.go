@@ -51,6 +51,7 @@ var floors = []room{
 	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/operations/doctor"},
 
 	{path: "internal/transport/remoting", floor: 2},
+	{path: "internal/operations/definitions", floor: 2},
 	{path: "internal/transport/peertls", floor: 2},
 	{path: "client/internal/progress", floor: 2},
 	{path: "internal/storage/raftlog", floor: 2},
@@ -61,6 +62,7 @@ var floors = []room{
 	{path: "client/internal/cluster", floor: 3},
 	{path: "client/admin", floor: 3},
 	{path: "internal/operations/bench", floor: 3, onlyBy: "cmd"},
+	{path: "internal/operations/importer/source", floor: 4, onlyBy: "cmd internal/operations/importer"},
 
 	{path: "client", floor: 4},
 	{path: "internal/cluster", floor: 4},
@@ -99,6 +101,7 @@ var floors = []room{
 	{path: "internal/broker/timers", floor: 5, step: 6},
 	{path: "internal/broker/transactions", floor: 5, step: 6},
 	{path: "internal/broker/popping", floor: 5, step: 7},
+	{path: "internal/broker/importing", floor: 5, step: 7},
 	{path: "internal/broker/lite", floor: 5, step: 8},
 	{path: "internal/broker/admin", floor: 5, step: 9},
 	{path: "internal/broker", floor: 5, step: 10},
@@ -125,6 +128,7 @@ var floors = []room{
 	{path: "internal/operations/history", floor: 6, step: 14},
 	{path: "internal/operations/signon", floor: 6, step: 14},
 	{path: "internal/operations/journey", floor: 6, step: 14},
+	{path: "internal/operations/importer", floor: 6, step: 15, onlyBy: "cmd"},
 	{path: "internal/protocols/httpapi", floor: 6, step: 15},
 	{path: "internal/protocols/console/ui", floor: 6, step: 15, onlyBy: "internal/protocols/console"},
 	{path: "internal/protocols/console", floor: 6, step: 16},

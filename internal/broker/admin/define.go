@@ -1,0 +1,132 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// DefineTopics is PutTopicsOn for whole configurations: an attribute that a topic lacks is removed. It also takes drained topics and the retry topics of pops.
+func (a *Admin) DefineTopics(ctx context.Context, topics []entry.Topic, only string) error {
+	note, err := a.putTopics(ctx, topics, only, true)
+	if err == nil && note != "" {
+		err = refusal.New(refusal.Conflict, "%s", note)
+	}
+	return err
+}
+
+// CheckTopic says why DefineTopics would refuse a topic after so many other new ones, and changes nothing. Otherwise it returns the configuration
+// as it would be stored.
+func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topic, error) {
+	only, err := a.named(only)
+	if err = cmp.Or(err, a.checkDefinedName(t.Name)); err != nil {
+		return nil, err
+	}
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	row := a.topicRow(t.Name)
+	if row == nil {
+		if err := a.f.Registry.CheckTopics(t.Name, created); err != nil {
+			return nil, err
+		}
+	}
+	var old *entry.Topic
+	switch {
+	case row == nil:
+	case only == "":
+		old = new(row.Any())
+	case cmp.Or(HomeOf(row), only) != only:
+		return nil, refusal.New(refusal.Conflict, "topic %s cannot be on %s: its attribute shard keeps it on %s", t.Name, only, HomeOf(row))
+	default:
+		if config, ok := row.On(only); ok {
+			old = &config
+		}
+	}
+	stored, err := a.edited(t.Name, old, row != nil || isDrained(&t), exactly(t))
+	if err == nil && HomeOf(stored) != "" {
+		err = a.checkHome(stored, row)
+	}
+	return stored, err
+}
+
+// CheckGroup says why PutGroups would refuse a group after so many other new ones, and changes nothing.
+func (a *Admin) CheckGroup(g entry.Group, created int) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	_, err := a.planGroup(g, created)
+	return err
+}
+
+func (a *Admin) checkDefinedName(name string) error {
+	if message.IsRetryTopic(name) {
+		name = strings.Replace(name, "+", "_", 1) // see message.PopRetryTopicV2
+	}
+	return a.checkTopicName(name)
+}
+
+// exactly is the edit that gives a topic a configuration. The attribute shard stays, because the server may have set it.
+func exactly(t entry.Topic) TopicEdit {
+	return func(config *entry.Topic) (*entry.Topic, error) {
+		edited := t
+		edited.Attributes = withSigns(t.Attributes, config)
+		for name, value := range cmp.Or(config, &entry.Topic{}).Attributes {
+			_, kept := t.Attributes[name]
+			if a := topicAttributes[name]; !kept && name != entry.AttributeShard && (!a.fixed || value != a.values[0]) {
+				edited.Attributes["-"+name] = ""
+			}
+		}
+		return &edited, nil
+	}
+}
+
+func isDrained(t *entry.Topic) bool { return (t.ReadQueues == 0) != (t.WriteQueues == 0) }
+
+func undrained(t entry.Topic) entry.Topic {
+	t.ReadQueues, t.WriteQueues = max(t.ReadQueues, 1), max(t.WriteQueues, 1)
+	return t
+}
+
+// ConfineTopics keeps the topics that all shards have from spreading to a shard that is added next.
+func (a *Admin) ConfineTopics(ctx context.Context, shards []string) error {
+	return a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command {
+		if t.Shards != nil || HomeOf(t) != "" || t.Name[0] == '%' {
+			return nil
+		}
+		return &entry.PutTopic{Topic: (&entry.Topic{Name: t.Name, Shards: t.Configs(shards)}).RowOn(shards[0]), Actor: a.caller.Actor()}
+	})
+}
+
+// ForgetShards removes the configurations of shards other than these from all topics, and deletes a topic that has no other.
+func (a *Admin) ForgetShards(ctx context.Context, shards []string) error {
+	return a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command {
+		configs := t.Configs(shards)
+		if len(configs) == 0 {
+			return &entry.DeleteTopic{Name: t.Name, Actor: a.caller.Actor()}
+		}
+		if row := entry.Combine(configs, shards); t.Shards != nil && !slices.Equal(slices.Sorted(maps.Keys(row.Shards)), slices.Sorted(maps.Keys(t.Shards))) {
+			return &entry.PutTopic{Topic: row, Actor: a.caller.Actor()}
+		}
+		return nil
+	})
+}
+
+// rewriteTopics stores the command, if any, that a function returns for each topic but the system's.
+func (a *Admin) rewriteTopics(ctx context.Context, rewrite func(*entry.Topic) entry.Command) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	topics, _, _ := a.f.Registry.Topics()
+	system := a.SystemTopics()
+	var commands []entry.Command
+	for i := range topics {
+		if c := rewrite(&topics[i]); c != nil && !slices.Contains(system, topics[i].Name) {
+			commands = append(commands, c)
+		}
+	}
+	return a.f.Store.DoAll(ctx, commands...)
+}

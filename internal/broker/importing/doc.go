@@ -1,0 +1,8 @@
+// Package importing is a shard's side of the import of another broker.
+//
+// Until the switch the shard is a copy of the source: [Service.Copy] stores each message at the offset and with the time that it has there, and nothing
+// else writes to the queues. [Service.Seal] notes where the copy ends. From then on the shard serves clients, and [Service.Adopt] stores what the source
+// has besides as new messages: late arrivals, delayed messages and open transactions.
+//
+// Every operation can be repeated, so the importer keeps no state of its own.
+package importing

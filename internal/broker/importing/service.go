@@ -1,0 +1,108 @@
+package importing
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// actor is how the log names an import.
+const actor = "import"
+
+// Sources are what the service works with.
+type Sources struct {
+	Store        *store.Store
+	Records      *records.Store
+	Sending      *sending.Service
+	Search       *search.Service
+	Timers       *timers.Service
+	Transactions *transactions.Service
+}
+
+// Service stores the messages of another broker. Its methods may block.
+type Service struct {
+	Sources
+	busy chan struct{} // taken from reading the views until the outcome of the write is known
+}
+
+// New makes the service.
+func New(s Sources) *Service { return &Service{Sources: s, busy: make(chan struct{}, 1)} }
+
+// enter begins an operation that writes. Its context is bound to the term and does not end, so the next operation finds all of its entries applied or refused.
+func (s *Service) enter(ctx context.Context) (_ context.Context, leave func(), err error) {
+	select {
+	case s.busy <- struct{}{}:
+		return s.Store.InTerm(context.WithoutCancel(ctx), s.Store.Term()), func() { <-s.busy }, nil
+	case <-ctx.Done():
+		return nil, nil, context.Cause(ctx)
+	}
+}
+
+// isFull says that a batch is to be stored before a record is added.
+func (s *Service) isFull(b *shard.Batch, rec *message.Record) bool {
+	return !b.Empty() && len(b.Records)+len(b.Commands)+len(rec.Body)+2*sending.RecordRoom > s.Store.Shard.MaxBatch()
+}
+
+// parse yields the records of a source as they are stored here. After an error it ends.
+func parse(raw []byte) iter.Seq2[*message.Record, error] {
+	return func(yield func(*message.Record, error) bool) {
+		for len(raw) > 0 {
+			rec := new(message.Record)
+			n, err := rec.Parse(raw)
+			if err == nil {
+				err = rec.CheckBody()
+			}
+			if err == nil {
+				normalize(rec)
+				err = rec.Check()
+			}
+			if err != nil {
+				yield(nil, refusal.New(refusal.MessageIllegal, "%s cannot be read: %v", describe(rec), err))
+				return
+			}
+			if raw = raw[n:]; !yield(rec, nil) {
+				return
+			}
+		}
+	}
+}
+
+// normalize removes what means something only in the source's log. Clients name a message without a unique key by its place in that log, so this
+// becomes its unique key.
+func normalize(rec *message.Record) {
+	rec.PreparedOffset = 0
+	if has(rec, message.PropertyMultiQueueOffset) {
+		rec.Properties = message.AppendWithout(nil, rec.Properties, message.PropertyMultiQueueOffset)
+	}
+	if has(rec, message.PropertyUniqueKey) {
+		return
+	}
+	props := message.AppendPropertyAt(append([]byte(nil), rec.Properties...), 0, message.PropertyUniqueKey, message.AppendOffsetID(nil, rec.StoreHost, rec.Position))
+	if len(props) <= message.MaxProperties {
+		rec.Properties = props
+	}
+}
+
+func has(rec *message.Record, name string) bool {
+	_, ok := message.Property(rec.Properties, name)
+	return ok
+}
+
+func property(rec *message.Record, name string) string {
+	value, _ := message.Property(rec.Properties, name)
+	return string(value)
+}
+
+func describe(rec *message.Record) string {
+	return fmt.Sprintf("the source's message %d of queue %d of topic %.255s", rec.QueueOffset, rec.QueueID, rec.Topic)
+}

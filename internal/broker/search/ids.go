@@ -1,0 +1,47 @@
+package search
+
+import (
+	"errors"
+	"math"
+
+	"github.com/metaqio/metaq/internal/storage/view/key"
+	"github.com/metaqio/metaq/message"
+)
+
+// ID names the messages with one unique key in one topic.
+type ID struct{ Topic, Key string }
+
+// maxSameID is how many of those EachWithID reads.
+const maxSameID = 256
+
+// EachWithID calls visit with the newest messages of each ID. It scans the keys in memory once for all IDs.
+func (s *Service) EachWithID(ids []ID, visit func(i int, r *message.Record)) (err error) {
+	if len(ids) == 0 {
+		return nil
+	}
+	s.store.Shard.RLock()
+	index := s.keys.Search()
+	s.store.Shard.RUnlock()
+	defer func() { err = errors.Join(err, index.Close()) }()
+	hashes := make([]key.Hash, len(ids))
+	for i, id := range ids {
+		hashes[i] = key.Topic([]byte(id.Topic)).Of([]byte(id.Key))
+	}
+	index.Narrow(hashes)
+	for i, id := range ids {
+		read := 0
+		err := index.Each(hashes[i], 0, math.MaxInt64, func(pos message.Position) bool {
+			if _, r, err := s.store.RecordAt(pos); err == nil && string(r.Topic) == id.Topic { // after an error, retention has taken it
+				if unique, _ := message.Property(r.Properties, message.PropertyUniqueKey); string(unique) == id.Key {
+					visit(i, &r)
+				}
+			}
+			read++
+			return read < maxSameID
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,135 @@
+package definitions
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// Bits of a topic's permission.
+const permTemplate, permWrite, permRead = 1, 2, 4
+
+// Set is some topics and groups.
+type Set struct {
+	Topics []Topic `json:"topics,omitempty"`
+	Groups []Group `json:"groups,omitempty"`
+}
+
+// Topic is a topic with one configuration for all shards, or with one for each shard that is listed.
+type Topic struct {
+	Name string `json:"name"`
+	TopicSettings
+	Shards map[string]TopicSettings `json:"shards,omitempty" doc:"In place of the other fields. Shards that are not listed stay as they are."`
+}
+
+// TopicSettings is a topic on one shard.
+type TopicSettings struct {
+	Queues      *int32            `json:"queues,omitempty" doc:"For reading and writing, in each shard. Default: default-topic-queues."`
+	ReadQueues  *int32            `json:"read_queues,omitempty"`
+	WriteQueues *int32            `json:"write_queues,omitempty"`
+	Readable    *bool             `json:"readable,omitempty"`
+	Writable    *bool             `json:"writable,omitempty"`
+	Template    bool              `json:"template,omitempty" doc:"Producers may name it as the template of new topics."`
+	Ordered     bool              `json:"ordered,omitempty"`
+	MultiTag    bool              `json:"multi_tag,omitempty"`
+	SysFlag     int32             `json:"sys_flag,omitempty"`
+	Attributes  map[string]string `json:"attributes,omitempty"`
+}
+
+// unless returns nil for a default value.
+func unless[T comparable](usual, value T) *T {
+	if value == usual {
+		return nil
+	}
+	return &value
+}
+
+func or[T any](value *T, usual T) T { return *cmp.Or(value, &usual) }
+
+func orNil(attributes map[string]string) map[string]string {
+	if len(attributes) == 0 {
+		return nil
+	}
+	return maps.Clone(attributes)
+}
+
+// SettingsOf describes the configuration of one shard.
+func SettingsOf(t *entry.Topic) TopicSettings {
+	s := TopicSettings{
+		Queues: new(t.ReadQueues), Readable: unless(true, t.Perm&permRead != 0), Writable: unless(true, t.Perm&permWrite != 0), Template: t.Perm&permTemplate != 0,
+		Ordered: t.Order, MultiTag: t.MultiTag, SysFlag: t.SysFlag, Attributes: orNil(t.Attributes),
+	}
+	if t.ReadQueues != t.WriteQueues {
+		s.Queues, s.ReadQueues, s.WriteQueues = nil, new(t.ReadQueues), new(t.WriteQueues)
+	}
+	return s
+}
+
+// TopicOf describes a row of the control shard.
+func TopicOf(row *entry.Topic) Topic {
+	if row.Shards == nil {
+		return Topic{Name: row.Name, TopicSettings: SettingsOf(row)}
+	}
+	t := Topic{Name: row.Name, Shards: map[string]TopicSettings{}}
+	for shard, config := range row.Shards {
+		t.Shards[shard] = SettingsOf(&config)
+	}
+	return t
+}
+
+// Entry undoes SettingsOf.
+func (s *TopicSettings) Entry(name string, defaultQueues int32) entry.Topic {
+	queues := or(s.Queues, defaultQueues)
+	t := entry.Topic{
+		Name: name, ReadQueues: or(s.ReadQueues, queues), WriteQueues: or(s.WriteQueues, queues), MultiTag: s.MultiTag, SysFlag: s.SysFlag, Order: s.Ordered,
+		Attributes: s.Attributes,
+	}
+	for bit, on := range map[int32]bool{permRead: or(s.Readable, true), permWrite: or(s.Writable, true), permTemplate: s.Template} {
+		if on {
+			t.Perm |= bit
+		}
+	}
+	return t
+}
+
+// Group is a consumer group.
+type Group struct {
+	Name           string            `json:"name"`
+	Consume        *bool             `json:"consume,omitempty"`
+	Broadcast      *bool             `json:"broadcast,omitempty"`
+	FromMin        *bool             `json:"from_min,omitempty"`
+	Orderly        bool              `json:"orderly,omitempty"`
+	Notify         *bool             `json:"notify,omitempty"`
+	RetryMax       *int32            `json:"retry_max,omitempty"`
+	RetryQueues    *int32            `json:"retry_queues,omitempty"`
+	RetryPolicy    string            `json:"retry_policy,omitempty" doc:"RocketMQ's groupRetryPolicy, in JSON."`
+	TimeoutMinutes *int32            `json:"timeout_minutes,omitempty"`
+	SysFlag        int32             `json:"sys_flag,omitempty"`
+	Attributes     map[string]string `json:"attributes,omitempty"`
+	Forbidden      []string          `json:"forbidden,omitempty" doc:"Topics that it may not read."`
+	Pop            map[string]int32  `json:"pop,omitempty" doc:"The topics that its push consumers pop, each with the number of further members that share a queue; 0: all."`
+}
+
+// GroupOf describes a group. pop is as in [Group].
+func GroupOf(g *entry.Group, pop map[string]int32) Group {
+	usual := entry.DefaultGroup(g.Name)
+	return Group{
+		Name: g.Name, Consume: unless(usual.ConsumeEnable, g.ConsumeEnable), Broadcast: unless(usual.BroadcastEnable, g.BroadcastEnable),
+		FromMin: unless(usual.FromMinEnable, g.FromMinEnable), Orderly: g.Orderly, Notify: unless(usual.NotifyIDsChanged, g.NotifyIDsChanged),
+		RetryMax: unless(usual.RetryMaxTimes, g.RetryMaxTimes), RetryQueues: unless(usual.RetryQueues, g.RetryQueues), RetryPolicy: g.RetryPolicy,
+		TimeoutMinutes: unless(usual.TimeoutMinutes, g.TimeoutMinutes), SysFlag: g.SysFlag, Attributes: orNil(g.Attributes),
+		Forbidden: slices.Compact(slices.Sorted(slices.Values(g.Forbidden))), Pop: pop,
+	}
+}
+
+// Entry undoes GroupOf.
+func (g *Group) Entry() entry.Group {
+	e := entry.DefaultGroup(g.Name)
+	e.ConsumeEnable, e.BroadcastEnable, e.FromMinEnable = or(g.Consume, e.ConsumeEnable), or(g.Broadcast, e.BroadcastEnable), or(g.FromMin, e.FromMinEnable)
+	e.NotifyIDsChanged, e.RetryMaxTimes, e.RetryQueues = or(g.Notify, e.NotifyIDsChanged), or(g.RetryMax, e.RetryMaxTimes), or(g.RetryQueues, e.RetryQueues)
+	e.TimeoutMinutes = or(g.TimeoutMinutes, e.TimeoutMinutes)
+	e.Orderly, e.RetryPolicy, e.SysFlag, e.Attributes, e.Forbidden = g.Orderly, g.RetryPolicy, g.SysFlag, g.Attributes, g.Forbidden
+	return e
+}

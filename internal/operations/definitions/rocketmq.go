@@ -1,0 +1,132 @@
+package definitions
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// FromTopicConfig describes a topic of RocketMQ.
+func FromTopicConfig(c *protocol.TopicConfig) TopicSettings {
+	return SettingsOf(&entry.Topic{
+		ReadQueues: c.ReadQueueNums, WriteQueues: c.WriteQueueNums, Perm: c.Perm, MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag,
+		Order: c.Order, Attributes: c.Attributes,
+	})
+}
+
+// GroupEntry converts a group of RocketMQ.
+func GroupEntry(c *protocol.SubscriptionGroupConfig) entry.Group {
+	g := entry.Group{
+		Name: c.GroupName, ConsumeEnable: c.ConsumeEnable, FromMinEnable: c.ConsumeFromMinEnable, BroadcastEnable: c.ConsumeBroadcastEnable,
+		Orderly: c.ConsumeMessageOrderly, RetryQueues: c.RetryQueueNums, RetryMaxTimes: c.RetryMaxTimes, BrokerID: c.BrokerId,
+		SlowBrokerID: c.WhichBrokerWhenConsumeSlowly, NotifyIDsChanged: c.NotifyConsumerIdsChangedEnable, SysFlag: c.GroupSysFlag,
+		TimeoutMinutes: c.ConsumeTimeoutMinute, Attributes: orNil(c.Attributes),
+	}
+	if p := c.GroupRetryPolicy; p.Type != protocol.RetryCustomized || p.CustomizedRetryPolicy != nil {
+		g.RetryPolicy = string(protocol.AppendJSON(nil, &p))
+	}
+	return g
+}
+
+// CheckRetryPolicy says why the text is none.
+func (g *Group) CheckRetryPolicy() error {
+	if g.RetryPolicy == "" {
+		return nil
+	}
+	if err := protocol.ParseJSON([]byte(g.RetryPolicy), new(protocol.GroupRetryPolicy)); err != nil {
+		return fmt.Errorf("retry_policy is no groupRetryPolicy of RocketMQ: %w", err)
+	}
+	return nil
+}
+
+// forbiddenRead is RocketMQ's bit of what a group may not read.
+const forbiddenRead = 1 << 2
+
+// FromGroups describes the groups of RocketMQ that are not its own, in order. hasTopic selects the topics that they may name.
+func FromGroups(w *protocol.SubscriptionGroupWrapper, pop map[string]map[string]int32, hasTopic func(string) bool) (groups []Group) {
+	for _, name := range slices.Sorted(maps.Keys(w.SubscriptionGroupTable)) {
+		if IsSystemGroup(name) {
+			continue
+		}
+		g := GroupEntry(new(w.SubscriptionGroupTable[name]))
+		g.Name = name
+		for topic, bits := range w.ForbiddenTable[name] {
+			if bits&forbiddenRead != 0 && hasTopic(topic) {
+				g.Forbidden = append(g.Forbidden, topic)
+			}
+		}
+		groups = append(groups, GroupOf(&g, pop[name]))
+	}
+	return groups
+}
+
+// IsSystemGroup says whether brokers or tools make a group for themselves.
+func IsSystemGroup(name string) bool {
+	return message.IsSystemGroup(name) || message.IsPredefinedGroup(name) || message.IsLight(name)
+}
+
+// IsSystemTopic says whether a broker makes a topic for itself. own are the names of the brokers and their clusters.
+func IsSystemTopic(name string, own ...string) bool {
+	group, isRetry := message.GroupOfRetryTopic(name)
+	return message.IsSystemTopic(name) || message.IsLight(name) || isRetry && IsSystemGroup(group) || name == message.TopicUndelivered ||
+		slices.ContainsFunc(own, func(o string) bool { return name == o || name == message.ReplyTopic(o) })
+}
+
+// ErrNoMetadata says that a text is none of RocketMQ's files of topics and groups.
+var ErrNoMetadata = errors.New("it has neither topicConfigTable nor subscriptionGroupTable")
+
+// ReadMetadata reads topics.json, subscriptionGroup.json or a file of `mqadmin exportMetadata`. It leaves out system topics, retries and dead letters.
+// The export of a cluster has the sum of all brokers' queues, which is divided among so many shards; summed says so.
+func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
+	var file struct {
+		Topics     map[string]protocol.TopicConfig             `json:"topicConfigTable"`
+		Static     map[string]protocol.TopicQueueMappingDetail `json:"topicQueueMappingDetailMap"`
+		Groups     map[string]protocol.SubscriptionGroupConfig `json:"subscriptionGroupTable"`
+		Forbidden  map[string]map[string]int32                 `json:"forbiddenTable"`
+		ExportTime int64                                       `json:"exportTime"`
+	}
+	switch err := protocol.ParseJSON(text, &file); {
+	case err != nil:
+		return set, false, err
+	case file.Topics == nil && file.Groups == nil:
+		return set, false, ErrNoMetadata
+	case len(file.Static) > 0:
+		return set, false, fmt.Errorf("%s: static topics are not supported", strings.Join(slices.Sorted(maps.Keys(file.Static)), ", "))
+	}
+	if summed = file.ExportTime != 0; !summed {
+		shards = 1
+	}
+	share := func(queues int32) int32 { return (queues + shards - 1) / shards }
+	own := ownNames(file.Topics)
+	for _, name := range slices.Sorted(maps.Keys(file.Topics)) {
+		if c := file.Topics[name]; !IsSystemTopic(name, own...) && !message.IsRetryTopic(name) && !message.IsDLQTopic(name) {
+			c.ReadQueueNums, c.WriteQueueNums = share(c.ReadQueueNums), share(c.WriteQueueNums)
+			set.Topics = append(set.Topics, Topic{Name: name, TopicSettings: FromTopicConfig(&c)})
+		}
+	}
+	for name, g := range file.Groups {
+		g.RetryQueueNums = share(g.RetryQueueNums)
+		file.Groups[name] = g
+	}
+	set.Groups = FromGroups(&protocol.SubscriptionGroupWrapper{SubscriptionGroupTable: file.Groups, ForbiddenTable: file.Forbidden}, nil, func(string) bool { return true })
+	return set, summed, nil
+}
+
+// ownNames finds the names of the broker and its cluster among its topics. Both topics are templates; the cluster's has a reply topic, and the broker's one queue.
+func ownNames(topics map[string]protocol.TopicConfig) (names []string) {
+	for name, c := range topics {
+		if c.Perm&permTemplate != 0 {
+			_, isCluster := topics[message.ReplyTopic(name)]
+			if isCluster || c.ReadQueueNums == 1 && c.WriteQueueNums == 1 {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}

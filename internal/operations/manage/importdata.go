@@ -1,0 +1,51 @@
+package manage
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/importing"
+)
+
+// importOp is an operation at the leader of a shard that is being imported.
+type importOp[In, Out any] struct{ op Op[In, Out] }
+
+func defineImport[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) importOp[In, Out] {
+	return importOp[In, Out]{Define(name, run)}
+}
+
+// On runs the operation for an administrator.
+func (o importOp[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shard string, in In) (out Out, err error) {
+	if _, err := m.admitImport(c, shard); err != nil {
+		return out, err
+	}
+	return o.op.On(ctx, m, c, shard, in)
+}
+
+// ImportedOffsets are the offsets of the source's groups.
+type ImportedOffsets struct {
+	Offsets []importing.Offset `json:"offsets"`
+	DryRun  bool               `json:"dry_run,omitempty"`
+}
+
+// The methods of [importing.Service].
+var (
+	ImportContents = defineImport("import-contents", func(_ context.Context, s Shard, _ struct{}) (importing.Contents, error) {
+		return s.Importer.Contents(), nil
+	})
+	ImportSkip = defineImport("import-skip", func(ctx context.Context, s Shard, places []importing.Place) (struct{}, error) {
+		return struct{}{}, s.Importer.Skip(ctx, places)
+	})
+	ImportOffsets = defineImport("import-offsets", func(ctx context.Context, s Shard, o ImportedOffsets) ([]importing.OffsetChange, error) {
+		return s.Importer.SetOffsets(ctx, o.Offsets, o.DryRun)
+	})
+	ImportCopy = defineImport("import-copy", func(ctx context.Context, s Shard, records []byte) (struct{}, error) {
+		return struct{}{}, s.Importer.Copy(ctx, records, s.m.opts.Host(s.Name))
+	})
+	ImportAdopt = defineImport("import-adopt", func(ctx context.Context, s Shard, records []byte) (importing.Adopted, error) {
+		return s.Importer.Adopt(ctx, records, s.m.opts.Host(s.Name))
+	})
+	ImportCompare = defineImport("import-compare", func(ctx context.Context, s Shard, records []byte) ([]importing.Difference, error) {
+		return s.Importer.Compare(ctx, records)
+	})
+)

@@ -1,0 +1,151 @@
+package server
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// An import keeps clients away from its shard until the switch, and then has the shard register with the source's name servers.
+
+// imports is the state of that.
+type imports struct {
+	mu         sync.Mutex                              // held while holds is replaced
+	holds      atomic.Pointer[map[string]*config.Hold] // in force, by shard
+	registrars sync.Map                                // *nameserver.Registrar by shard
+}
+
+// importPeriod is how often an imported shard registers. The old broker's last registration or its stop may displace the shard on a 4.x name server.
+const importPeriod = 10 * time.Second
+
+func (n *Server) importOf(shard string) (importing.Import, bool) {
+	row, ok := importing.Imports.Get(n.broker.Records, shard)
+	return row.Value, ok
+}
+
+// readHolds puts the holds of the log into n.imports, and says whether they are others than before. REQUIRES: imports.mu, once the server runs.
+func (n *Server) readHolds() (changed bool) {
+	holds := map[string]*config.Hold{}
+	for row := range importing.Imports.Ascend(n.broker.Records, "") {
+		if h := row.Value.Hold(); h != nil {
+			holds[row.Key] = h
+		}
+	}
+	before := n.imports.holds.Swap(&holds)
+	return before == nil || !reflect.DeepEqual(*before, holds)
+}
+
+// followImports puts the holds of the log into force.
+func (n *Server) followImports() {
+	n.imports.mu.Lock()
+	defer n.imports.mu.Unlock()
+	if n.readHolds() {
+		n.opts.Reload.Subscribe(n.configure)() // one call, in order with those for other changes
+	}
+}
+
+// applyHolds gives the shards that are being imported their holds. Those that are not switched have no permissions.
+func (n *Server) applyHolds(c *broker.Config) {
+	holds := n.imports.holds.Load()
+	if holds == nil || len(*holds) == 0 {
+		return
+	}
+	perShard := map[string]config.ShardSettings{"": c.SettingsOf("")}
+	maps.Copy(perShard, c.PerShard)
+	for shard, hold := range *holds {
+		s := c.SettingsOf(shard)
+		if s.Hold = hold; hold.All {
+			s.Permission = 0
+		}
+		perShard[shard] = s
+	}
+	c.PerShard = perShard
+}
+
+// registerImported keeps a shard registered with the name servers of its import, from the switch to the finish, until ctx ends.
+func (n *Server) registerImported(ctx context.Context, shard string, addressOf func(netip.AddrPort) string) error {
+	stop := func() {}
+	defer func() { stop() }()
+	for running := false; ; {
+		changed := importing.Imports.Changed(n.broker.Records)
+		n.followImports()
+		i, _ := n.importOf(shard)
+		switch serves := i.Phase.Serves(); {
+		case serves && !running:
+			var err error
+			if stop, err = n.startImportRegistrar(ctx, &i, addressOf); err != nil {
+				return err
+			}
+		case running && !serves:
+			stop()
+		case i.Phase == importing.Sweeping:
+			n.importedTopicsChanged(shard)
+		}
+		running = i.Phase.Serves()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+	}
+}
+
+// startImportRegistrar registers a shard in the source's cluster. A 5.x name server keeps the master with the higher state version, and the
+// time of the switch is higher than any of RocketMQ's.
+func (n *Server) startImportRegistrar(ctx context.Context, i *importing.Import, addressOf func(netip.AddrPort) string) (stop func(), _ error) {
+	l := n.localShard(i.Shard)
+	topics := l.Topics
+	l.Cluster, l.Topics = i.Cluster, func() ([]protocol.TopicConfig, protocol.DataVersion) {
+		configs, version := topics()
+		version.StateVersion = i.Switched.UnixMilli()
+		return configs, version
+	}
+	o := n.registrarOptions(l, addressOf)
+	o.Nameservers, o.Period, o.Paused = i.Nameservers, importPeriod, nil
+	r, err := nameserver.NewRegistrar(o)
+	if err != nil {
+		return func() {}, err
+	}
+	n.imports.registrars.Store(i.Shard, r)
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { _ = register(ctx, r) }) // a registrar logs its errors
+	return func() {
+		cancel()
+		running.Wait()
+		n.imports.registrars.CompareAndDelete(i.Shard, r)
+	}, nil
+}
+
+// importedTopicsChanged has a shard register again with the name servers of its import, if it does so.
+func (n *Server) importedTopicsChanged(shard string) {
+	if r, ok := n.imports.registrars.Load(shard); ok {
+		r.(*nameserver.Registrar).Changed()
+	}
+}
+
+// reachNameservers connects to name servers as a registrar would.
+func (n *Server) reachNameservers(ctx context.Context, addresses []string) error {
+	for _, address := range addresses {
+		c, err := remoting.Dial(ctx, address, remoting.ClientOptions{TLS: n.registrationTLS})
+		if err != nil {
+			return err
+		}
+		_, err = c.Call(ctx, &protocol.Command{Code: protocol.ReqGetBrokerClusterInfo, Version: protocol.ServerVersion})
+		if c.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
