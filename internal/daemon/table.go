@@ -96,11 +96,11 @@ var Table = append([]Setting{
 		binding: addresses(func(s *Settings) *[]string { return &s.Join }),
 	}, {
 		Name: "join-nodes", Group: "Cluster", Default: "3",
-		Help:    "Number of nodes that a single DNS name in `join` must stand for before a new cluster forms.",
-		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 2, 64),
+		Help:    "Number of nodes that a single DNS name in `join` must stand for before a new cluster forms. With `1`, `join` may be this node's own address: a [cluster of one node](cluster.md#a-cluster-of-one-node).",
+		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 1, 64),
 	}, {
 		Name: "shards", Group: "Cluster", Default: "0", Unit: "0 = one per node",
-		Help:    "Shards of a cluster that empty nodes form. Later, add shards with `metaq cluster rebalance`.",
+		Help:    "Shards of a cluster that empty nodes form. Later, add shards with `metaq cluster rebalance`; an [import](migration.md) adds one for each broker.",
 		binding: integer(func(s *Settings) *int { return &s.Shards }, 0, placement.MaxShards),
 	}, {
 		Name: "cluster-secret-file", Group: "Cluster",

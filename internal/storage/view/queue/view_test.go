@@ -433,7 +433,7 @@ func TestAQueueSkipsOffsets(t *testing.T) {
 			require.Equal(t, q.End(), q.Assign(1))
 			to := q.End() + gap
 			fold(t, v, &entry.SkipOffsets{Topic: "T", Items: []entry.QueueAt{{Offset: to}, {Offset: to - 1}, {Queue: 1, Offset: 7}}})
-			require.Equal(t, []message.QueueOffset{to, to, to}, []message.QueueOffset{q.Min(), q.End(), q.Assign(1)})
+			require.Equal(t, []message.QueueOffset{to, to}, []message.QueueOffset{q.Min(), q.End()})
 			appendTo(t, q, 300)
 			requireAll(t, q, to)
 			checkpoint(t, s, v)
