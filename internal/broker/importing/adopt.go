@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/transactions"
@@ -48,7 +49,7 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 	if err != nil {
 		return Adopted{}, err
 	}
-	a := adopter{Service: s, host: host, tx: s.Store.NewTx(), batch: new(shard.Batch), seen: map[identity]bool{}, cursors: map[string]cursor{}}
+	a := adopter{Service: s, host: host, tx: s.Store.NewTx(), batch: new(shard.Batch), seen: map[search.ID]identity{}, cursors: map[string]cursor{}}
 	a.pass = s.Sending.In(a.tx)
 	for _, rec := range all {
 		var has *copies
@@ -69,8 +70,8 @@ type adopter struct {
 	tx      *store.Tx
 	pass    *sending.Pass
 	batch   *shard.Batch
-	seen    map[identity]bool // of the parked records in this call: a source has several of a message that waits for long
-	cursors map[string]cursor // that go with the batch
+	seen    map[search.ID]identity // of what this call has stored, which the search before it has not found
+	cursors map[string]cursor      // that go with the batch
 	counts  Adopted
 }
 
@@ -95,15 +96,18 @@ func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) e
 			return err
 		}
 	}
+	if err := a.lookAgain(ctx, rec, has); err != nil {
+		return err
+	}
 	switch {
 	case !isParked(rec):
 		return a.adoptArrival(ctx, rec, has)
 	case isRecall(rec) && has.timer != nil:
 		return a.Timers.RecallParked(ctx, has.timer, actor)
-	case isRecall(rec), has.any(), a.seen[identityOf(rec)]:
+	case isRecall(rec), has.any():
 		return nil
 	}
-	a.seen[identityOf(rec)] = true
+	a.note(rec)
 	id, _ := strconv.ParseInt(property(rec, message.PropertyRealQueueID), 10, 32)
 	r := sending.Copy(rec, []byte(property(rec, message.PropertyRealTopic)), int32(id))
 	r.Properties = message.AppendWithout(nil, rec.Properties, parkingProperties...)
@@ -116,6 +120,34 @@ func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) e
 		a.counts.Timers++
 	}
 	return a.send(r)
+}
+
+func (a *adopter) note(rec *message.Record) {
+	id := identityOf(rec)
+	a.seen[search.ID{Topic: id.topic, Key: id.key}] = id
+}
+
+// lookAgain brings has up to date if this call has stored a message with the record's key.
+func (a *adopter) lookAgain(ctx context.Context, rec *message.Record, has *copies) error {
+	if has == nil {
+		return nil
+	}
+	id := identityOf(rec)
+	switch stored, ok := a.seen[search.ID{Topic: id.topic, Key: id.key}]; {
+	case !ok:
+		return nil
+	case stored == id && isParked(rec) && !isRecall(rec): // common, and needs no search: a source has several records of a message that waits for long
+		has.delivered = true
+		return nil
+	}
+	if err := a.flush(ctx); err != nil {
+		return err
+	}
+	found, err := a.findCopies([]*message.Record{rec})
+	if err == nil {
+		*has = found[0]
+	}
+	return err
 }
 
 var (
@@ -150,7 +182,9 @@ func (a *adopter) adoptArrival(ctx context.Context, rec *message.Record, has *co
 		if err := a.send(r); err != nil {
 			return err
 		}
-		a.counts.Arrivals++
+		if a.counts.Arrivals++; has != nil {
+			a.note(rec)
+		}
 	}
 	a.cursors[key] = cursor{c.Cut, rec.QueueOffset + 1}
 	return nil
