@@ -11,6 +11,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
@@ -34,7 +35,7 @@ func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (b
 	if times, ok := op.Metadata[messageRoom].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
 	}
-	if op.Metadata[bulkBody] != nil && c.Role == broker.Administrator {
+	if op.Metadata[bulkBody] != nil && a.opts.Manage.Permits(c, admission.Configure, admission.Cluster.Any()) {
 		limit = maxBulk
 	}
 	step := int64(maxBody)

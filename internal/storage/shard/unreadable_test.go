@@ -28,7 +28,7 @@ func viewsOf(t *testing.T, fs vfs.FS) string {
 
 // A command that cannot be read changes no view, whoever submitted it is told, and the shard goes on and starts again.
 func TestUnreadableCommandsArePassedOver(t *testing.T) {
-	set := setup{fs: vfs.NewMem()}
+	set := setup{fs: vfs.NewMem(), keys: true}
 	r := mustOpen(t, set)
 	r.command(t, putTopic("T", 1))
 	mustPut(t, r, "whole")
@@ -52,7 +52,7 @@ func TestUnreadableCommandsArePassedOver(t *testing.T) {
 	require.ErrorIs(t, r.submitRun([]byte{byte(entry.KindPutTopic), 100, 1}).Err, shard.ErrUnreadable)
 	require.NoError(t, r.failed)
 	// Nothing of what came since the last checkpoint is in the store yet: the next start folds it from the log.
-	clone := setup{fs: crashed(t, set.fs)}
+	clone := setup{fs: crashed(t, set.fs), keys: true}
 	again := mustOpen(t, clone)
 	require.Equal(t, n+2, again.Stats.Unreadable.Load())
 	require.NoError(t, again.Close())
