@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/benchcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/definitionscmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/internal/daemon"
 )
@@ -49,6 +50,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newCompletion(),
 		accesscmd.NewContext(),
 		lettercmd.New(),
+		definitionscmd.New(),
 		newDoctor(),
 		newHealth(),
 		approvalcmd.NewEnvironment(),

@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// ReadDocument reads the text of a YAML or JSON file into a struct of strings, integers, booleans, pointers, slices and structs. Keys are the fields' JSON
-// names, in any case and with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
+// ReadDocument reads the text of a YAML or JSON file into a struct of strings, numbers, booleans, pointers, slices, maps and structs. Keys are the fields'
+// JSON names, in any case and with "-", "_" or nothing between the words. Whatever would be dropped or guessed is an error that names its line.
 func ReadDocument(text string, into any) error {
 	content, err := decodeText([]byte(text))
 	if err != nil {
@@ -70,21 +70,31 @@ func jsonAsYAML(content string) string {
 	})
 }
 
-// wholeNumber leaves out what is ambiguous: 010, 1.000 and 1,000.
-var wholeNumber = regexp.MustCompile(`^(0|[1-9][\d_]*)(\.0)?$`)
+var (
+	// wholeNumber leaves out what is ambiguous: 010, 1.000 and 1,000.
+	wholeNumber   = regexp.MustCompile(`^(0|-?[1-9][\d_]*)(\.0)?$`)
+	decimalNumber = regexp.MustCompile(`^-?(0|[1-9][\d_]*)(\.\d+)?([eE][-+]?\d+)?$`)
+	// dottedThousands is a number like 1.500, whose last zero makes sense only if the dot separates thousands.
+	dottedThousands = regexp.MustCompile(`^-?[1-9]\d{0,2}\.\d\d0$`)
+)
 
 var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
+func wrongNode(n *yaml.Node, name, what string) error {
+	return fmt.Errorf("line %d: %s %s", n.Line, name, what)
+}
+
 func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
-	wrong := func(what string) error { return fmt.Errorf("line %d: %s %s", n.Line, name, what) }
 	switch n = anchored(n); {
 	case v.Kind() == reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
 		return decodeNode(n, name, v.Elem())
 	case v.Kind() == reflect.Struct && n.Kind == yaml.MappingNode:
 		return decodeFields(n, v)
-	case v.Kind() == reflect.Struct:
-		return wrong(`needs lines of "name: value"`)
+	case v.Kind() == reflect.Map && n.Kind == yaml.MappingNode:
+		return decodeMap(n, name, v)
+	case v.Kind() == reflect.Struct, v.Kind() == reflect.Map:
+		return wrongNode(n, name, `needs lines of "name: value"`)
 	case v.Kind() == reflect.Slice && n.Kind == yaml.SequenceNode:
 		v.Set(reflect.MakeSlice(v.Type(), len(n.Content), len(n.Content)))
 		for i, item := range n.Content {
@@ -92,45 +102,94 @@ func decodeNode(n *yaml.Node, name string, v reflect.Value) error {
 				return err
 			}
 		}
+		return nil
 	case v.Kind() == reflect.Slice:
-		return wrong(`needs a list: begin each item with "- ", or write [] for none`)
-	case n.Kind != yaml.ScalarNode:
-		return wrong("needs a single value: put it in quotes if it begins with a bracket")
-	case n.Tag == "!!null":
-		return wrong("has no value: give it one, or remove the line")
-	case strings.ContainsRune(n.Value, utf8.RuneError):
-		return wrong("is not UTF-8: save the file in that encoding")
-	case strings.Contains(n.Value, "${") || strings.Contains(n.Value, "{{"):
-		return wrong("has a placeholder that nobody filled in")
-	case v.Kind() == reflect.String:
-		v.SetString(strings.TrimSpace(n.Value))
-	case v.Kind() == reflect.Bool:
-		value, known := booleans[strings.ToLower(strings.TrimSpace(n.Value))]
-		if !known {
-			return wrong(fmt.Sprintf("is %q: write true or false", n.Value))
-		}
-		v.SetBool(value)
-	default:
-		digits := wholeNumber.FindStringSubmatch(strings.TrimSpace(n.Value))
-		if digits == nil {
-			return wrong(fmt.Sprintf("is %q: write a whole number without separators, like 10000", n.Value))
-		}
-		number, err := strconv.ParseInt(strings.ReplaceAll(digits[1], "_", ""), 10, v.Type().Bits())
-		if err != nil {
-			return wrong("is too large")
-		}
-		v.SetInt(number)
+		return wrongNode(n, name, `needs a list: begin each item with "- ", or write [] for none`)
+	}
+	if problem := decodeScalar(n, v); problem != "" {
+		return wrongNode(n, name, problem)
 	}
 	return nil
 }
 
+func hasPlaceholder(text string) bool {
+	return strings.Contains(text, "${") || strings.Contains(text, "{{")
+}
+
+// decodeScalar sets a string, a boolean or a number, or says what is wrong with the node.
+func decodeScalar(n *yaml.Node, v reflect.Value) (problem string) {
+	switch text := strings.TrimSpace(n.Value); {
+	case n.Kind != yaml.ScalarNode:
+		return "needs a single value: put it in quotes if it begins with a bracket"
+	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!str":
+		return fmt.Sprintf("has the tag %s, which means nothing here: put the value in quotes if it begins with !", n.Tag)
+	case n.Style&yaml.TaggedStyle != 0 && v.Kind() == reflect.String:
+		v.SetString(n.Value)
+	case n.Tag == "!!null":
+		return "has no value: give it one, or remove the line"
+	case strings.ContainsRune(text, utf8.RuneError):
+		return "is not UTF-8: save the file in that encoding"
+	case hasPlaceholder(text):
+		return "has a placeholder that nobody filled in"
+	case v.Kind() == reflect.String:
+		v.SetString(text)
+	case v.Kind() == reflect.Bool:
+		value, known := booleans[strings.ToLower(text)]
+		if !known {
+			return fmt.Sprintf("is %q: write true or false", n.Value)
+		}
+		v.SetBool(value)
+	case v.CanFloat():
+		number, err := strconv.ParseFloat(strings.ReplaceAll(text, "_", ""), 64)
+		if err != nil || !decimalNumber.MatchString(text) || dottedThousands.MatchString(text) {
+			return fmt.Sprintf("is %q: write a number without separators or final zeros, like 10000 or 1.5", n.Value)
+		}
+		v.SetFloat(number)
+	default:
+		digits := wholeNumber.FindStringSubmatch(text)
+		if digits == nil {
+			return fmt.Sprintf("is %q: write a whole number without separators, like 10000", n.Value)
+		}
+		number, err := strconv.ParseInt(strings.ReplaceAll(digits[1], "_", ""), 10, v.Type().Bits())
+		if err != nil {
+			return "is too large"
+		}
+		v.SetInt(number)
+	}
+	return ""
+}
+
+// decodeMap reads a map whose keys are strings.
+func decodeMap(n *yaml.Node, name string, v reflect.Value) error {
+	v.Set(reflect.MakeMap(v.Type()))
+	lines := map[string]int{}
+	for entry := range slices.Chunk(n.Content, 2) {
+		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		if err := decodeNode(entry[0], "a name in "+name, key); err != nil {
+			return err
+		}
+		if first, twice := lines[key.String()]; twice {
+			return wrongNode(entry[0], key.String(), fmt.Sprintf("is set in line %d already", first))
+		}
+		lines[key.String()] = entry[0].Line
+		if err := decodeNode(entry[1], key.String(), value); err != nil {
+			return err
+		}
+		v.SetMapIndex(key, value)
+	}
+	return nil
+}
+
+var withoutSeparators = strings.NewReplacer("-", "", "_", "")
+
 func decodeFields(n *yaml.Node, v reflect.Value) error {
+	fields := slices.DeleteFunc(reflect.VisibleFields(v.Type()), func(f reflect.StructField) bool { return f.Anonymous })
 	var names []string
-	for field := range v.Type().Fields() {
+	for _, field := range fields {
 		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 		names = append(names, name)
 	}
-	bare, lines := strings.NewReplacer("-", "", "_", "").Replace, map[int]int{}
+	bare, lines := withoutSeparators.Replace, map[int]int{}
 	for entry := range slices.Chunk(n.Content, 2) {
 		key := entry[0]
 		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(bare(name), bare(key.Value)) })
@@ -138,10 +197,10 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 			return fmt.Errorf("line %d: %q is not known here; possible are %s", key.Line, key.Value, strings.Join(names, ", "))
 		}
 		if first, twice := lines[i]; twice {
-			return fmt.Errorf("line %d: %s is set in line %d already", key.Line, key.Value, first)
+			return wrongNode(key, key.Value, fmt.Sprintf("is set in line %d already", first))
 		}
 		lines[i] = key.Line
-		if err := decodeNode(inFieldUnit(anchored(entry[1]), names[i]), key.Value, v.Field(i)); err != nil {
+		if err := decodeNode(inFieldUnit(anchored(entry[1]), names[i]), key.Value, v.FieldByIndex(fields[i].Index)); err != nil {
 			return err
 		}
 	}

@@ -51,10 +51,18 @@ type UserChange struct {
 	Owner    *string      `json:"owner,omitempty" doc:"Of a service; empty for none."`
 }
 
-func (u *User) check() error {
+// CheckName says why a name in lower case cannot be that of a user.
+func CheckName(name string) error {
 	const marks = "._@-"
-	if u.Name == "" || len(u.Name) > maxName || strings.Contains(marks, u.Name[:1]) || strings.Trim(u.Name, "abcdefghijklmnopqrstuvwxyz0123456789"+marks) != "" {
-		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", u.Name, maxName, marks)
+	if name == "" || len(name) > maxName || strings.Contains(marks, name[:1]) || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789"+marks) != "" {
+		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", name, maxName, marks)
+	}
+	return nil
+}
+
+func (u *User) check() error {
+	if err := CheckName(u.Name); err != nil {
+		return err
 	}
 	if a, err := mail.ParseAddress(u.Email); u.Email != "" && (err != nil || a.Address != u.Email || len(u.Email) > maxEmail) {
 		return invalid("%.100q is not an e-mail address like team-shop@example.com, of at most %d bytes", u.Email, maxEmail)

@@ -55,7 +55,7 @@ type ruleSet struct {
 func (s *Service) ruleSet() ruleSet {
 	set := ruleSet{map[key]Rule{}, map[Kind][]Rule{}}
 	for _, k := range kinds {
-		set.exact[key{k.Kind, ""}] = Rule{Kind: k.Kind, Threshold: k.threshold, ForSeconds: k.forSeconds, Severity: k.severity, Default: true}
+		set.exact[key{k.Kind, ""}] = DefaultRule(k.Kind)
 	}
 	for row := range rules.Ascend(s.records, "") {
 		r := row.Value
@@ -93,23 +93,37 @@ func (s *Service) Rules(c *broker.Caller) (list []Rule, err error) {
 	return list, nil
 }
 
+// DefaultRule is the rule of a kind that counts until somebody sets one.
+func DefaultRule(kind Kind) Rule {
+	k := kind.info()
+	return Rule{Kind: kind, Threshold: k.threshold, ForSeconds: k.forSeconds, Severity: k.severity, Default: true}
+}
+
+// Checked returns the rule as it would be stored, or why it cannot be.
+func (r Rule) Checked() (Rule, error) {
+	err := cmp.Or(r.Kind.check(), checkPattern(r.Subject))
+	r.Severity, r.Default = cmp.Or(r.Severity, r.Kind.info().severity), false
+	switch {
+	case err != nil:
+	case r.Threshold < 0 || math.IsNaN(r.Threshold) || math.IsInf(r.Threshold, 0):
+		err = refusal.New(refusal.InvalidParameter, "the threshold is %v: it must be a number from 0 up", r.Threshold)
+	case r.Threshold != 0 && r.Kind.info().Unit == "":
+		err = refusal.New(refusal.InvalidParameter, "%s either holds or not, so its threshold must be 0", r.Kind)
+	case r.ForSeconds < 0 || r.ForSeconds > maxFor:
+		err = refusal.New(refusal.InvalidParameter, "a rule can wait 0 to %d seconds, not %d", maxFor, r.ForSeconds)
+	case r.Severity != Warning && r.Severity != Critical:
+		err = refusal.New(refusal.InvalidParameter, "%.40q is no severity: use warning or critical", r.Severity)
+	}
+	return r, err
+}
+
 // SetRule adds a rule, or replaces the one with its kind and subject. It counts from the next sample.
 func (s *Service) SetRule(ctx context.Context, c *broker.Caller, r Rule) error {
-	if err := cmp.Or(s.admitScope(c, r.Kind, r.Subject), r.Kind.check(), checkPattern(r.Subject)); err != nil {
+	r, err := r.Checked()
+	if err := cmp.Or(s.admitScope(c, r.Kind, r.Subject), err); err != nil {
 		return err
 	}
-	r.Severity, r.Default = cmp.Or(r.Severity, r.Kind.info().severity), false
-	_, exists := rules.Get(s.records, r.key())
-	switch {
-	case r.Threshold < 0 || math.IsNaN(r.Threshold) || math.IsInf(r.Threshold, 0):
-		return refusal.New(refusal.InvalidParameter, "the threshold is %v: it must be a number from 0 up", r.Threshold)
-	case r.Threshold != 0 && r.Kind.info().Unit == "":
-		return refusal.New(refusal.InvalidParameter, "%s either holds or not, so its threshold must be 0", r.Kind)
-	case r.ForSeconds < 0 || r.ForSeconds > maxFor:
-		return refusal.New(refusal.InvalidParameter, "a rule can wait 0 to %d seconds, not %d", maxFor, r.ForSeconds)
-	case r.Severity != Warning && r.Severity != Critical:
-		return refusal.New(refusal.InvalidParameter, "%.40q is no severity: use warning or critical", r.Severity)
-	case !exists && rules.Len(s.records) >= maxRules:
+	if _, exists := rules.Get(s.records, r.key()); !exists && rules.Len(s.records) >= maxRules {
 		return tooMany("alarm rules", maxRules)
 	}
 	change := audit.Change{Action: "set", Kind: "alarm-rule", Name: r.key(), Before: s.ruleSet().of(r.Kind, r.Subject), After: r}

@@ -67,8 +67,8 @@ type Application struct {
 	Usage   []Usage      `json:"usage,omitempty" doc:"What is approved, and what the last sample has measured. Only when one application is read."`
 }
 
-// granted is what is approved at the moment, or nil.
-func (a *Application) granted() *Request {
+// InForce is what is approved at the moment, or nil.
+func (a *Application) InForce() *Request {
 	if a.State == Approved {
 		return &a.Request
 	}
@@ -97,7 +97,7 @@ func (s *Service) MayChange(c *broker.Caller, a *Application) bool {
 
 // NeedsAdoption reports whether a new request has to adopt what an application is for: it exists, and nothing is approved.
 func (s *Service) NeedsAdoption(a *Application) bool {
-	return (a.Kind == Topic || a.Kind == Group) && a.granted() == nil && s.exists(a.Kind, a.Name)
+	return (a.Kind == Topic || a.Kind == Group) && a.InForce() == nil && s.exists(a.Kind, a.Name)
 }
 
 // requireOwner lets those act who own the application or have made it, and reviewers.
@@ -166,5 +166,5 @@ func (s *Service) Owner(kind Kind, name string) string {
 // approved is what is approved for a name at the moment, or nil.
 func (s *Service) approved(kind Kind, name string) *Request {
 	r, _ := applications.Get(s.records, kind.key(name))
-	return r.Value.granted()
+	return r.Value.InForce()
 }

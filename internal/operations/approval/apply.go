@@ -46,7 +46,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		case r.Kind == Producer, r.Kind == Subscription: // it has no configuration that could be overwritten
 		case adopt && !exists:
 			return refusal.New(refusal.NotFound, "there is no %s %s to adopt: apply for a new one", r.Kind, r.Name)
-		case !adopt && exists && a.granted() == nil:
+		case !adopt && exists && a.InForce() == nil:
 			return refusal.New(refusal.Conflict, "the %s %s exists already, and has no owner: adopt it (--adopt)", r.Kind, r.Name)
 		}
 		if err := s.checkRoom(c, a); err != nil {
@@ -55,7 +55,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		old := *a
 		*a = Application{Request: r, Adopted: adopt && r.Kind != Subscription, Applicant: c.User, Revoked: old.Revoked}
 		a.Inherited = exists && (old.Adopted || old.Inherited)
-		if a.Previous = old.granted(); a.Previous != nil {
+		if a.Previous = old.InForce(); a.Previous != nil {
 			a.Expires, a.Warned, a.Rights = old.Expires, old.Warned, old.Rights
 		}
 		return s.decide(ctx, c, &old, a)
@@ -111,8 +111,11 @@ func (s *Service) noteRefusal(ctx context.Context, c *broker.Caller, a *Applicat
 	}
 }
 
-// check fills in the defaults of a request, and refuses what no reviewer could grant.
-func (s *Service) check(r *Request) error {
+// DefaultMessageBytes is the size that a request without one declares.
+const DefaultMessageBytes = 1024
+
+// Check fills in the defaults of a request, and refuses what no server could grant.
+func (r *Request) Check() error {
 	validName := message.ValidGroup
 	switch r.Kind {
 	case Topic:
@@ -120,28 +123,34 @@ func (s *Service) check(r *Request) error {
 	case Subscription:
 		validName = validSubscription
 	}
-	if err := cmp.Or(r.Kind.check(), validName(r.Name)); err != nil {
+	switch err := cmp.Or(r.Kind.check(), validName(r.Name)); {
+	case err != nil:
 		return invalid("%.500v", err)
-	}
-	conf := s.b.Config()
-	switch kept := hours(conf.RetentionTime); {
-	case s.reserved(r.Kind, r.Name):
-		return invalid("the %s %s belongs to the server or its tools, and needs no application", r.Kind, r.Name)
 	case r.Kind != Topic && (r.Queues != 0 || r.RetentionHours != 0):
 		return invalid("only a topic has queues and a retention")
 	case r.Broadcast && (r.Kind != Group || r.Members == 0):
 		return invalid("broadcast is for a consumer group, and needs the number of its members")
-	case r.RetentionHours > kept:
+	}
+	r.Owner, r.MessageBytes, r.Members = strings.ToLower(r.Owner), cmp.Or(r.MessageBytes, DefaultMessageBytes), cmp.Or(r.Members, 1)
+	return cmp.Or(
+		checkText("owner", &r.Owner, 1, maxName), checkText("purpose", &r.Purpose, 1, maxText), checkNumber("rate", r.Rate, 1, 1e9),
+		checkNumber("message_bytes", r.MessageBytes, 1, math.MaxInt32), checkNumber("members", r.Members, 1, 1e6),
+		checkNumber("queues", r.Queues, 0, 1<<16), checkNumber("retention_hours", r.RetentionHours, 0, forEver),
+	)
+}
+
+// check is [Request.Check] with what no reviewer could grant on this server.
+func (s *Service) check(r *Request) error {
+	conf := s.b.Config()
+	switch kept := hours(conf.RetentionTime); {
+	case r.Kind.check() == nil && s.reserved(r.Kind, r.Name):
+		return invalid("the %s %.255s belongs to the server or its tools, and needs no application", r.Kind, r.Name)
+	case r.Kind == Topic && r.RetentionHours > kept:
 		return beyondSetting("retention_hours", r.RetentionHours, kept, "retention-time")
 	case r.MessageBytes > int64(conf.MaxMessageBytes):
 		return beyondSetting("message_bytes", r.MessageBytes, int64(conf.MaxMessageBytes), "max-message-bytes")
 	}
-	r.MessageBytes, r.Members = cmp.Or(r.MessageBytes, 1024), cmp.Or(r.Members, 1)
-	return cmp.Or(
-		s.checkOwnerName(&r.Owner), checkText("purpose", &r.Purpose, 1, maxText), checkNumber("rate", r.Rate, 1, 1e9),
-		checkNumber("message_bytes", r.MessageBytes, 1, math.MaxInt32), checkNumber("members", r.Members, 1, 1e6),
-		checkNumber("queues", r.Queues, 0, 1<<16), checkNumber("retention_hours", r.RetentionHours, 0, forEver),
-	)
+	return cmp.Or(r.Check(), s.checkOwnerName(&r.Owner))
 }
 
 // checkOwnerName spells an owner as a user is spelled, who may be added later.

@@ -15,7 +15,7 @@ const broadcastBans = records.Table[bool](admission.BroadcastBans)
 
 // banChanges returns the change of a ban that follows from a change of an application.
 func banChanges(before, after *Application) []records.Change {
-	switch was, is := before.granted(), after.granted(); {
+	switch was, is := before.InForce(), after.InForce(); {
 	case is == nil || is.Kind != Group || was != nil && was.Broadcast == is.Broadcast:
 		return nil
 	case is.Broadcast:

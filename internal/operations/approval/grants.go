@@ -26,7 +26,7 @@ const (
 
 // withRights fills in the rights of an application that an older release has stored.
 func withRights(a Application) Application {
-	if a.Rights != "" || a.Kind == Producer || a.granted() == nil && !a.Lapsed {
+	if a.Rights != "" || a.Kind == Producer || a.InForce() == nil && !a.Lapsed {
 		return a
 	}
 	reviewed := a.State == Approved && a.Reviewer != "" && len(a.Findings) > 0 // a rejected change leaves no findings
@@ -38,7 +38,7 @@ func withRights(a Application) Application {
 
 // grantKey returns the key of the grant that an application gives, or "".
 func grantKey(a Application) string {
-	r := a.granted()
+	r := a.InForce()
 	if r == nil || withRights(a).Rights != Granted {
 		return ""
 	}
@@ -89,7 +89,7 @@ func (s *Service) authenticates() bool {
 
 // checkRights returns a finding if a request would give its owner rights that only a reviewer can give. old is the stored application.
 func (s *Service) checkRights(c *broker.Caller, old *Application, r *Request) *Finding {
-	held := old.granted()
+	held := old.InForce()
 	if held == nil && old.State == Ended && old.Lapsed && r.Kind != Subscription && old.belongsTo(c) {
 		held = &old.Request
 	}
@@ -115,7 +115,7 @@ func (s *Service) inUse(kind Kind, name string) bool {
 
 // checkProducers returns a finding if services of others are connected with a producer group that gets a new owner.
 func (s *Service) checkProducers(old *Application, r *Request) *Finding {
-	if held := old.granted(); r.Kind != Producer || held != nil && held.Owner == r.Owner {
+	if held := old.InForce(); r.Kind != Producer || held != nil && held.Owner == r.Owner {
 		return nil
 	}
 	var others []string

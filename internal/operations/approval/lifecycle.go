@@ -42,7 +42,7 @@ func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old
 	}
 	writes := []records.Change{applications.Put(old.Key, *a).If(old.Version), trials.Delete(old.Key)}
 	writes = slices.Concat(writes, grantChanges(old.Value, *a), banChanges(&old.Value, a))
-	if was, is := old.Value.granted() != nil, a.granted() != nil; was != is && a.Kind != Subscription {
+	if was, is := old.Value.InForce() != nil, a.InForce() != nil; was != is && a.Kind != Subscription {
 		writes = append(writes, a.Kind.permits().Put(a.Name, is))
 	}
 	return s.b.Audit.Record(ctx, c, change, writes...)
@@ -139,7 +139,7 @@ func (s *Service) review(ctx context.Context, c *broker.Caller, action string, k
 // Renew begins a new term. An application that has ended is judged by the rules again.
 func (s *Service) Renew(ctx context.Context, c *broker.Caller, kind Kind, name string) (Application, error) {
 	return s.step(ctx, c, "renew", kind, name, []State{Approved, Pending, Ended}, func(a *Application) error {
-		if a.granted() != nil {
+		if a.InForce() != nil {
 			s.beginTerm(a)
 			return nil
 		}
@@ -159,7 +159,7 @@ func (s *Service) End(ctx context.Context, c *broker.Caller, kind Kind, name str
 }
 
 func (a *Application) end() {
-	a.Lapsed = a.granted() != nil
+	a.Lapsed = a.InForce() != nil
 	a.Request = *cmp.Or(a.Previous, &a.Request)
 	a.State, a.Previous, a.Expires, a.Warned = Ended, nil, time.Time{}, false
 }

@@ -166,3 +166,9 @@ func judge(rules []Rule, f *facts) (findings []Finding, err error) {
 	}
 	return findings, nil
 }
+
+// Refusal says which rules refuse a request, as far as that follows from the request alone and from whether its owner is an active user.
+func (e *Environment) Refusal(r Request, ownerExists bool) error {
+	_, err := judge(e.Rules, &facts{Request: r, ownerExists: ownerExists})
+	return err
+}

@@ -21,7 +21,7 @@ func (u Usage) Exceeded() bool { return u.Measured > float64(u.Declared) }
 
 // Measure compares what is approved with a sample. It is empty if nothing is approved, or the sample does not have the topic or group.
 func (a *Application) Measure(s *sample.Sample) []Usage {
-	r := a.granted()
+	r := a.InForce()
 	if r == nil {
 		return nil
 	}

@@ -33,12 +33,23 @@ func (m *Service) Definitions(c *broker.Caller) (set definitions.Set, err error)
 	pop := popped(m.catalog.Admin(c))
 	for i := range groups {
 		if g := &groups[i]; !definitions.IsSystemGroup(g.Name) {
-			set.Groups = append(set.Groups, definitions.GroupOf(g, pop[g.Name]))
+			set.Groups = append(set.Groups, m.describeGroup(*g, pop[g.Name]))
 		}
 	}
 	slices.SortFunc(set.Topics, func(a, b definitions.Topic) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(set.Groups, func(a, b definitions.Group) int { return strings.Compare(a.Name, b.Name) })
 	return set, nil
+}
+
+// describeGroup leaves out the topics that were deleted, which a definition may not name.
+func (m *Service) describeGroup(g entry.Group, pop map[string]int32) definitions.Group {
+	deleted := func(topic string) bool {
+		_, ok := m.catalog.CatalogTopic(topic)
+		return !ok
+	}
+	g.Forbidden, pop = slices.DeleteFunc(slices.Clone(g.Forbidden), deleted), maps.Clone(pop)
+	maps.DeleteFunc(pop, func(topic string, _ int32) bool { return deleted(topic) })
+	return definitions.GroupOf(&g, pop)
 }
 
 // popped has definitions.Group.Pop for each group.
@@ -172,7 +183,7 @@ func (d *definer) planGroups() {
 		var before any
 		old, exists := d.catalog.Group(g.Name)
 		if exists {
-			before = definitions.GroupOf(&old, d.pop[g.Name])
+			before = d.describeGroup(old, d.pop[g.Name])
 		}
 		if exists && d.request.KeepExisting {
 			continue
@@ -182,6 +193,9 @@ func (d *definer) planGroups() {
 		for _, topic := range slices.AppendSeq(slices.Clone(g.Forbidden), maps.Keys(g.Pop)) {
 			if _, ok := d.catalog.CatalogTopic(topic); !ok && !d.named["topic/"+topic] {
 				err = cmp.Or(err, noTopic(topic))
+			}
+			if g.Pop[topic] < 0 {
+				err = cmp.Or(err, invalid("pop of %.255s is %d: write 0 to share a queue with all members", topic, g.Pop[topic]))
 			}
 		}
 		if d.note(definitions.Change{Kind: "group", Name: g.Name}, before, definitions.GroupOf(&next, g.Pop), err) {

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/testing/doctest"
+	"github.com/metaqio/metaq/metaqtest"
+)
+
+const allDefinitions = "testdata/definitions/all.yaml"
+
+// asAdministrator adds the users root and ada, and returns the flags with which a command runs as root.
+func (l *live) asAdministrator() string {
+	var made struct{ Password string }
+	require.NoError(l.t, l.request(`POST /access/init {"name":"root"}`, &made))
+	flags := l.signIn("root", made.Password)
+	l.ok("access user add ada --role developer" + flags)
+	return flags
+}
+
+// imports imports a text, and returns a line for each change.
+func (l *live) imports(text, flags string) (lines []string) {
+	l.t.Helper()
+	var changes []definitions.Change
+	l.json("definitions import "+l.saved(text)+flags, &changes)
+	for _, c := range changes {
+		lines = append(lines, strings.Join(append([]string{c.Action + " " + c.Kind + " " + c.Name}, c.Details...), "; "))
+	}
+	return lines
+}
+
+func TestDefinitionsMoveIntoAnEmptyCluster(t *testing.T) {
+	c := metaqtest.StartCluster(t, metaqtest.Setting("shards", "3"))
+	l := &live{t: t, server: c.Nodes()[0].Addr()}
+	if c.Leader("") == c.Nodes()[0] {
+		l.server = c.Nodes()[1].Addr()
+	}
+	root := l.asAdministrator()
+	l.ok("environment set controlled --yes" + root)
+	empty := l.ok("definitions export" + root)
+	require.Equal(t, "{}\n", empty)
+	content, err := os.ReadFile(allDefinitions)
+	require.NoError(t, err)
+
+	planned := l.says(exitDone, "dry run, nothing was changed: 17 to create, 1 to update", "definitions import --dry-run "+allDefinitions+root)
+	require.Equal(t, empty, l.ok("definitions export"+root))
+	require.Equal(t, planned, l.says(exitDone, "17 created, 1 updated", "definitions import "+allDefinitions+root))
+	require.Equal(t, string(content), l.ok("definitions export"+root))
+	require.Empty(t, l.says(exitDone, "nothing differs", "definitions import "+allDefinitions+root))
+	require.Empty(t, l.imports(l.ok("definitions export -o json"+root), root))
+	require.JSONEq(t, "[]", l.ok("access key list -o json"+root))
+
+	const summed = `{"exportTime":1,"topicConfigTable":{"summed":{"perm":6,"readQueueNums":16,"writeQueueNums":16}}}`
+	l.says(exitDone, "divided among the 3 shards", "definitions import "+l.saved(summed)+root)
+	require.Empty(t, l.imports("topics: [{name: summed, queues: 6}]", root))
+}
+
+func TestDefinitionsReplaceOnlyWhatTheyName(t *testing.T) {
+	l := startLive(t)
+	var manual string
+	for _, page := range doctest.Pages(t) {
+		if page.Path == "docs/definitions.md" {
+			manual = page.Blocks("yml")[0]
+		}
+	}
+	require.Contains(t, l.says(exitFailed, "nothing was changed: 1 definition refused", "definitions import "+l.saved(manual)), "has no users yet")
+	require.Equal(t, "{}\n", l.ok("definitions export"))
+	root := l.asAdministrator()
+	require.Contains(t, l.typing(manual, "definitions import -"+root), "create  alarm-rule")
+	require.Equal(t, []string{"update group billing; attributes.team: default → \"shop\"; forbidden: default → [\"orders\"]; pop.orders: default → 2"},
+		l.imports("groups: [{name: billing, retry_max: 5, attributes: {team: shop}, forbidden: [orders], pop: {orders: 2}}]", root))
+
+	before := l.ok("definitions export" + root)
+	const application = "applications: [{kind: topic, purpose: x, rate: 1, "
+	for entry, why := range map[string]string{
+		"groups: [{name: a, pop: {nowhere: 0}}]":                              "nowhere",
+		"groups: [{name: a, pop: {orders: -1}}]":                              "write 0",
+		"groups: [{name: a, retry_policy: soon}]":                             "no groupRetryPolicy",
+		"groups: [{name: a}, {name: a}]":                                      "defined twice",
+		"access: [{person: bob}]":                                             "no such user",
+		"access: [{service: ada}]":                                            "the role developer",
+		"access: [{owner: ada}]":                                              "either a service or a person",
+		"access: [{service: a b}]":                                            "no name for a user",
+		"access: [{service: a, owner: billing}]":                              "no person",
+		"access: [{service: a}, {service: A}]":                                "defined twice",
+		"access: [{service: a, rules: [{resource: orders, actions: [Pub]}]}]": "no resource",
+		"access: [{service: a, rules: [{resource: '*', actions: [Pub]}, {resource: '*', actions: [Sub]}]}]": "two rules",
+		application + "name: nowhere, owner: ada}]":                                                         "there is no topic nowhere",
+		application + "name: fresh, owner: bob}]":                                                           "bob is no active user",
+		application + "name: fresh}]":                                                                       "owner is missing",
+		application + "name: fresh, owner: a}]\naccess: [{service: a}]":                                     "owner is a service",
+		"alarm_rules: [{kind: lags}]":                                                                       "no kind of alarm",
+		"alarm_rules: [{kind: lag, threshold: -1}]":                                                         "from 0 up",
+	} {
+		require.Contains(t, l.says(exitFailed, "nothing was changed", "definitions import "+l.saved("topics: [{name: fresh}]\n"+entry)+root), why)
+	}
+	l.says(exitUsage, `line 2: "queue" is not known here`, "definitions import "+l.saved("topics:\n  - {name: fresh, queue: 1}")+root)
+	require.Equal(t, before, l.ok("definitions export"+root))
+
+	const less = `
+topics: [{name: orders, queues: 8}]
+groups: [{name: billing, retry_max: 5}]
+access: [{service: billing, rules: [{resource: "group:billing", actions: [sub]}]}]
+applications: [{kind: topic, name: orders, owner: root, purpose: Orders of the shop, rate: 200}]
+`
+	require.Equal(t, []string{
+		`update topic orders; attributes.retention.time: "24h" → default`,
+		`update group billing; attributes.team: "shop" → default; forbidden: ["orders"] → default; pop.orders: 2 → default`,
+		`update service billing; owner: "ada" → default; + Custom: Allow Sub on Group:billing; - Custom: Allow Sub on Topic:orders`,
+		`update application topic orders; owner: "ada" → "root"`,
+	}, l.imports(less, root))
+	require.Empty(t, l.imports(less, root))
+	require.Empty(t, l.imports("alarm_rules: [{kind: lag, subject: billing, threshold: 5000, for_seconds: 5m}]", root), "it stays, and has the default of its kind")
+
+	l.imports("groups: [{name: billing, forbidden: [orders], pop: {orders: 0}}]", root)
+	l.ok("topic delete orders --yes" + root)
+	exported := l.ok("definitions export" + root)
+	require.NotContains(t, exported, "orders")
+	require.Empty(t, l.imports(exported, root))
+}
+
+func TestDefinitionsFromTheFilesOfRocketMQ(t *testing.T) {
+	l := startLive(t)
+	l.ok("definitions import testdata/definitions/topics.json")
+	l.ok("definitions import testdata/definitions/subscriptionGroup.json")
+	require.Equal(t, `topics:
+  - name: invoices
+    read_queues: 6
+    write_queues: 3
+    writable: false
+    attributes:
+      message.type: FIFO
+groups:
+  - name: archive
+    orderly: true
+    retry_max: 5
+    forbidden: [invoices]
+`, l.ok("definitions export"))
+	l.says(exitUsage, "wide: static topics", "definitions import "+l.saved(`{"topicConfigTable":{},"topicQueueMappingDetailMap":{"wide":{}}}`))
+}

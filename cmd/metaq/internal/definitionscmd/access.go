@@ -1,0 +1,143 @@
+package definitionscmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/definitions"
+)
+
+// account is a service or a person, with all access rules.
+type account struct {
+	Service string        `json:"service,omitempty"`
+	Person  string        `json:"person,omitempty"`
+	Owner   string        `json:"owner,omitempty"`
+	Rules   []access.Rule `json:"rules,omitempty"`
+}
+
+// exportAccess lists all services, and the people who have rules.
+func (s *state) exportAccess() (accounts []account) {
+	for _, name := range slices.Sorted(maps.Keys(s.users)) {
+		var rules []access.Rule
+		for _, r := range s.rules[name] {
+			r.Policy, r.Decision = omit(admission.Custom, r.Policy), omit(admission.Allow, r.Decision)
+			rules = append(rules, r)
+		}
+		if u := s.users[name]; u.IsService() {
+			accounts = append(accounts, account{Service: name, Owner: u.Owner, Rules: rules})
+		} else if len(rules) > 0 {
+			accounts = append(accounts, account{Person: name, Rules: rules})
+		}
+	}
+	return accounts
+}
+
+// omit returns the zero value in place of the default.
+func omit[T comparable](usual, value T) (zero T) {
+	if value == usual {
+		return zero
+	}
+	return value
+}
+
+func (p *plan) planAccount(a account) {
+	kind, name := "service", strings.ToLower(cmp.Or(a.Service, a.Person))
+	if a.Owner = strings.ToLower(a.Owner); a.Service == "" {
+		kind = "person"
+	}
+	rules, err := normalized(a.Rules)
+	if !p.accept(kind, name, cmp.Or(p.checkAccount(a, name), err)) {
+		return
+	}
+	old, exists := p.users[name]
+	path := "/users/" + url.PathEscape(name)
+	var differences []string
+	var requests []func(context.Context) error
+	if !exists {
+		requests = append(requests, p.post("/users", access.NewUser{Name: name, Role: admission.Service, Owner: a.Owner}))
+	} else if old.Owner != a.Owner {
+		differences = definitions.Differences(account{Owner: old.Owner}, account{Owner: a.Owner})
+		requests = append(requests, func(ctx context.Context) error {
+			return p.api.Do(ctx, http.MethodPatch, path, access.UserChange{Owner: &a.Owner}, nil)
+		})
+	}
+	if added := without(rules, p.rules[name], sameRule); len(added) > 0 {
+		requests = append(requests, p.post(path+"/rules", map[string]any{"rules": added}))
+		for _, r := range added {
+			differences = append(differences, "+ "+r.String())
+		}
+	}
+	for _, r := range without(p.rules[name], rules, sameRule) {
+		differences = append(differences, "- "+r.String())
+	}
+	for _, r := range without(p.rules[name], rules, sameSubject) {
+		query := url.Values{"policy": {r.Policy}, "resource": {r.Resource}}.Encode()
+		requests = append(requests, func(ctx context.Context) error {
+			return p.api.Do(ctx, http.MethodDelete, path+"/rules?"+query, nil, nil)
+		})
+	}
+	p.change(kind, name, exists, differences, requests...)
+	if !exists {
+		p.users[name] = access.User{Name: name, Role: admission.Service}
+	}
+}
+
+func (p *plan) checkAccount(a account, name string) error {
+	u, exists := p.users[name]
+	owner, ownerExists := p.users[a.Owner]
+	switch isService := a.Service != ""; {
+	case isService == (a.Person != ""):
+		return errors.New("an entry of access names either a service or a person")
+	case len(p.users) == 0:
+		return errors.New("this server has no users yet: make the first one with `metaq access init`, and sign in")
+	case !isService && !exists:
+		return errors.New("there is no such user: add people with `metaq access user add`")
+	case exists && u.IsService() != isService:
+		return fmt.Errorf("the user has the role %s", u.Role)
+	case !isService && a.Owner != "":
+		return errors.New("only a service has an owner")
+	case a.Owner != "" && (!ownerExists || owner.IsService()):
+		return fmt.Errorf("its owner %s is no person with an account: add people with `metaq access user add`", a.Owner)
+	}
+	return access.CheckName(name)
+}
+
+// normalized returns rules as the server stores them.
+func normalized(rules []access.Rule) (list []access.Rule, err error) {
+	if len(rules) > admission.MaxRules {
+		return nil, fmt.Errorf("it has %d rules, and the limit is %d", len(rules), admission.MaxRules)
+	}
+	for _, r := range rules {
+		if r, err = r.Normalize(); err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(list, func(other access.Rule) bool { return sameSubject(r, other) }) {
+			return nil, fmt.Errorf("it has two rules for %s, and one would replace the other", r.Resource)
+		}
+		list = append(list, r)
+	}
+	return list, nil
+}
+
+// sameSubject says whether one rule replaces the other.
+func sameSubject(a, b access.Rule) bool { return a.Policy == b.Policy && a.Resource == b.Resource }
+
+func sameRule(a, b access.Rule) bool {
+	return sameSubject(a, b) && a.Decision == b.Decision && slices.Equal(a.Actions, b.Actions) && slices.Equal(a.Sources, b.Sources)
+}
+
+// without returns the rules that match none of the others.
+func without(rules, others []access.Rule, match func(a, b access.Rule) bool) []access.Rule {
+	return slices.DeleteFunc(slices.Clone(rules), func(r access.Rule) bool {
+		return slices.ContainsFunc(others, func(other access.Rule) bool { return match(r, other) })
+	})
+}

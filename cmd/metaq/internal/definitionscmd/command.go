@@ -1,0 +1,114 @@
+package definitionscmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/definitions"
+)
+
+// New makes `metaq definitions`.
+func New() *cobra.Command {
+	cmd := cli.Parent(&cobra.Command{
+		Use: "definitions", Short: "Keep topics, groups and rules in a file", GroupID: cli.GroupAdmin,
+		Example: "  metaq definitions export > metaq.yaml\n  metaq definitions import metaq.yaml --dry-run",
+	})
+	cmd.AddCommand(newExport(), newImport())
+	return cmd
+}
+
+func newExport() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "export", Short: "Print topics, groups, access rules, applications and alarm rules as YAML",
+		Long:    "Prints what `metaq definitions import` reads. It has no messages, offsets, passwords or keys.",
+		Example: "  metaq definitions export > metaq.yaml",
+	}
+	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+		s, err := readState(ctx, c)
+		if err != nil {
+			return err
+		}
+		f := file{Set: s.set, Access: s.exportAccess(), AlarmRules: s.exportAlarmRules()}
+		var withheld []string
+		if f.Applications, withheld = s.exportApplications(); len(withheld) > 0 {
+			cli.Done(cmd, "left out, because an import would grant their withheld rights: the applications for %s", strings.Join(withheld, ", "))
+		}
+		if c.Format == cli.FormatJSON {
+			return cli.Print(cmd, c.Format, f, cli.Grid{})
+		}
+		text, err := daemon.WriteDocument(f)
+		if err == nil {
+			_, err = fmt.Fprint(cmd.OutOrStdout(), text)
+		}
+		return err
+	})
+}
+
+func newImport() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "import FILE", Short: "Create or change what a file defines, and list the differences",
+		Long: "Reads a file of `metaq definitions export`, or RocketMQ's topics.json, subscriptionGroup.json or output of `mqadmin exportMetadata`; - is standard input.\n" +
+			"What the file names becomes as the file says, and all else stays. If the check refuses one entry, nothing is changed.",
+		Example: "  metaq definitions import metaq.yaml --dry-run\n  metaq definitions import store/config/topics.json",
+	}
+	dryRun := cli.DryRunFlag(cmd)
+	cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+		f, err := readFile(ctx, c, c.Args[0])
+		if err != nil {
+			return err
+		}
+		p, err := makePlan(ctx, c, &f)
+		if err != nil {
+			return err
+		}
+		refused := p.count(definitions.Refuse)
+		if refused == 0 && !*dryRun {
+			if err := p.carryOut(ctx); err != nil {
+				return fmt.Errorf("%w; the changes before this one are made, and --dry-run lists the rest", err)
+			}
+		}
+		if err := printChanges(c, p.changes); err != nil {
+			return err
+		}
+		switch created, updated := p.count(definitions.Create), p.count(definitions.Update); {
+		case refused > 0:
+			return fmt.Errorf("nothing was changed: %s refused", cli.Counted(refused, "definition"))
+		case len(p.changes) == 0:
+			cli.Done(cmd, "nothing differs")
+		case *dryRun:
+			cli.Done(cmd, "dry run, nothing was changed: %d to create, %d to update", created, updated)
+		default:
+			cli.Done(cmd, "%d created, %d updated", created, updated)
+		}
+		return nil
+	})
+	timeout := cmd.Flags().Lookup("timeout") // one request stores all topics and groups
+	_ = timeout.Value.Set("5m")              // it is a duration
+	timeout.DefValue = timeout.Value.String()
+	return cmd
+}
+
+func printChanges(c cli.Call, changes []definitions.Change) error {
+	if len(changes) == 0 && c.Format == cli.FormatTable {
+		return nil
+	}
+	g := cli.Grid{Header: []any{"ACTION", "KIND", "NAME", "DETAILS"}}
+	for _, change := range changes {
+		if change.Shard != "" {
+			change.Name += " on " + change.Shard
+		}
+		if len(change.Details) == 0 {
+			change.Details = []string{""}
+		}
+		g.Add(change.Action, change.Kind, change.Name, change.Details[0])
+		for _, detail := range change.Details[1:] {
+			g.Add("", "", "", detail)
+		}
+	}
+	return cli.Print(c.Cmd, c.Format, changes, g)
+}

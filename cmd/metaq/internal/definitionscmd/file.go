@@ -1,0 +1,77 @@
+package definitionscmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/textfile"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+)
+
+// file is what is exported and imported.
+type file struct {
+	definitions.Set
+	Access       []account     `json:"access,omitempty"`
+	Applications []application `json:"applications,omitempty"`
+	AlarmRules   []alarmRule   `json:"alarm_rules,omitempty"`
+}
+
+// maxFile is above the limit of other text files, which a topics.json reaches with 3,000 topics.
+const maxFile = 64 << 20
+
+// metadataKey finds what only RocketMQ's files have.
+var metadataKey = regexp.MustCompile(`(?i)[{,]\s*["']?(topicConfigTable|subscriptionGroupTable)["']?\s*:`)
+
+// readFile reads a file of either product.
+func readFile(ctx context.Context, c cli.Call, name string) (f file, err error) {
+	text, err := readText(c.Cmd, name)
+	switch {
+	case err != nil:
+	case metadataKey.MatchString(text):
+		return readMetadata(ctx, c, name, text)
+	default:
+		err = daemon.ReadDocument(text, &f)
+	}
+	if err != nil {
+		return f, cli.Usagef("%s: %w", name, err)
+	}
+	return f, nil
+}
+
+func readText(cmd *cobra.Command, name string) (string, error) {
+	in, err := cli.Open(cmd, name)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	content, err := io.ReadAll(io.LimitReader(in, maxFile+1))
+	if err != nil {
+		return "", err
+	}
+	if len(content) > maxFile {
+		return "", fmt.Errorf("the file has more than %d MiB: split it", maxFile>>20)
+	}
+	return textfile.Decode(content)
+}
+
+func readMetadata(ctx context.Context, c cli.Call, name, text string) (file, error) {
+	shards, err := apiclient.All[string](ctx, c, "/shards/names", 0)
+	if err != nil {
+		return file{}, err
+	}
+	set, summed, err := definitions.ReadMetadata([]byte(text), int32(max(len(shards), 1)))
+	if err != nil {
+		return file{}, cli.Usagef("%s: %w", name, err)
+	}
+	if summed && len(shards) > 1 {
+		cli.Done(c.Cmd, "%s has the sum of all brokers' queues: it is divided among the %d shards, and rounded up", name, len(shards))
+	}
+	return file{Set: set}, nil
+}
