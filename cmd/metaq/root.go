@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/definitionscmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/importcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/internal/daemon"
 )
@@ -55,6 +56,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newHealth(),
 		approvalcmd.NewEnvironment(),
 		newGroup(),
+		importcmd.New(),
 		newLog(),
 		accesscmd.NewLogin(),
 		accesscmd.NewLogout(),

@@ -19,8 +19,11 @@ import (
 type API struct{ *Remote }
 
 // APIFlags adds them to a command.
-func APIFlags(cmd *cobra.Command) *API {
-	return &API{addRemote(cmd, "any port of a MetaQ server", 5*time.Second, "for connecting and for each request")}
+func APIFlags(cmd *cobra.Command) *API { return SlowAPIFlags(cmd, 5*time.Second) }
+
+// SlowAPIFlags is APIFlags with another default of --timeout.
+func SlowAPIFlags(cmd *cobra.Command, timeout time.Duration) *API {
+	return &API{addRemote(cmd, "any port of a MetaQ server", timeout, "for connecting and for each request")}
 }
 
 // NodeFlags is APIFlags for a command that operates a cluster, and may wait for long.

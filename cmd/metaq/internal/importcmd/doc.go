@@ -1,0 +1,2 @@
+// Package importcmd has the commands that move a running RocketMQ into MetaQ.
+package importcmd

@@ -1,0 +1,172 @@
+package importcmd
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/textfile"
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/operations/importer"
+	"github.com/metaqio/metaq/internal/operations/importer/source"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/transport/certificate"
+)
+
+// New makes `metaq import`.
+func New() *cobra.Command {
+	const example = "  metaq import rocketmq check --from old-ns:9876\n  metaq import rocketmq follow --from old-ns:9876\n" +
+		"  metaq import rocketmq switch --from old-ns:9876 --broker broker-a"
+	rocketmq := cli.Parent(&cobra.Command{
+		Use:     "rocketmq",
+		Short:   "Take over a running Apache RocketMQ, with its messages and offsets",
+		Long:    "Each broker becomes a shard with the same name, queues and offsets. The steps are check, follow, switch, verify and finish.",
+		Example: example,
+	})
+	rocketmq.AddCommand(newCheck(), newFollow(), newSwitch(), newVerify(), newStatus(), newAbandon(), newFinish())
+	cmd := cli.Parent(&cobra.Command{Use: "import", GroupID: cli.GroupAdmin, Short: "Move in from another broker", Example: example})
+	cmd.AddCommand(rocketmq)
+	return cmd
+}
+
+// requestTime is the default of --timeout. Adding a shard or thousands of topics takes a while.
+const requestTime = 2 * time.Minute
+
+// sourceTime bounds a request to the source.
+const sourceTime = 30 * time.Second
+
+// flags name the two sides.
+type flags struct {
+	*cli.API
+	from, accessKey, secretFile, caFile string
+	tls, insecure                       bool
+	without                             []string
+	rate                                int64
+}
+
+func addFlags(cmd *cobra.Command) *flags {
+	f, set := &flags{API: cli.SlowAPIFlags(cmd, requestTime)}, cmd.Flags()
+	set.StringVar(&f.from, "from", "", "`ADDRESS` of each of RocketMQ's name servers, as MetaQ's nodes reach them too; default: those of the running import")
+	set.StringVar(&f.accessKey, "from-access-key", "", "access `KEY` of an administrator of RocketMQ")
+	set.StringVar(&f.secretFile, "from-secret-file", "", "`FILE` with its secret")
+	set.BoolVar(&f.tls, "from-tls", false, "use TLS with RocketMQ, and verify it by the system's certificate authorities")
+	set.StringVar(&f.caFile, "from-tls-ca", "", "use TLS with RocketMQ, and verify it by the certificates in a PEM `FILE`")
+	set.BoolVar(&f.insecure, "from-tls-insecure", false, "use TLS with RocketMQ without verifying it")
+	return f
+}
+
+// addCopyFlags adds what check and follow have besides.
+func (f *flags) addCopyFlags(cmd *cobra.Command) {
+	cmd.Flags().StringSliceVar(&f.without, "without", nil, "leave these `TOPICS` behind")
+	cli.SizeVar(cmd.Flags(), &f.rate, "rate", 64<<20, "bytes a second that are read from each broker; 0: no limit")
+}
+
+func (f *flags) sourceOptions(cmd *cobra.Command) (o source.Options, err error) {
+	o.Timeout, o.Credentials.AccessKey = sourceTime, f.accessKey
+	switch {
+	case (f.accessKey == "") != (f.secretFile == ""):
+		return o, cli.Usagef("--from-access-key and --from-secret-file go together")
+	case f.caFile != "" && f.insecure:
+		return o, cli.Usagef("--from-tls-ca verifies RocketMQ, and --from-tls-insecure does not: give one of them")
+	case f.tls || f.insecure || f.caFile != "":
+		o.TLS = &tls.Config{InsecureSkipVerify: f.insecure}
+	}
+	if f.caFile != "" {
+		if o.TLS.RootCAs, err = certificate.ReadRoots(f.caFile); err != nil {
+			return o, fmt.Errorf("--from-tls-ca: %w", err)
+		}
+	}
+	if f.secretFile != "" {
+		content, err := cli.ReadFile(cmd, f.secretFile)
+		if err == nil {
+			o.Credentials.SecretKey, err = textfile.Secret(content)
+		}
+		if err != nil {
+			return o, fmt.Errorf("--from-secret-file: %w", err)
+		}
+	}
+	if f.from != "" {
+		addresses, err := cli.ParseAddresses(f.from, cli.DefaultPort)
+		o.Nameservers = addresses.HostPorts()
+		return o, err
+	}
+	return o, nil
+}
+
+// run calls fn with an importer that reports to the terminal.
+func (f *flags) run(cmd *cobra.Command, fn func(context.Context, *importer.Importer) error) error {
+	o, err := f.sourceOptions(cmd)
+	if err != nil {
+		return err
+	}
+	return f.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {
+		if len(o.Nameservers) == 0 {
+			begun, err := importer.List(ctx, api)
+			if err != nil {
+				return err
+			}
+			if len(begun) == 0 {
+				return cli.Usagef("--from is needed: the address of RocketMQ's name server")
+			}
+			o.Nameservers = begun[0].Nameservers
+		}
+		from, t := source.New(o), &terminal{cmd: cmd, line: cli.NewStatusLine(cmd), progress: map[string]importing.Progress{}, printed: time.Now()}
+		defer from.Close()
+		defer t.clear()
+		return fn(ctx, &importer.Importer{Source: from, Target: api, Without: f.without, Rate: f.rate, Say: t.say, Progress: t.show})
+	})
+}
+
+// printPeriod is how often progress is printed where there is no terminal.
+const printPeriod = 10 * time.Second
+
+// terminal shows the steps and the progress of several brokers.
+type terminal struct {
+	cmd *cobra.Command
+
+	mu       sync.Mutex
+	line     *cli.StatusLine
+	progress map[string]importing.Progress
+	printed  time.Time
+}
+
+func (t *terminal) say(format string, args ...any) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.line.Clear()
+	cli.Done(t.cmd, format, args...)
+}
+
+func (t *terminal) clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.line.Clear()
+}
+
+func (t *terminal) show(shard string, p importing.Progress) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.progress[shard] = p
+	var all importing.Progress
+	for _, p := range t.progress {
+		all.Messages, all.Lag, all.Adopted = all.Messages+p.Messages, all.Lag+p.Lag, all.Adopted+p.Adopted
+	}
+	text := fmt.Sprintf("%s of %s to go", number(all.Lag), cli.Counted(all.Messages, "message"))
+	if all.Adopted > 0 {
+		text += "; " + number(all.Adopted) + " taken over since the switch"
+	}
+	if t.line.Set("%s %s", cli.Bar(1-float64(all.Lag)/float64(max(all.Messages, 1))), text); !t.line.Live() && time.Since(t.printed) >= printPeriod {
+		t.printed = time.Now()
+		fmt.Fprintf(t.cmd.ErrOrStderr(), "%s: %s\n", strings.Join(slices.Sorted(maps.Keys(t.progress)), ", "), text)
+	}
+}
+
+func number(n int64) string { return cli.Thousands(float64(n)) }

@@ -1,0 +1,190 @@
+package source
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// maxFrame bounds answers: the tables of a large broker come whole.
+const maxFrame = 256 << 20
+
+// Options say how a cluster is reached.
+type Options struct {
+	Nameservers []string
+	Credentials protocol.Credentials
+	TLS         *tls.Config
+	Timeout     time.Duration // of each request
+}
+
+// Cluster is the brokers that some name servers know. Any goroutine may use it.
+type Cluster struct {
+	Options
+	mu    sync.Mutex
+	conns map[string]*remoting.Client
+}
+
+// New connects to nothing yet.
+func New(o Options) *Cluster { return &Cluster{Options: o, conns: map[string]*remoting.Client{}} }
+
+// Close closes all connections.
+func (c *Cluster) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, conn := range c.conns {
+		conn.Close()
+	}
+}
+
+// Refusal is an answer with an error code.
+type Refusal struct {
+	Server        string
+	Request, Code int32
+	Remark        string
+}
+
+func (r *Refusal) Error() string {
+	text := fmt.Sprintf("%s refuses %s with %s: %.300s", r.Server, protocol.ReqName(r.Request), protocol.RespName(r.Code), r.Remark)
+	if r.isDenial() {
+		text += "; give an administrator's key with --from-access-key and --from-secret-file"
+	}
+	return text
+}
+
+// isDenial recognizes RocketMQ 4.9's access control by its exception, because that has no code of its own.
+func (r *Refusal) isDenial() bool {
+	return r.Code == protocol.RespNoPermission || strings.Contains(r.Remark, "AclException")
+}
+
+// IsDenied says whether an error is a lack of rights.
+func IsDenied(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.isDenial()
+}
+
+func refusedWith(err error, codes ...int32) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && slices.Contains(codes, r.Code)
+}
+
+func (c *Cluster) conn(ctx context.Context, address string) (*remoting.Client, error) {
+	c.mu.Lock()
+	known := c.conns[address]
+	c.mu.Unlock()
+	if known != nil && known.Err() == nil {
+		return known, nil
+	}
+	made, err := remoting.Dial(ctx, address, remoting.ClientOptions{Timeout: c.Timeout, MaxFrame: maxFrame, TLS: c.TLS})
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if other := c.conns[address]; other != known {
+		made.Close()
+		return other, nil
+	}
+	c.conns[address] = made
+	return made, nil
+}
+
+// header is the typed header of a request.
+type header interface{ Encode(*protocol.Ext) }
+
+// call asks a server. h may be nil. An answer other than SUCCESS comes with a [*Refusal].
+func (c *Cluster) call(ctx context.Context, address string, code int32, h header, body []byte) (*protocol.Command, error) {
+	conn, err := c.conn(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	request := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
+	if code == protocol.ReqPullMessage {
+		request.Encoding = protocol.Binary // cheaper for the broker
+	}
+	if h != nil {
+		h.Encode(&request.Ext)
+	}
+	c.Credentials.Sign(request)
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	answer, err := conn.Call(ctx, request)
+	if err != nil {
+		return nil, fmt.Errorf("ask %s for %s: %w", address, protocol.ReqName(code), err)
+	}
+	if answer.Code != protocol.RespSuccess {
+		err = &Refusal{address, code, answer.Code, strings.Join(strings.Fields(answer.Remark), " ")}
+	}
+	return answer, err
+}
+
+// ask is call for an answer in JSON. Without a body, the result is zero.
+func ask[T any](ctx context.Context, c *Cluster, address string, code int32, h header) (result T, err error) {
+	answer, err := c.call(ctx, address, code, h, nil)
+	if err != nil || len(answer.Body) == 0 {
+		return result, err
+	}
+	if err := protocol.ParseJSON(answer.Body, &result); err != nil {
+		return result, fmt.Errorf("read the answer of %s to %s: %w", address, protocol.ReqName(code), err)
+	}
+	return result, nil
+}
+
+// properties asks for the settings of a broker or name server.
+func (c *Cluster) properties(ctx context.Context, address string, code int32) (map[string]string, error) {
+	answer, err := c.call(ctx, address, code, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]string{}
+	for line := range strings.Lines(string(answer.Body)) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
+			all[name] = value
+		}
+	}
+	return all, nil
+}
+
+// Brokers lists what the first name server that answers knows, by name. A broker without a master has no Address.
+func (c *Cluster) Brokers(ctx context.Context) (list []*Broker, err error) {
+	var errs []error
+	for _, address := range c.Nameservers {
+		if list, err = c.BrokersAt(ctx, address); err == nil {
+			return list, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, errors.Join(errs...)
+}
+
+// BrokersAt is Brokers for one name server.
+func (c *Cluster) BrokersAt(ctx context.Context, nameserver string) (list []*Broker, err error) {
+	info, err := ask[protocol.ClusterInfo](ctx, c, nameserver, protocol.ReqGetBrokerClusterInfo, nil)
+	for _, name := range slices.Sorted(maps.Keys(info.BrokerAddrTable)) {
+		data := info.BrokerAddrTable[name]
+		b := c.Broker(name, data.Cluster, data.BrokerAddrs[0])
+		for id, address := range data.BrokerAddrs {
+			if id != 0 {
+				b.Slaves = append(b.Slaves, address)
+			}
+		}
+		slices.Sort(b.Slaves)
+		list = append(list, b)
+	}
+	return list, err
+}
+
+// ComparesVersions says whether a name server keeps the master with the higher state version, as 5.x does. 4.x keeps the one that registered last.
+func (c *Cluster) ComparesVersions(ctx context.Context, nameserver string) (bool, error) {
+	settings, err := c.properties(ctx, nameserver, protocol.ReqGetNamesrvConfig)
+	_, isNew := settings["supportActingMaster"]
+	return isNew, err
+}

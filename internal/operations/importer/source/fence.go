@@ -1,0 +1,72 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// SetConsume lets some groups consume, or not.
+func (b *Broker) SetConsume(ctx context.Context, groups []protocol.SubscriptionGroupConfig, enabled bool) error {
+	return each(ctx, groups, func(ctx context.Context, g protocol.SubscriptionGroupConfig) error {
+		if g.ConsumeEnable == enabled {
+			return nil
+		}
+		g.ConsumeEnable, g.Attributes = enabled, map[string]string{} // those of a request are changes
+		_, err := b.c.call(ctx, b.Address, protocol.ReqUpdateAndCreateSubscriptiongroup, nil, protocol.AppendJSON(nil, &g))
+		return err
+	})
+}
+
+// MarkOrdered gives topics the order flag. A broker without the permission to write refuses the sends of such topics only.
+func (b *Broker) MarkOrdered(ctx context.Context, topics []protocol.TopicConfig) error {
+	return each(ctx, topics, func(ctx context.Context, t protocol.TopicConfig) error {
+		if t.Order {
+			return nil
+		}
+		_, err := b.c.call(ctx, b.Address, protocol.ReqUpdateAndCreateTopic, &protocol.CreateTopicRequest{
+			Topic: t.TopicName, DefaultTopic: message.TopicAutoCreate, ReadQueueNums: t.ReadQueueNums, WriteQueueNums: t.WriteQueueNums, Perm: t.Perm,
+			TopicFilterType: t.TopicFilterType, TopicSysFlag: t.TopicSysFlag, Order: true, Lo: true,
+		}, nil)
+		return err
+	})
+}
+
+// retiredID is the brokerId of a 4.x broker that has given up its name. As a slave it does not displace the new master.
+const retiredID = "99"
+
+// Retire has the broker refuse ordered sends, send-backs and new groups. Call it only when another master has taken its name: it registers as read-only.
+func (b *Broker) Retire(ctx context.Context, r Runtime) error {
+	settings := map[string]string{"brokerPermission": "4", "autoCreateSubscriptionGroup": "false"}
+	if r.IsVersion4() {
+		settings["brokerId"] = retiredID
+	}
+	return b.set(ctx, settings)
+}
+
+// RefuseSends has the broker refuse all sends until the year 2100. It still delivers delayed messages and ends transactions.
+func (b *Broker) RefuseSends(ctx context.Context) error {
+	return b.set(ctx, map[string]string{"startAcceptSendRequestTimeStamp": "4102444800000"})
+}
+
+// set changes settings, and reads them back: a broker ignores those that it does not know.
+func (b *Broker) set(ctx context.Context, settings map[string]string) error {
+	var body []byte
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		body = fmt.Appendf(body, "%s=%s\n", name, settings[name])
+	}
+	if _, err := b.c.call(ctx, b.Address, protocol.ReqUpdateBrokerConfig, nil, body); err != nil {
+		return err
+	}
+	now, err := b.Settings(ctx)
+	for name, value := range settings {
+		if err == nil && now[name] != value {
+			err = fmt.Errorf("%s has not taken the setting %s=%s", b.Address, name, value)
+		}
+	}
+	return err
+}

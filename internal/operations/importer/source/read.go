@@ -1,0 +1,133 @@
+package source
+
+import (
+	"container/heap"
+	"context"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	// readGroup exists on every broker, so pulling creates nothing.
+	readGroup = "TOOLS_CONSUMER"
+	// pullsAtOnce is how many queues are read at a time.
+	pullsAtOnce = 16
+	// pullMessages is what a pull asks for. A broker gives 32 unless it is configured otherwise.
+	pullMessages   = 1024
+	pullSubscribes = 4 // sysFlag: the request has its subscription
+)
+
+// Visitor gets what is read. Its functions are called by one goroutine, in the order of each queue.
+type Visitor struct {
+	// Message gets a record, which is valid until it returns, and its bytes.
+	Message func(rec *message.Record, raw []byte) error
+	// Gap says that the broker no longer has the messages from r.Next up to an offset. It may be nil.
+	Gap func(r *Range, to int64) error
+}
+
+// waiting is a heap of ranges by their place in the log.
+type waiting []*Range
+
+func (w waiting) Len() int           { return len(w) }
+func (w waiting) Less(i, j int) bool { return w[i].position < w[j].position }
+func (w waiting) Swap(i, j int)      { w[i], w[j] = w[j], w[i] }
+func (w *waiting) Push(r any)        { *w = append(*w, r.(*Range)) }
+
+func (w *waiting) Pop() any {
+	last := (*w)[len(*w)-1]
+	*w = (*w)[:len(*w)-1]
+	return last
+}
+
+// pulled is the outcome of one pull.
+type pulled struct {
+	r       *Range
+	records []byte
+	header  protocol.PullMessageResponse
+	err     error
+}
+
+// Read reads ranges to their ends. The queue that is furthest back in the log goes next, so the broker reads its disk about once, from old to new.
+func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var next waiting
+	for _, r := range ranges {
+		if r.Next < r.End {
+			heap.Push(&next, r)
+		}
+	}
+	results := make(chan pulled, pullsAtOnce)
+	for running := 0; len(next)+running > 0; running-- {
+		for ; running < pullsAtOnce && len(next) > 0; running++ {
+			r := heap.Pop(&next).(*Range)
+			go func() { results <- b.pull(ctx, r) }()
+		}
+		p := <-results
+		before := p.r.Next
+		if err := p.visit(v); err != nil {
+			return fmt.Errorf("queue %d of topic %s: %w", p.r.ID, p.r.Topic, err)
+		}
+		switch r := p.r; {
+		case r.Next >= r.End:
+		case r.Next > before:
+			heap.Push(&next, r)
+		case !r.Sparse:
+			return fmt.Errorf("queue %d of topic %s: %s gives no message at offset %d, although the queue ended at %d", r.ID, r.Topic, b.Address, r.Next, r.End)
+		}
+	}
+	return nil
+}
+
+func (b *Broker) pull(ctx context.Context, r *Range) (p pulled) {
+	answer, err := b.c.call(ctx, b.Address, protocol.ReqPullMessage, &protocol.PullMessageRequest{
+		ConsumerGroup: []byte(readGroup), Topic: []byte(r.Topic), QueueId: r.ID, QueueOffset: r.Next, MaxMsgNums: int32(min(r.End-r.Next, pullMessages)),
+		SysFlag: pullSubscribes, Subscription: []byte("*"), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(b.Name), Lo: true,
+	}, nil)
+	if err == nil {
+		p.records = answer.Body
+	}
+	if err == nil || refusedWith(err, protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved) {
+		err = p.header.Decode(&answer.Ext)
+	}
+	p.r, p.err = r, err
+	return p
+}
+
+// visit moves the range on.
+func (p *pulled) visit(v Visitor) error {
+	r := p.r
+	skipTo := func(offset int64) (err error) {
+		if offset = min(offset, r.End); offset > r.Next {
+			if v.Gap != nil && !r.Sparse {
+				err = v.Gap(r, offset)
+			}
+			r.Next = offset
+		}
+		return err
+	}
+	if p.err != nil {
+		return p.err
+	}
+	if len(p.records) == 0 {
+		return skipTo(p.header.NextBeginOffset)
+	}
+	var rec message.Record
+	for rest := p.records; len(rest) > 0 && r.Next < r.End; {
+		n, err := rec.Parse(rest)
+		if err == nil {
+			err = skipTo(int64(rec.QueueOffset))
+		}
+		if err == nil && int64(rec.QueueOffset) == r.Next && r.Next < r.End {
+			r.Next, r.position = r.Next+1, int64(rec.Position)
+			err = v.Message(&rec, rest[:n])
+		}
+		if err != nil {
+			return err
+		}
+		rest = rest[n:]
+	}
+	return nil
+}
