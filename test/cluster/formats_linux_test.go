@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,7 +16,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -78,6 +82,44 @@ func (n *node) requireRecords(format int) {
 	if format >= 8 {
 		n.requireMessageGroups()
 	}
+	if format >= 9 {
+		n.requireImports()
+	}
+}
+
+// requireImports looks at the shards copying and sealed, and for the one that was dropped.
+func (n *node) requireImports() {
+	t := n.t
+	session, err := os.ReadFile(n.path("session"))
+	require.NoError(t, err)
+	api := &apiclient.Client{Address: n.address, Token: strings.TrimSpace(string(session)), Timeout: limit}
+	get := func(path string, out any) {
+		eventually(t, func() error { return api.Do(t.Context(), http.MethodGet, path, nil, out) })
+	}
+	var imports manage.Page[importing.Import]
+	get("/imports", &imports)
+	var listed []string
+	for _, i := range imports.Items {
+		listed = append(listed, fmt.Sprint(i.Shard, " ", i.Phase, " ", i.Held, " ", i.Progress.Lag))
+	}
+	require.Equal(t, []string{"copying following [] 3", "sealed sweeping [imported] 0"}, listed)
+	for shard, want := range map[string]importing.Queue{
+		"copying": {Topic: "imported", Min: 1000, End: 1002},
+		"sealed":  {Topic: "imported", Min: 1000, End: 1003, Cut: 1002, Swept: 1003},
+	} {
+		var contents importing.Contents
+		get("/imports/"+shard+"/queues", &contents)
+		require.Contains(t, contents.Queues, want)
+		require.Equal(t, shard == "sealed", contents.Sealed)
+		var found manage.Page[manage.Message]
+		get("/topics/imported/messages?key=second&from=2023-11-14T00:00:00Z&until=2023-11-15T00:00:00Z&shard="+shard, &found)
+		require.Len(t, found.Items, 1)
+		require.Equal(t, [2]int64{1001, 1_700_000_000_000}, [2]int64{found.Items[0].Offset, found.Items[0].Stored.UnixMilli()})
+	}
+	in := func(offset int64) place { return place{queue{"sealed", 0}, offset} }
+	require.Equal(t, map[place]string{in(1000): "first", in(1001): "second", in(1002): "late"}, n.read("imported"))
+	require.Len(t, n.awaitLeaders(), 5)
+	require.NoDirExists(t, n.path("data/dropped"))
 }
 
 // requireMessageGroups looks at the group fifo. Its offsets are at the end, so its lag is the messages in message groups.

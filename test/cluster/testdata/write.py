@@ -9,11 +9,15 @@ import subprocess
 import sys
 import tempfile
 import time
+import urllib.request
+import zlib
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 FIRST = HERE / "../../../internal/server/testdata/34f9de6/stopped.tar.zst"
 PORT = 21911
+SOURCE_HOST = "127.251.9.9"
+SOURCE_TIME = 1_700_000_000_000  # ms
 FLAGS = ["--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1", "--set=retention-time=3650d", "--set=segment-bytes=9MiB"]
 
 
@@ -40,8 +44,43 @@ def receive_by_grpc(host: str, attempt: str) -> None:
     assert b"spread" in answer, answer
 
 
-def add_records(program: str, host: str, number: int) -> None:
-    """Adds what came with formats 5 to 8, and keeps the administrator's password."""
+def record(topic: str, offset: int, body: str) -> bytes:
+    """Encodes a message of queue 0 as RocketMQ stores it. Its body is also its key."""
+    host = struct.pack(">4BI", 192, 0, 2, 1, 10911)
+    properties = f"KEYS\x01{body}\x02UNIQ_KEY\x01id-{body}\x02".encode()
+    head = struct.pack(">IIiiqqiq", 0xDAA320A7, zlib.crc32(body.encode()) & 0x7FFFFFFF, 0, 0, offset, 0, 0, SOURCE_TIME)
+    rest = head + host + struct.pack(">q", SOURCE_TIME) + host + struct.pack(">iqI", 0, 0, len(body)) + body.encode()
+    rest += bytes([len(topic)]) + topic.encode() + struct.pack(">H", len(properties)) + properties
+    return struct.pack(">I", 4 + len(rest)) + rest
+
+
+def add_imports(program: str, host: str, folder: Path) -> None:
+    """Adds what came with format 9. Another server stands for the source's name server."""
+
+    def call(method: str, path: str, body: object = b"") -> None:
+        data = body if isinstance(body, bytes) else json.dumps(body).encode()
+        urllib.request.urlopen(urllib.request.Request(f"http://{host}:{PORT}/api/v1{path}", data, {"Content-Type": "application/json"}, method=method)).close()
+
+    source = f"{SOURCE_HOST}:{PORT}"
+    names = subprocess.Popen([program, "server", "--data", folder / "names", "--bind", SOURCE_HOST, f"--broker-port={PORT}", *FLAGS])
+    try:
+        for shard in ("dropped", "copying", "sealed"):
+            call("POST", "/imports", {"shard": shard, "nameservers": [source], "cluster": "Old", "address": source})
+            call("POST", "/definitions", {"topics": [{"name": "imported", "shards": {shard: {"queues": 1}}}]})
+            call("POST", f"/imports/{shard}/skip", {"queues": [{"topic": "imported", "queue": 0, "offset": 1000}]})
+            call("POST", f"/imports/{shard}/copy", record("imported", 1000, "first") + record("imported", 1001, "second"))
+        call("POST", "/imports/dropped/abandon")
+        call("PATCH", "/imports/copying", {"progress": {"messages": 5, "lag": 3}})
+        call("PATCH", "/imports/sealed", {"phase": "switching"})
+        call("PATCH", "/imports/sealed", {"phase": "sweeping", "held": ["imported"]})
+        call("POST", "/imports/sealed/adopt", record("imported", 1002, "late"))
+    finally:
+        names.terminate()
+        names.wait()
+
+
+def add_records(program: str, host: str, number: int, folder: Path) -> None:
+    """Adds what came with formats 5 to 9, and keeps the administrator's password."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
@@ -58,6 +97,8 @@ def add_records(program: str, host: str, number: int) -> None:
         run("group create fifo --orderly")
         for attempt in "abc":
             receive_by_grpc(host, attempt)
+    if number >= 9:
+        add_imports(program, host, folder)
     password = run("access init")
     (HERE / f"format{number}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
@@ -88,7 +129,7 @@ def write(program: str, number: int, folder: Path) -> None:
             for command in ("cluster config maxMessageSize=54321", "offset delete --group last --topic orders --yes"):
                 subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
         if number >= 5:
-            add_records(program, hosts[0], number)
+            add_records(program, hosts[0], number, folder)
     finally:
         for i, server in enumerate(servers):
             (server.kill if i == 1 else server.terminate)()
