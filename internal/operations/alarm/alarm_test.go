@@ -18,6 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/approval"
@@ -125,6 +126,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ReplicaBehind:        replica(sample.Replica{Behind: 1}),
 		ReplicaFailed:        replica(sample.Replica{Failure: "input/output error", Behind: 1}),
 		Certificate:          {At: time.Unix(0, 0), Certificates: map[string]time.Time{"n": time.Unix(0, 0).AddDate(0, 0, 29), "m": time.Unix(0, 0).AddDate(0, 0, 31)}},
+		ImportStalled:        {},
 		Expiry:               {},
 		NewSubscription:      {},
 		SharedProducerGroup:  {Producers: map[string][]string{"shared": {"a", "b"}, "own": {"a"}}},
@@ -145,6 +147,11 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		if k.Kind == ReceiverFailing {
 			w.queue("r").err = "refused"
 		}
+		stalled := importing.Imports.Delete("east")
+		if k.Kind == ImportStalled {
+			stalled = importing.Imports.Put("east", importing.Import{Reported: time.Now().Add(-time.Hour)})
+		}
+		require.NoError(t, s.records.Write(t.Context(), stalled))
 		found := slices.Collect(maps.Values(w.find(signals[k.Kind])))
 		require.Len(t, found, 1, k.Kind)
 		require.Equal(t, k.Kind, found[0].rule.Kind)

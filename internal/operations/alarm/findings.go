@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/message"
@@ -180,6 +181,15 @@ func (fs *findings) node(r *sample.Replica) {
 		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
 	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)
 	fs.check(ReplicaBehind, r.Node, float64(r.Behind)).say("Shard %s on node %s is at least %d bytes behind", r.Shard, r.Node, r.Behind)
+}
+
+func (fs *findings) imported(i *importing.Import, now time.Time) {
+	silence := i.Silence(now).Round(time.Second)
+	if f := fs.check(ImportStalled, i.Shard, silence.Seconds()); i.Progress.Problem == "" {
+		f.say("The importer of broker %s has not reported for %v (lag %d)", i.Shard, silence, i.Progress.Lag)
+	} else {
+		f.say("The import of broker %s has made no progress for %v: %s", i.Shard, silence, i.Progress.Problem)
+	}
 }
 
 // Expiring is an application, or a topic or group on trial, that ends soon.

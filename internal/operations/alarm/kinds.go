@@ -23,6 +23,7 @@ const (
 	OldTransactions      Kind = "old-transactions"
 	RefusedSends         Kind = "refused-sends"
 	NoLeader             Kind = "no-leader"
+	ImportStalled        Kind = "import-stalled"
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
 	SlowSync             Kind = "slow-sync"
@@ -89,6 +90,8 @@ var kinds = []KindInfo{
 		"Find them with `metaq access denied`, and the deciding rule with `metaq access why`.", 0, 120, Warning},
 	{NoLeader, ofShard, "", "The shard serves nobody: most of its replicas are down or cut off.",
 		"Run `metaq cluster status`, and start the missing nodes.", 0, 30, Critical},
+	{ImportStalled, ofShard, "seconds", "The import of a broker makes no progress, so the source may delete messages before they are copied.",
+		"See `metaq import rocketmq status`; remove the cause and run `follow` or `switch` again, or abandon the import.", 600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
 		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",

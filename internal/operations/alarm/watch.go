@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
@@ -88,6 +89,9 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	}
 	for _, subscription := range w.opts.Subscriptions() {
 		fs.subscription(subscription)
+	}
+	for row := range importing.Imports.Ascend(w.records, "") {
+		fs.imported(&row.Value, w.records.Now())
 	}
 	w.examineApplications(&fs, s)
 	for _, b := range w.backlogs() {

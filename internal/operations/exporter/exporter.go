@@ -26,6 +26,8 @@ const (
 type Options struct {
 	// Brokers yields the brokers of all shards on this node, each open while it is yielded.
 	Brokers iter.Seq[*broker.Broker]
+	// Control is the broker of the control shard. It may be nil.
+	Control *broker.Broker
 	// Connections counts the connections of all ports.
 	Connections func() remoting.Stats
 	// GRPC counts the calls and connections of gRPC. It may be nil.

@@ -57,13 +57,14 @@ const (
 	aboutLog         = "Log, views and disk"
 	aboutGroups      = "Topics, groups and clients"
 	aboutConnections = "Connections"
+	aboutImports     = "Imports"
 	aboutProcess     = "Process"
 	aboutRocketMQ    = "RocketMQ 5 names"
 )
 
 // families are all metrics, in the order of the documentation.
 var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), topicFamilies(),
-	latencyFamilies(), connectionFamilies(), grpcFamilies(), processFamilies(), historyFamilies(),
+	latencyFamilies(), connectionFamilies(), grpcFamilies(), importFamilies(), processFamilies(), historyFamilies(),
 	rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -83,6 +84,8 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	}
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
 	e.opts.Brokers, e.opts.GRPC = slices.Values(brokers), oneCall{}
+	e.opts.Control = brokers[0]
+	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{})))
 	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
 	text := ask(e).Body.String()
 	for _, f := range families {

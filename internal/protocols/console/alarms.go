@@ -18,7 +18,7 @@ var (
 		"replica-behind": "Replica behind", "certificate": "Certificate ends", "access-denied": "Access is denied",
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
-		"expiry": "About to expire", "receiver-failing": "Notifications fail",
+		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
 	}
 	alarmStates = map[string]phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
 	severities  = map[string]phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}

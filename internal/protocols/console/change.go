@@ -37,6 +37,8 @@ var undoHints = map[string]phrase{
 	"transaction/":          "This cannot be undone.",
 	"timer/":                "Find the message by its ID, and send it again.",
 	"shard/":                "This cannot be undone.",
+	"shard/begin import":    "Before the switch, run `metaq import rocketmq abandon`.",
+	"shard/abandon import":  "Run `metaq import rocketmq follow`, which copies the broker again.",
 	"node/":                 "Run the opposite command of `metaq cluster`. A shard cannot be removed again, and a recovery cannot be undone.",
 	"/resend dead letter":   "This cannot be undone.",
 	"/resend dead letters":  "This cannot be undone.",

@@ -25,7 +25,7 @@ func (v *view) nodes() (*ui.Page, error) {
 			Facts: ui.Facts{v.fact("Next step", mono("metaq cluster status"))},
 		})
 	}
-	return p.Add(v.card("Replicas", v.replicas()), v.card("Settings", v.filters(v.field("Name", "q", "")), v.settings())), nil
+	return p.Add(v.imports(), v.card("Replicas", v.replicas()), v.card("Settings", v.filters(v.field("Name", "q", "")), v.settings())), nil
 }
 
 func (v *view) replicas() *ui.Table {

@@ -29,7 +29,7 @@ func (v *view) overview() (*ui.Page, error) {
 		tiles[i].URL = root + address
 	}
 	p := &ui.Page{Title: v.T("Overview"), Refresh: refresh}
-	return p.Add(v.health(firing), tiles,
+	return p.Add(v.health(firing), v.importNotice(), tiles,
 		ui.Columns{
 			v.card("Groups furthest behind", v.furthestBehind()).With(v.link("All groups", with(at("groups"), "sort", "age"))),
 			v.card("Busiest topics", v.busiest()).With(v.link("All topics", with(at("topics"), "sort", "in"))),

@@ -1,0 +1,79 @@
+package console
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// imports is the card of the brokers that are being imported, if there are any.
+func (v *view) imports() ui.Block {
+	all, err := v.Manage.Imports(v.caller)
+	if err != nil {
+		return v.trouble(err)
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	t := v.table("Broker", "Phase", "Progress", "Lag", "Expired at the source", "Taken over", "Last report")
+	var problems ui.Facts
+	for _, i := range all { // no more than there are shards
+		p, share := i.Progress, copiedShare(&i)
+		t.Add(text(i.Shard).Noting(i.Address), v.importPhase(&i), ui.Cell{Text: percent(share), Share: &share},
+			number(p.Lag), number(p.Expired), number(p.Adopted), v.when(i.Reported))
+		if p.Problem != "" {
+			problems = append(problems, ui.Fact{Label: i.Shard, Value: prose(p.Problem)})
+		}
+	}
+	card := v.card("Imports", t)
+	if len(problems) > 0 {
+		card.Blocks = append(card.Blocks, ui.Notice{Tone: ui.Warn, Title: v.T("The importer reports a problem."), Facts: problems})
+	}
+	return card
+}
+
+// copiedShare is in whole percent, rounded down, so that 100 % means all. Before the first report nothing is known to be copied.
+func copiedShare(i *importing.Import) float64 {
+	switch p := i.Progress; {
+	case p.Messages > 0:
+		return min(max(math.Floor(100*float64(p.Messages-p.Lag)/float64(p.Messages))/100, 0), 1)
+	case i.Phase == importing.Following && !i.Reported.After(i.Begun):
+		return 0
+	}
+	return 1
+}
+
+func (v *view) importPhase(i *importing.Import) ui.Cell {
+	switch i.Phase {
+	case importing.Following:
+		return v.badge(ui.Neutral, "Following").Noting(v.T("RocketMQ serves the clients"))
+	case importing.Switching:
+		return v.badge(ui.Warn, "Switching").Noting(v.T("Consumers wait"))
+	case importing.Sweeping:
+		return v.badge(ui.Accent, "Sweeping").Noting(v.T("MetaQ serves, and takes over late messages"))
+	}
+	return v.badge(ui.Good, "Moved").Noting(v.T("The old broker is no longer needed"))
+}
+
+// importNotice says on the overview that there are imports.
+func (v *view) importNotice() ui.Block {
+	all, _ := v.Manage.Imports(v.caller) // the card shows the error
+	if len(all) == 0 {
+		return nil
+	}
+	var names []string
+	for _, i := range all {
+		names = append(names, i.Shard)
+	}
+	n := ui.Notice{
+		Tone: ui.Neutral, Title: v.T("Being imported from RocketMQ: %s", strings.Join(names, ", ")),
+		Actions: []ui.Link{v.link("See the progress", at("nodes"))},
+	}
+	if slices.ContainsFunc(all, func(i importing.Import) bool { return i.Progress.Problem != "" }) {
+		n.Tone, n.Text = ui.Warn, v.T("The importer reports a problem.")
+	}
+	return n
+}
