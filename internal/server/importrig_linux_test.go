@@ -122,7 +122,11 @@ func (r importRig) differences(records ...*message.Record) (found []string) {
 func (r importRig) messages(topic, query string) []manage.Message {
 	r.t.Helper()
 	var page manage.Page[manage.Message]
-	r.do("GET /topics/"+topic+"/messages?shard="+r.shard+"&"+cmp.Or(query, "from=earliest"), nil, &page)
+	until(r.t, func() error {
+		page = manage.Page[manage.Message]{}
+		err := r.try("GET /topics/"+topic+"/messages?shard="+r.shard+"&"+cmp.Or(query, "from=earliest"), nil, &page)
+		return cmp.Or(err, unless(len(page.Missing) == 0, page.Missing))
+	})
 	slices.SortFunc(page.Items, func(a, b manage.Message) int { return cmp.Compare(a.Offset, b.Offset) })
 	return page.Items
 }
