@@ -81,6 +81,7 @@ func TestDefinitionsReplaceOnlyWhatTheyName(t *testing.T) {
 		"groups: [{name: a, pop: {nowhere: 0}}]":                              "nowhere",
 		"groups: [{name: a, pop: {orders: -1}}]":                              "write 0",
 		"groups: [{name: a, retry_policy: soon}]":                             "no groupRetryPolicy",
+		`groups: [{name: a, retry_policy: '{"type":"LINEAR"}'}]`:              "neither EXPONENTIAL",
 		"groups: [{name: a}, {name: a}]":                                      "defined twice",
 		"access: [{person: bob}]":                                             "no such user",
 		"access: [{service: ada}]":                                            "the role developer",
@@ -100,6 +101,7 @@ func TestDefinitionsReplaceOnlyWhatTheyName(t *testing.T) {
 		require.Contains(t, l.says(exitFailed, "nothing was changed", "definitions import "+l.saved("topics: [{name: fresh}]\n"+entry)+root), why)
 	}
 	l.says(exitUsage, `line 2: "queue" is not known here`, "definitions import "+l.saved("topics:\n  - {name: fresh, queue: 1}")+root)
+	l.says(exitUsage, "decision is empty", "definitions import "+l.saved(`access: [{service: a, rules: [{resource: "*", actions: [All], decision: ""}]}]`)+root)
 	require.Equal(t, before, l.ok("definitions export"+root))
 
 	const less = `
@@ -141,5 +143,19 @@ groups:
     retry_max: 5
     forbidden: [invoices]
 `, l.ok("definitions export"))
-	l.says(exitUsage, "wide: static topics", "definitions import "+l.saved(`{"topicConfigTable":{},"topicQueueMappingDetailMap":{"wide":{}}}`))
+	const queues = `{"topicConfigTable":{"a":{"readQueueNums":1,"writeQueueNums":1,`
+	for text, why := range map[string]string{
+		`{"topicConfigTable":{},"topicQueueMappingDetailMap":{"wide":{}}}`:              "wide: static topics",
+		`{"subscriptionGroupTable":{"a":{"groupRetryPolicy":{"type":"EXPONENTIAL."}}}}`: "group a: the type of groupRetryPolicy",
+		queues + `"perm":null}}}`:                        "topic a needs a number",
+		queues + `"prem":4}}}`:                           "topic a needs a number",
+		queues + `"perm":6,"topicFilterType":"MULTI"}}}`: "topic a: topicFilterType",
+	} {
+		l.says(exitUsage, why, "definitions import "+l.saved(text))
+	}
+}
+
+func TestAnEmptyDecisionDoesNotAllow(t *testing.T) {
+	err := startLive(t).request(`POST /users/shop/rules {"rules": [{"resource": "*", "actions": ["All"], "decision": ""}]}`, nil)
+	require.ErrorContains(t, err, "rules[0].decision")
 }

@@ -200,8 +200,12 @@ func decodeFields(n *yaml.Node, v reflect.Value) error {
 			return wrongNode(key, key.Value, fmt.Sprintf("is set in line %d already", first))
 		}
 		lines[i] = key.Line
-		if err := decodeNode(inFieldUnit(anchored(entry[1]), names[i]), key.Value, v.FieldByIndex(fields[i].Index)); err != nil {
+		field := v.FieldByIndex(fields[i].Index)
+		if err := decodeNode(inFieldUnit(anchored(entry[1]), names[i]), key.Value, field); err != nil {
 			return err
+		}
+		if fields[i].Tag.Get("minLength") == "1" && field.IsZero() { // as in the HTTP API: an empty text must not pass for the default
+			return wrongNode(key, key.Value, "is empty: give it a value, or remove the line")
 		}
 	}
 	return nil

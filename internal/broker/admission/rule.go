@@ -31,7 +31,7 @@ type Rule struct {
 	Resource string   `json:"resource" doc:"*, or Topic:, Group: or Cluster: with a name, a prefix such as orders*, or *."`
 	Actions  []string `json:"actions" doc:"Pub, Sub, Create, Update, Delete, Get, List or All."`
 	Sources  []string `json:"sources,omitempty" doc:"The addresses or networks for which the rule counts; default: all."`
-	Decision string   `json:"decision,omitempty" doc:"Allow (the default) or Deny."`
+	Decision string   `json:"decision,omitempty" minLength:"1" doc:"Allow (the default) or Deny."`
 }
 
 // verbs is a set of the actions that rules name.

@@ -39,8 +39,12 @@ func (g *Group) CheckRetryPolicy() error {
 	if g.RetryPolicy == "" {
 		return nil
 	}
-	if err := protocol.ParseJSON([]byte(g.RetryPolicy), new(protocol.GroupRetryPolicy)); err != nil {
+	var policy protocol.GroupRetryPolicy
+	if err := protocol.ParseJSON([]byte(g.RetryPolicy), &policy); err != nil {
 		return fmt.Errorf("retry_policy is no groupRetryPolicy of RocketMQ: %w", err)
+	}
+	if policy.Type == "" { // how the parser reads a name that it does not know
+		return errors.New("the type of retry_policy is neither EXPONENTIAL nor CUSTOMIZED")
 	}
 	return nil
 }
@@ -99,6 +103,9 @@ func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
 	case len(file.Static) > 0:
 		return set, false, fmt.Errorf("%s: static topics are not supported", strings.Join(slices.Sorted(maps.Keys(file.Static)), ", "))
 	}
+	if err := checkMetadata(text, file.Topics, file.Groups); err != nil {
+		return set, false, err
+	}
 	if summed = file.ExportTime != 0; !summed {
 		shards = 1
 	}
@@ -116,6 +123,34 @@ func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
 	}
 	set.Groups = FromGroups(&protocol.SubscriptionGroupWrapper{SubscriptionGroupTable: file.Groups, ForbiddenTable: file.Forbidden}, nil, func(string) bool { return true })
 	return set, summed, nil
+}
+
+// checkMetadata refuses what an edit has spoilt, and the parser would replace with a default as Java does.
+func checkMetadata(text []byte, topics map[string]protocol.TopicConfig, groups map[string]protocol.SubscriptionGroupConfig) error {
+	var given struct {
+		Topics map[string]struct {
+			Perm  *int32 `json:"perm"`
+			Read  *int32 `json:"readQueueNums"`
+			Write *int32 `json:"writeQueueNums"`
+		} `json:"topicConfigTable"`
+	}
+	if err := protocol.ParseJSON(text, &given); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		switch t, filter := given.Topics[name], topics[name].TopicFilterType; {
+		case t.Perm == nil || t.Read == nil || t.Write == nil:
+			return fmt.Errorf("topic %s needs a number in each of perm, readQueueNums and writeQueueNums", name)
+		case filter != protocol.SingleTag && filter != protocol.MultiTag:
+			return fmt.Errorf("topic %s: topicFilterType is neither SINGLE_TAG nor MULTI_TAG", name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		if groups[name].GroupRetryPolicy.Type == "" {
+			return fmt.Errorf("group %s: the type of groupRetryPolicy is neither EXPONENTIAL nor CUSTOMIZED", name)
+		}
+	}
+	return nil
 }
 
 // ownNames finds the names of the broker and its cluster among its topics. Both topics are templates; the cluster's has a reply topic, and the broker's one queue.

@@ -3,6 +3,7 @@ package definitionscmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -66,8 +67,8 @@ func newImport() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		refused := p.count(definitions.Refuse)
-		if refused == 0 && !*dryRun {
+		refused := slices.IndexFunc(p.changes, func(c definitions.Change) bool { return c.Action == definitions.Refuse })
+		if refused < 0 && !*dryRun {
 			if err := p.carryOut(ctx); err != nil {
 				return fmt.Errorf("%w; the changes before this one are made, and --dry-run lists the rest", err)
 			}
@@ -76,8 +77,9 @@ func newImport() *cobra.Command {
 			return err
 		}
 		switch created, updated := p.count(definitions.Create), p.count(definitions.Update); {
-		case refused > 0:
-			return fmt.Errorf("nothing was changed: %s refused", cli.Counted(refused, "definition"))
+		case refused >= 0:
+			first := p.changes[refused]
+			return fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, first.Name, first.Details[0])
 		case len(p.changes) == 0:
 			cli.Done(cmd, "nothing differs")
 		case *dryRun:
