@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [deploy]
+  build-tags: [deploy, apache]
 
 linters:
   default: none

@@ -8,6 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <rocketmq.version>5.5.0</rocketmq.version>
+    <jars>lib</jars>
   </properties>
   <dependencies>
     <dependency>
@@ -33,7 +34,7 @@
             <goals><goal>copy-dependencies</goal></goals>
             <configuration>
               <includeScope>runtime</includeScope>
-              <outputDirectory>${project.basedir}/target/lib</outputDirectory>
+              <outputDirectory>${project.basedir}/target/${jars}</outputDirectory>
             </configuration>
           </execution>
         </executions>

@@ -88,7 +88,7 @@ final class Popping {
     }
 
     /** Sets when a refused message comes again; the client's own times begin with ten seconds, and are nowhere to be set. */
-    private static void refusedFor(DefaultMQPushConsumer consumer, int wait) {
+    static void refusedFor(DefaultMQPushConsumer consumer, int wait) {
         try {
             Field levels = DefaultMQPushConsumerImpl.class.getDeclaredField("popDelayLevel");
             levels.setAccessible(true);
