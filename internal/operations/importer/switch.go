@@ -204,7 +204,7 @@ const inFlightTime = time.Second
 
 // retire fences the old broker's ordered topics, takes over their last messages, and lets the shard take their sends.
 func (j *job) retire(ctx context.Context) error {
-	if err := j.awaitRoutes(ctx); err != nil {
+	if err := j.takeName(ctx); err != nil {
 		return err
 	}
 	if err := j.readCatalog(ctx); err != nil {
@@ -219,7 +219,7 @@ func (j *job) retire(ctx context.Context) error {
 	if err := j.broker.MarkOrdered(ctx, ordered); err != nil {
 		return err
 	}
-	if err := j.broker.Retire(ctx, j.runtime); err != nil {
+	if err := j.broker.Retire(ctx); err != nil {
 		return err
 	}
 	if err := j.stopConsumers(ctx); err != nil || len(j.state.Held) == 0 {
@@ -229,6 +229,19 @@ func (j *job) retire(ctx context.Context) error {
 		return err
 	}
 	return j.change(ctx, manage.ImportChange{Held: &[]string{}})
+}
+
+// takeName returns when the old broker cannot get its name back. A 4.x broker does with each change of a topic. If it became a slave then, the name
+// would have no master for a while, and producers would give their order keys to the queues of other brokers.
+func (j *job) takeName(ctx context.Context) error {
+	if err := j.awaitRoutes(ctx); err != nil || !j.runtime.IsVersion4() {
+		return err
+	}
+	if err := j.broker.Demote(ctx); err != nil {
+		return err
+	}
+	period.Sleep(ctx, inFlightTime) // it may be registering as the master
+	return j.awaitRoutes(ctx)
 }
 
 // awaitRoutes returns when no name server has the old broker as the master.

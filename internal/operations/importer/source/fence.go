@@ -39,13 +39,14 @@ func (b *Broker) MarkOrdered(ctx context.Context, topics []protocol.TopicConfig)
 // retiredID is the brokerId of a 4.x broker that has given up its name. As a slave it does not displace the new master.
 const retiredID = "99"
 
+// Demote has a 4.x broker register as a slave from now on.
+func (b *Broker) Demote(ctx context.Context) error {
+	return b.set(ctx, map[string]string{"brokerId": retiredID})
+}
+
 // Retire has the broker refuse ordered sends, send-backs and new groups. Call it only when another master has taken its name: it registers as read-only.
-func (b *Broker) Retire(ctx context.Context, r Runtime) error {
-	settings := map[string]string{"brokerPermission": "4", "autoCreateSubscriptionGroup": "false"}
-	if r.IsVersion4() {
-		settings["brokerId"] = retiredID
-	}
-	return b.set(ctx, settings)
+func (b *Broker) Retire(ctx context.Context) error {
+	return b.set(ctx, map[string]string{"brokerPermission": "4", "autoCreateSubscriptionGroup": "false"})
 }
 
 // RefuseSends has the broker refuse all sends until the year 2100. It still delivers delayed messages and ends transactions.
