@@ -137,7 +137,8 @@ func startSource(t *testing.T, r release, lock sourceLock, brokers ...string) *s
 		s.brokers = append(s.brokers, s.launch(name, home, "broker.BrokerStartup", append([]string{
 			"brokerName=" + name, fmt.Sprint("listenPort=", 10911+10*i), "brokerIP1=127.0.0.1", "namesrvAddr=" + apacheNames,
 			"storePathRootDir=" + home + "/store", "authConfigPath=" + home + "/auth", "messageDelayLevel=" + delayLevels, "recallMessageEnable=true",
-			"transactionTimeOut=2000", "transactionCheckInterval=2000", "transactionCheckMax=1000", "registerNameServerPeriod=10000",
+			"transactionTimeOut=2000", "transactionCheckInterval=2000", "transactionCheckMax=1000",
+			"timerFlushIntervalMs=4000", // each flush compares the whole wheel
 			// Small files, a disk that may be nearly full, and no refusals on a busy machine.
 			"mappedFileSizeCommitLog=67108864", "mappedFileSizeConsumeQueue=200000", "mappedFileSizeTimerLog=8388608", "maxIndexNum=500000",
 			"maxHashSlotNum=100000", "diskMaxUsedSpaceRatio=95", "brokerFastFailureEnable=false", "osPageCacheBusyTimeOutMills=600000",
