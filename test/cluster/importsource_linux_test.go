@@ -22,6 +22,7 @@ import (
 
 const (
 	brokerA, brokerB = "broker-a", "broker-b"
+	nameServer       = "the name server"
 	// The ports are fixed: the script import gives the tests a network of their own.
 	apacheNames = "127.0.0.1:9876"
 	// The second level is the long one of Moving.java. Retries begin at the third.
@@ -131,7 +132,7 @@ type sourceLock struct {
 
 func startSource(t *testing.T, r release, lock sourceLock, brokers ...string) *source {
 	s := &source{release: r, t: t, lock: lock}
-	s.launch("the name server", t.TempDir(), "namesrv.NamesrvStartup", "listenPort=9876")
+	s.launch(nameServer, t.TempDir(), "namesrv.NamesrvStartup", "listenPort=9876")
 	for i, name := range brokers {
 		home := t.TempDir()
 		s.brokers = append(s.brokers, s.launch(name, home, "broker.BrokerStartup", append([]string{
@@ -173,6 +174,9 @@ func (s *source) launch(name, home, class string, settings ...string) *process {
 	args := slices.Clone(s.lock.jvm)
 	if args == nil {
 		args = []string{"-Dtls.server.mode=disabled"} // else it spends seconds on making itself keys
+	}
+	if s.timers && name != nameServer { // it walks through the million slots of its timer wheel for each flush and each request for its state
+		args = append(args, "-XX:TieredStopAtLevel=4")
 	}
 	for _, p := range []string{"java.nio", "sun.nio.ch", "java.lang", "java.util", "jdk.internal.ref"} {
 		args = append(args, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
