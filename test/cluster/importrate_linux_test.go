@@ -47,9 +47,12 @@ func TestImportRate(t *testing.T) {
 	}
 	bench("bench", "produce", "--size", "256", "--batch", "100", "--in-flight", "8")
 	s.admin(holdsAll)
-	bench("bench", "consume", "--group=warming") // has the JVM compile its pulls
+	for _, header := range []string{"binary", "json"} { // has the JVM compile the pulls of both readers
+		bench("bench", "consume", "--group=warming", "--header", header)
+	}
 	read := bench("bench", "consume", "--group=measuring")
-	copied := timed("import", "rocketmq", "follow", "--from", apacheNames, "--server", n.address, "--until-caught-up", "--rate", "0")
+	follow := []string{"import", "rocketmq", "follow", "--from", apacheNames, "--server", n.address, "--until-caught-up", "--rate", "0"}
+	copied, idle := timed(follow...), timed(follow...)
 	var contents struct{ Queues []struct{ End int } }
 	require.NoError(t, newAPIClient(t, "").call(t.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents))
 	has := 0
@@ -57,5 +60,5 @@ func TestImportRate(t *testing.T) {
 		has += q.End
 	}
 	require.Equal(t, messages, has)
-	t.Logf("the copy has %.0f %% of the rate of the consumer", 100*read.Seconds()/copied.Seconds())
+	t.Logf("the copy has %.0f %% of the rate of the consumer; with nothing to copy it takes %v", 100*read.Seconds()/copied.Seconds(), idle)
 }
