@@ -22,6 +22,8 @@ import (
 const (
 	// followPause is the least time between two looks at the queues. The catalog and the offsets are read each catalogPeriod.
 	followPause, catalogPeriod = 500 * time.Millisecond, 5 * time.Second
+	// pauseFactor lengthens the pause for a broker that answers slowly: 5.x scans its whole timer wheel for each answer about its state.
+	pauseFactor = 20
 	// caughtUp is the longest round after which a copy counts as caught up with a broker that still gets messages.
 	caughtUp = 5 * time.Second
 )
@@ -66,9 +68,11 @@ func (j *job) follow(ctx context.Context, once bool) error {
 			offsets, err = j.readSource(ctx, &users)
 			cataloged, copiedTo = time.Now(), -1 // a new topic may have older messages
 		}
+		asked := time.Now()
 		if err == nil {
 			err = j.readRuntime(ctx)
 		}
+		pause := min(max(followPause, pauseFactor*time.Since(asked)), catalogPeriod)
 		if err == nil && (j.runtime.LogEnd != copiedTo || len(j.verified) == 0) {
 			if err = j.copyMessages(ctx, limit); j.runtime.Indexed {
 				copiedTo = j.runtime.LogEnd
@@ -88,7 +92,7 @@ func (j *job) follow(ctx context.Context, once bool) error {
 			return nil
 		}
 		j.report.update(func(p *importing.Progress) { p.Problem = "" })
-		if !once && !period.Sleep(ctx, followPause) {
+		if !once && !period.Sleep(ctx, pause) {
 			return context.Cause(ctx)
 		}
 	}
