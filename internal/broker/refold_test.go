@@ -140,6 +140,9 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 			require.NoError(t, b.Clients.Locks.StoreOwners(ctx))
 		case 14: // filters the messages that wait in message groups again
 			_ = b.popping.Warm(ctx, &popping.Request{Group: []byte("G2"), Topic: []byte(name), QueueID: -1, ByMessageGroup: true, Expression: []byte("TagA")})
+		case 15: // as an import does
+			_ = b.store.Do(ctx, &entry.SkipOffsets{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
+			require.NoError(t, b.store.Do(ctx, &entry.Backdate{Oldest: rng.Int64N(1 << 40)}))
 		default:
 			randomPass(p, rng, name, g, x)
 		}

@@ -159,7 +159,7 @@ func TestLostIdentityCanBeWrittenAgain(t *testing.T) {
 	good := `{"id":"` + someID + `","format":1,"needs":"0.1.0"}`
 	for name, content := range map[string]string{
 		"empty": "", "zeros": strings.Repeat("\x00", 75), "cut": good[:50], "no id": `{"format":1}`, "no format": `{"id":"` + someID + `"}`,
-		"a changed byte": strings.Replace(good, `t":1`, `t":9`, 1), "a list": "[]", "a quote": `{"id":"it's","format":0}`,
+		"a changed format": strings.Replace(good, `t":1`, `t":91`, 1), "a list": "[]", "a quote": `{"id":"it's","format":0}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := folderWith(t, content)

@@ -30,6 +30,7 @@ func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 		node := cluster.New(cluster.Options{Advertise: "outside:20911", Record: saved, Save: func(r cluster.Record) error { saved = r; return nil }})
 		defer node.Close()
 		h := Host{opts: Options{Node: node, Settings: daemon.Defaults(), Log: slog.New(slog.DiscardHandler)}}
+		h.units.Store(new([]*unit))
 		h.opts.Listen = func(_, address string) (net.Listener, error) {
 			port := int(netip.MustParseAddrPort(address).Port())
 			if slices.Contains(taken, port) {
