@@ -127,7 +127,9 @@ func (m *move) verify(code int) []string {
 	for _, q := range report.Queues {
 		compared[q.Shard] += q.Compared
 	}
-	require.Positive(m.t, min(compared[brokerA], compared[brokerB]))
+	for _, b := range m.source.brokers {
+		require.Positive(m.t, compared[b.name], b.name)
+	}
 	m.note(fmt.Sprintf("verify has compared %v, and found %q", compared, report.Differences))
 	return report.Differences
 }

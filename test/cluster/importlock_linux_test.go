@@ -13,14 +13,103 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// The source demands a key of everybody. It offers TLS, which only the importer uses.
-func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
+func TestImportFromApacheWithKeysAndTLS(t *testing.T) { moveIn(t, apache5, newSourceLock(t)) }
+
+func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
+	s, n := startSource(t, apache5, newSourceLock(t), brokerA), newNode(t)
+	n.start("--set=require-authentication=true")
+	n.awaitReady()
+	var owner struct{ Password string }
+	require.NoError(t, newAPIClient(t, "").call(t.Context(), n, "POST", "/access/init", object{"name": "owner"}, &owner))
+	login := command(t.Context(), binary, "access", "login", "owner", "--server", n.address)
+	login.Stdin = strings.NewReader(owner.Password)
+	token, err := login.Output()
+	require.NoError(t, err)
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(tokenFile, token, 0o600))
+	s.lock.importerOption = append(s.lock.importerOption, "--token-file", tokenFile)
+	m := &move{t: t, source: s, via: n, api: newAPIClient(t, strings.TrimSpace(string(token))), begun: time.Now()}
+
+	s.createTopics(1, "small", "closed")
+	s.administer(protocol.ReqAuthCreateUser, "username", "shop", `{"username":"shop","password":"the-secret-of-shop","userType":"Normal"}`)
+	s.administer(protocol.ReqAuthCreateAcl, "subject", "User:shop",
+		`{"subject":"User:shop","policies":[{"entries":[{"resource":"Topic:small","actions":["Pub"],"decision":"Allow"}]}]}`)
+	m.sendSmall("first")
+	denied := startProcess(t, "check", command(t.Context(), binary, append(m.arguments("check"), "--from-access-key", "nobody")...))
+	m.requireEnd(denied, 1)
+	require.Contains(t, denied.said(), "give an administrator's key")
+
+	follow := m.start("follow")
+	awaitSmall := func(want int) {
+		eventually(t, func() error {
+			follow.requireRunning()
+			var contents struct{ Queues []struct{ Topic, End any } }
+			err := m.api.call(t.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents)
+			if has := fmt.Sprint(contents.Queues); err == nil && !strings.Contains(has, fmt.Sprintf("{small %d}", want)) {
+				err = fmt.Errorf("the copy has only %s", has)
+			}
+			return err
+		})
+	}
+	awaitSmall(1)
+	s.restartBrokers()
+	m.sendSmall("second")
+	awaitSmall(2)
+	m.requireEnd(m.startSwitch(brokerA), 0)
+	m.requireEnd(follow, 0)
+	require.Empty(t, m.verify(0))
+
+	shop, err := admin.Connect(t.Context(), n.address, admin.Options{Timeout: limit, AccessKey: "shop", SecretKey: "the-secret-of-shop"})
+	require.NoError(t, err)
+	defer shop.Close()
+	route, err := shop.Route(t.Context(), "small")
+	require.NoError(t, err)
+	q := route.ReadQueues()[0]
+	sent, err := shop.Send(t.Context(), q, admin.Outgoing{Body: []byte("third")})
+	require.NoError(t, err)
+	require.EqualValues(t, 2, sent[0].Offset)
+	q.Topic = "closed"
+	_, err = shop.Send(t.Context(), q, admin.Outgoing{Body: []byte("denied")})
+	require.ErrorContains(t, err, "no permission")
+}
+
+// administer sends the first broker a request with the administrator's key.
+func (s *source) administer(code int32, field, value, body string) {
+	s.t.Helper()
+	conn, err := remoting.Dial(s.t.Context(), "127.0.0.1:10911", remoting.ClientOptions{})
+	require.NoError(s.t, err)
+	defer conn.Close()
+	request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: []byte(body)}
+	request.Ext.Set(field, value)
+	(&protocol.Credentials{AccessKey: s.lock.key, SecretKey: s.lock.secret}).Sign(request)
+	answer, err := conn.Call(s.t.Context(), request)
+	require.NoError(s.t, err)
+	require.Zero(s.t, answer.Code, "%s", answer.Remark)
+}
+
+// restartBrokers stops them in order, and starts them with the same data.
+func (s *source) restartBrokers() {
+	s.stopBrokers()
+	for i, b := range s.brokers {
+		cmd := command(s.t.Context(), "java", b.cmd.Args[1:]...)
+		cmd.Dir, cmd.Env = b.cmd.Dir, b.cmd.Env
+		s.brokers[i] = startProcess(s.t, b.name, cmd)
+	}
+}
+
+// newSourceLock makes a source demand a key of everybody. The source offers TLS, which only the importer uses.
+func newSourceLock(t *testing.T) sourceLock {
 	const user, password, auth = "root", "the-secret-of-root", "org.apache.rocketmq.auth"
 	dir := t.TempDir()
 	write := func(name string, content []byte) string {
@@ -37,7 +126,7 @@ func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
 	certFile := write("cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
 	keyFile := write("key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
 
-	moveIn(t, apache5, sourceLock{
+	return sourceLock{
 		key: user, secret: password,
 		jvm: []string{"-Dtls.test.mode.enable=false", "-Dtls.server.certPath=" + certFile, "-Dtls.server.keyPath=" + keyFile},
 		settings: []string{
@@ -48,5 +137,5 @@ func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
 			"authorizationMetadataProvider=" + auth + ".authorization.provider.LocalAuthorizationMetadataProvider",
 		},
 		importerOption: []string{"--from-access-key", user, "--from-secret-file", write("secret", []byte(password)), "--from-tls-ca", certFile},
-	})
+	}
 }
