@@ -34,6 +34,7 @@ func TestImportChecksFollowsVerifiesAndAbandons(t *testing.T) {
 	l.says(exitDone, "the copy has caught up", "import rocketmq follow --until-caught-up --without spam"+from)
 	l.says(exitDone, "no difference in 100 messages", "import rocketmq verify")
 	old.typing(numberedLines(5), "message send --topic orders --lines -")
+	old.ok("topic create %DLQ%billing --queues 1")
 	l.says(exitDone, "5 still to be copied", "import rocketmq verify")
 	l.says(exitDone, "the copy has caught up", "import rocketmq follow --until-caught-up")
 	l.says(exitDone, "no difference in 105 messages", "import rocketmq verify")

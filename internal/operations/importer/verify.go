@@ -39,13 +39,14 @@ type verifier struct {
 	*job
 	report *Report
 	queues map[source.Queue]*QueueReport
+	behind []string // topics that are still to be copied
 }
 
 // Verify compares each message, topic, group and offset of some brokers with their shards, and changes nothing.
 func (im *Importer) Verify(ctx context.Context, imports []importing.Import) (*Report, error) {
 	report := &Report{}
 	for _, state := range imports {
-		v := &verifier{im.newJob(state, nil), report, map[source.Queue]*QueueReport{}}
+		v := &verifier{job: im.newJob(state, nil), report: report, queues: map[source.Queue]*QueueReport{}}
 		for _, step := range []func(context.Context) error{v.readRuntime, v.readCatalog, v.compareCatalog, v.compareQueues, v.compareWaiting, v.compareOffsets} {
 			if err := step(ctx); err != nil {
 				return nil, fmt.Errorf("%s: %w", state.Shard, err)
@@ -77,9 +78,13 @@ func (v *verifier) queue(q source.Queue) *QueueReport {
 func (v *verifier) compareCatalog(ctx context.Context) error {
 	changes, err := v.define(ctx, definitions.Request{Set: v.definitions(), DryRun: true, KeepExisting: v.state.Phase != importing.Following})
 	for _, c := range changes {
-		if c.Action == definitions.Create {
+		isMissing, isTopic := c.Action == definitions.Create, c.Kind == "topic"
+		switch {
+		case isMissing && isTopic && v.state.Phase != importing.Moved && (message.IsRetryTopic(c.Name) || message.IsDLQTopic(c.Name)):
+			v.behind = append(v.behind, c.Name) // a broker makes them with their first message, so that is lag
+		case isMissing:
 			v.differs("%s %s is missing", c.Kind, c.Name)
-		} else if c.Kind == "topic" {
+		case isTopic:
 			v.differs("%s %s differs: %s", c.Kind, c.Name, strings.Join(c.Details, "; "))
 		}
 	}
@@ -186,6 +191,9 @@ func (v *verifier) compareWaiting(ctx context.Context) error {
 func (v *verifier) compareOffsets(ctx context.Context) error {
 	if len(v.report.Differences) > 0 { // their topics or groups may be missing
 		return nil
+	}
+	for _, name := range v.behind {
+		delete(v.topics, name)
 	}
 	offsets, err := v.broker.Offsets(ctx)
 	if err != nil {
