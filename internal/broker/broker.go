@@ -274,6 +274,7 @@ func (b *Broker) ClockSet(ctx context.Context) error {
 			return err
 		}
 	}
+	b.store.Gates.Wake()
 	b.lite.Rescan()
 	return b.lite.Expire(ctx)
 }

@@ -29,7 +29,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	if l.pulling.IsZero() {
 		l.pulling = time.Now()
 	}
-	r.Client, r.UsesOffsets = c.Client(), r.Lite && c.UsesOffsets()
+	r.Client, r.User, r.UsesOffsets = c.Client(), c.User, r.Lite && c.UsesOffsets()
 	got, err := l.pass.pull.Pull(r)
 	switch {
 	case errors.Is(err, store.ErrNewGroup):
@@ -86,6 +86,14 @@ func (l *Loop) parkPull(c *Caller, r *pulling.Request, to Reply) {
 	}
 	l.park(w, c, to)
 	l.pass.pull.Park(&w.pull, r)
+	w.awaitGates()
+}
+
+// awaitGates has a pull that is held look again in time.
+func (w *waitingPull) awaitGates() {
+	if wait := w.pull.HeldFor(); wait > 0 {
+		w.loop.polls.RetryAfter(&w.pull.Poll, wait)
+	}
 }
 
 // Retry implements longpoll.Request.
@@ -102,6 +110,7 @@ func (w *waitingPull) Retry(due bool) {
 		got, err = p.Again(&w.pull, due)
 	}
 	if got == nil && err == nil {
+		w.awaitGates()
 		return
 	}
 	if err == nil && got.Status == pulling.Found && !conn.Room(got.Bytes()) {

@@ -35,7 +35,7 @@ func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
 		to.Conn.Later(func() { l.receive(c, own, to) })
 		return
 	}
-	r.Client, r.Exclusive = c.Client(), c.Protocol == admission.GRPC
+	r.Client, r.User, r.Exclusive = c.Client(), c.User, c.Protocol == admission.GRPC
 	got, err := l.pass.pop.Pop(r)
 	switch {
 	case err != nil:
@@ -141,6 +141,7 @@ func (w *waitingPop) Retry(due bool) {
 		w.answer(got)
 	default:
 		l.polls.Reschedule(&w.pop.Poll, got.Patience(left))
+		l.pass.pop.Hold(&w.pop, got)
 		l.pass.pop.Spare(got)
 	}
 }

@@ -21,6 +21,8 @@ type Result struct {
 	Popped  []*popping.Popped // one for each lite topic
 	More    bool              // of a request that only asks: there are messages
 	Crowded bool              // the request could not wait, because too many do
+
+	held time.Duration // if positive, a gate holds the group for so long
 }
 
 // Receive takes messages of the lite topics that r.Subscriber has subscribed below r.Topic, and waits for them as long as r allows. A lite
@@ -28,7 +30,7 @@ type Result struct {
 func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Request) (Result, error) {
 	rc := receive{Service: s, caller: c, request: popping.Request{
 		Group: r.Group, Topic: r.Topic, Max: max(r.Max, 1), Invisible: r.Invisible, FromEnd: r.FromEnd, Order: true, Attempt: r.Attempt, Only: r.Only,
-		Subscriber: r.Subscriber,
+		Subscriber: r.Subscriber, User: c.User,
 	}}
 	if err := rc.begin(ctx); err != nil {
 		return Result{}, err
@@ -44,7 +46,7 @@ func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Req
 		switch {
 		case ctx.Err() != nil:
 			return result, context.Cause(ctx)
-		case !exhausted:
+		case !exhausted && result.held == 0:
 			continue
 		case !present || r.Wait <= 0:
 			return result, rc.leads(ctx)
@@ -53,8 +55,14 @@ func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Req
 			s.waiting.Add(-1)
 			return result, nil
 		}
+		var retry <-chan time.Time
+		if result.held > 0 {
+			wake, retry = nil, time.After(result.held)
+		}
 		woken := false
 		select {
+		case <-retry:
+			woken = true
 		case <-wake:
 			woken = true
 		case <-timeout.C:
@@ -195,6 +203,9 @@ func (n *round) pop(f *feed) error {
 	case err != nil:
 		n.table.release(f, false, 0)
 		return err
+	case got.Held:
+		n.full, n.result.held = true, got.Patience(time.Hour)
+		n.table.release(f, true, 0)
 	case got.Taken() == 0:
 		n.result.More = got.More && q.Only == popping.Ask
 		n.full = n.result.More

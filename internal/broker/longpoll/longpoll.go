@@ -85,9 +85,10 @@ type Poll struct {
 	Paused bool
 
 	request  Request
-	deadline time.Duration
-	index    int  // in the heap of deadlines
-	woken    bool // it is among the woken of its list
+	deadline time.Duration // of the next retry
+	end      time.Duration // of the wait
+	index    int           // in the heap of deadlines
+	woken    bool          // it is among the woken of its list
 }
 
 // List is the waiting requests of one goroutine.
@@ -122,6 +123,7 @@ func (l *List) Add(p *Poll, r Request, wait time.Duration, limit int) bool {
 		}
 	}
 	p.request, p.deadline, p.Notify = r, time.Since(l.all.began)+wait, func() { l.notify(p) }
+	p.end = p.deadline
 	heap.Push(&l.deadlines, p)
 	l.reordered()
 	return true
@@ -129,7 +131,17 @@ func (l *List) Add(p *Poll, r Request, wait time.Duration, limit int) bool {
 
 // Reschedule gives a request another deadline, so long from now.
 func (l *List) Reschedule(p *Poll, wait time.Duration) {
-	p.deadline = time.Since(l.all.began) + wait
+	p.end = time.Since(l.all.began) + wait
+	l.retryAt(p, p.end)
+}
+
+// RetryAfter has a request retried after a while although nothing arrives. Its deadline stays.
+func (l *List) RetryAfter(p *Poll, wait time.Duration) {
+	l.retryAt(p, min(p.end, time.Since(l.all.began)+wait))
+}
+
+func (l *List) retryAt(p *Poll, at time.Duration) {
+	p.deadline = at
 	heap.Fix(&l.deadlines, p.index)
 	l.reordered()
 }
@@ -194,7 +206,14 @@ func (l *List) Serve() {
 		return
 	}
 	for now := time.Since(l.all.began); len(l.deadlines) > 0 && l.deadlines[0].deadline <= now; {
-		l.deadlines[0].request.Retry(true)
+		p := l.deadlines[0]
+		due := p.end <= now
+		if !due {
+			l.retryAt(p, p.end)
+		}
+		if due || !p.Paused {
+			p.request.Retry(due)
+		}
 	}
 }
 

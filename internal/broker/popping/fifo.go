@@ -150,6 +150,9 @@ func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 		q.got.Rest++
 		return
 	}
+	if in.lists.ReadyLen() > 0 && !p.passes(q) {
+		return
+	}
 	if q.Only == Ask && in.lists.ReadyLen() > 0 {
 		q.got.More = true
 		return
@@ -208,7 +211,7 @@ func (p *Pass) selectRead(q *attempt, lists *pop.FIFO, read []entry.Queued, s *s
 // fits says whether the answer can take another message besides a selection.
 func (p *Pass) fits(q *attempt, s *selection, size int32) bool {
 	n := q.got.count + len(s.entries)
-	return n == 0 || n < int(q.Max) && q.got.bytes+s.bytes+int(size) <= p.tx.Config.MaxPullBytes
+	return n == 0 || n < q.max && q.got.bytes+s.bytes+int(size) <= p.tx.Config.MaxPullBytes
 }
 
 func (s *selection) add(m entry.Queued) {

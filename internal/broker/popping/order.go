@@ -19,6 +19,9 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		q.got.Rest++
 		return
 	}
+	if !again && !p.passes(q) {
+		return
+	}
 	if q.Only == Ask {
 		q.got.More = true
 		return

@@ -41,6 +41,7 @@ type Request struct {
 	Subscriber string
 
 	Client    *clients.Client // set by the broker
+	User      string          `cbor:"-"` // set by the broker
 	Exclusive bool            // set by the broker: the request is refused while members pull the topic
 }
 
@@ -70,13 +71,16 @@ type attempt struct {
 	got    *Popped
 	cold   error // why a queue could not be looked at
 
+	max   int  // messages that the answer may have
+	asked bool // the gates have been
+
 	ranked     bool // see priority.go
 	unfinished bool // a queue may have more for it than it took
 }
 
 // checkPop checks a request in the order of the protocol.
 func (p *Pass) checkPop(r *Request) (q attempt, err error) {
-	q.Request = r
+	q.Request, q.max = r, max(int(r.Max), 1)
 	if p.tx.Config.Permission&config.PermRead == 0 {
 		return q, refusal.New(refusal.NoPermission, "the broker[%s] pop message is forbidden", p.tx.Config.Name)
 	}
@@ -185,17 +189,18 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 	return p.counted(q), nil
 }
 
-// counted adds an answer to the metrics.
+// counted adds an answer to the metrics, and reports it to the gates.
 func (p *Pass) counted(q *attempt) *Popped {
 	if q.got.count > 0 && q.Only == Take {
 		q.got.probe = p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
+		p.store.Gates.Delivered(p.asReader(q), q.got.count, q.got.bytes)
 	}
 	return q.got
 }
 
 // full says whether the answer takes no more.
 func (q *attempt) full(p *Pass) bool {
-	return q.got.count >= max(int(q.Max), 1) || q.got.bytes >= p.tx.Config.MaxPullBytes || q.ranked && q.unfinished
+	return q.got.count >= q.max || q.got.bytes >= p.tx.Config.MaxPullBytes || q.ranked && q.unfinished
 }
 
 // popTopic takes messages of a topic until the answer is full. The queues take turns in being the first, unless it is ranked.
@@ -262,7 +267,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, true
 		return
 	}
-	if start >= from.End() {
+	if start >= from.End() || !p.passes(q) {
 		p.beginEmpty(q, kind, id, at, start)
 		return
 	}
@@ -307,7 +312,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	}
 }
 
-// beginEmpty commits where a group without an offset starts in an empty queue, so that it is not new there when messages arrive.
+// beginEmpty commits where a group without an offset starts in a queue that gives nothing now, so that it is not new there when messages arrive.
 func (p *Pass) beginEmpty(q *attempt, kind Kind, id int32, at, start message.QueueOffset) {
 	if at == offset.None && kind == PopTopic && q.Only == Take && q.by.cursor(kind, id).flying == 0 {
 		p.tx.Forward(q.group.Name, q.dest.Config.Name, id, start)
@@ -339,7 +344,7 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 // pick appends the messages from an offset on that are for the group, as many as there is room for, and returns where to go on.
 func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.QueueOffset) (next message.QueueOffset, err error) {
 	got := q.got
-	room := max(int(q.Max), 1) - got.count
+	room := q.max - got.count
 	if a := c.ahead; a != nil {
 		if a.covers(from, start, q) {
 			q.held = start == a.next

@@ -19,6 +19,7 @@ type Popped struct {
 	More            bool  // some of them were not looked at, so it makes no sense to wait
 	Full            bool  // there are some that the group does not get, because it has as many of a queue as it may (max-popped)
 	Crowded         bool  // it could not wait, because too many requests do (max-waiters)
+	Held            bool  // a gate holds the group; it is asked again at Blocked
 	Blocked         int64 // ms, when the first queue may give something that gives nothing now; 0: none is blocked
 
 	takes   bool

@@ -53,7 +53,7 @@ func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*key
 	if err != nil {
 		return nil, err
 	}
-	if start >= from.End() {
+	if start >= from.End() || !p.passes(q) {
 		p.beginEmpty(q, in.kind, in.id, at, start)
 		return nil, nil
 	}

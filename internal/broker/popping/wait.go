@@ -17,6 +17,9 @@ type Waiting struct {
 	queues []waiters.Waiter // one in the list of each queue
 	until  time.Time
 
+	atGates waiters.Waiter
+	held    atomic.Bool // by a gate, so arrivals do not wake it
+
 	line       lineKey
 	prev, next *Waiting    // in the line, which is a ring; nil: it is in none; guarded by the popper's lock
 	behind     atomic.Bool // it is in a line, and not the first
@@ -36,6 +39,7 @@ func (g *Popped) Patience(wait time.Duration) time.Duration {
 // Park lets a pop wait whose answer was idle. REQUIRES: w was added to a list.
 func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	w.Request, w.by, w.until = *r.Clone(), got.by, time.Now().Add(r.Wait)
+	p.Hold(w, got)
 	w.by.enterLine(w)
 	w.by.waits(max(r.QueueID, -1), 1)
 	w.by.waiters.Park(&w.Waiter)
@@ -55,12 +59,25 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	}
 }
 
+// Hold notes whether a gate holds a pop that goes on waiting after an idle answer.
+func (p *Pass) Hold(w *Waiting, got *Popped) {
+	if got.Held == w.held.Load() {
+		return
+	}
+	w.held.Store(got.Held)
+	if w.atGates.Leave(); got.Held {
+		w.atGates.Notify = w.Notify
+		p.store.Gates.Hold(&w.atGates)
+	}
+}
+
 // Left is how long it may still wait.
 func (w *Waiting) Left() time.Duration { return time.Until(w.until) }
 
 // Unpark takes it out of the lists of its queues. The caller has to call wakeNext, unless that is nil: it wakes the next pop of the line.
 func (w *Waiting) Unpark() (wakeNext func()) {
 	w.by.waits(max(w.Request.QueueID, -1), -1)
+	w.atGates.Leave()
 	for i := range w.queues {
 		w.queues[i].Leave()
 	}

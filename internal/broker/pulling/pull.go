@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/broker/match"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -38,6 +39,7 @@ type Request struct {
 	Lite           bool // it comes from Java's DefaultLitePullConsumer
 
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
+	User        string          `cbor:"-"` // set by the broker
 	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.NoteOffsets]
 }
 
@@ -55,6 +57,11 @@ type pull struct {
 	client *clients.Client
 	role   clients.Role
 	member string // under which the server keeps the progress of a member that broadcasts; "": it does not
+
+	gates  *gate.Set
+	user   string
+	wanted int           // messages; Max is what the gates allow of them
+	wait   time.Duration // if positive, a gate holds the pull for so long
 
 	// What place has found.
 	reading *reading
@@ -138,7 +145,7 @@ func (p *Pass) checkPull(q *pull, r *Request) error {
 		r.Offset = p.offsets(q).At(r.QueueID)
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
-	q.Max = min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
+	q.gates, q.user, q.wanted = &p.store.Gates, r.User, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
 	q.reader = p.before.Load().find(q.key(), r.Client)
 	var err error
 	if q.Filter, q.stale, err = p.subscription(r, q.group); err != nil {
@@ -220,13 +227,25 @@ func (q *pull) within(res *Result) bool {
 	case q.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
 	default:
-		return true
+		return q.passes(res)
 	}
 	if q.Offset > res.Max {
 		q.soften(res)
 	}
 	q.lead(res.Next)
 	return false
+}
+
+// passes asks the gates. A pull that they hold is answered like one at the end of its queue.
+func (q *pull) passes(res *Result) bool {
+	if q.Max, q.wait = q.gates.Allow(q.asReader(), q.wanted); q.wait > 0 {
+		res.Status = OffsetOverflowOne
+	}
+	return q.wait == 0
+}
+
+func (q *pull) asReader() gate.Reader {
+	return gate.Reader{Group: q.group, Topic: q.dest.Config, User: q.user, Broadcast: q.role.Consumer != nil && !q.role.Divides()}
 }
 
 // lead notes that the answer says where to go on.

@@ -98,6 +98,7 @@ func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
 		number(dst[start:], p.picker.Entries)
 	}
 	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start).Pulled(dst[start:])
+	p.store.Gates.Delivered(a.pull.asReader(), a.Count, len(dst)-start)
 	p.meters.Stats.Pulled.Add(int64(a.Count))
 	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
 	return dst, nil

@@ -2,6 +2,7 @@ package pulling
 
 import (
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/longpoll"
 	"github.com/metaqio/metaq/internal/filter"
@@ -23,11 +24,24 @@ func (p *Pass) Park(w *Waiting, r *Request) {
 	w.pull = p.looked
 	w.pull.Offset = p.answer.Next
 	w.subscribed, w.byTag, w.version = !r.HasExpression, filter.IsTag(r.ExpressionType), r.SubVersion
-	w.pull.Queue.Waiters.Park(&w.Waiter)
+	w.park()
 	if w.pull.Held { // commits are not held off as arrivals are
 		w.Notify()
 	}
 }
+
+// park puts the pull among those that arrivals wake, unless a gate holds it.
+func (w *Waiting) park() {
+	w.Leave()
+	if q := &w.pull; q.wait > 0 {
+		q.gates.Hold(&w.Waiter)
+	} else {
+		q.Queue.Waiters.Park(&w.Waiter)
+	}
+}
+
+// HeldFor is the time after which a pull that a gate holds has to look again; 0: it is not held.
+func (w *Waiting) HeldFor() time.Duration { return w.pull.wait }
 
 // Names returns the group and the topic of the pull.
 func (w *Waiting) Names() (group string, topic []byte) { return w.pull.group.Name, w.pull.dest.Name }
@@ -58,7 +72,12 @@ func (p *Pass) Again(w *Waiting, due bool) (*Pulled, error) {
 			return nil, err
 		}
 	}
+	held := q.wait > 0
+	q.wait = 0
 	a, err := p.look(q)
+	if held != (q.wait > 0) {
+		w.park()
+	}
 	switch {
 	case err != nil, a.Status != OffsetOverflowOne && a.Status != NoMatchedMessage && a.Status != NoMessageInQueue:
 	case a.Status == NoMatchedMessage && a.Next < a.Max: // there is more, and nothing would wake it: the client comes again at once

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -56,6 +57,7 @@ type Store struct {
 	Ages     *clock.Ages
 	Log      *slog.Logger
 	Budget   Budget
+	Gates    gate.Set
 	Denials  admission.Denials
 	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 

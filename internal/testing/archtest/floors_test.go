@@ -81,6 +81,7 @@ var floors = []room{
 	{path: "internal/broker/clock", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/pool", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/longpoll", floor: 5, step: 1, onlyBy: "internal/broker"},
+	{path: "internal/broker/gate", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/admission", floor: 5, step: 2},
 	{path: "internal/broker/store", floor: 5, step: 3},
 	{path: "internal/broker/records", floor: 5, step: 4},
