@@ -2,12 +2,15 @@ package broker
 
 import (
 	"context"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -58,19 +61,32 @@ func TestAPullThatWaitsForMessagesIsCheckedAgain(t *testing.T) {
 	}
 }
 
-// pullSlowly has something happen when a pull from the disk has read its message, and waits for the budget of such reads.
+// pullSlowly has something happen when a pull from the disk has chosen its message, and waits for the disk.
 func pullSlowly(t *testing.T, meanwhile func(*Broker)) (got *pulling.Pulled, err error) {
-	b, send, pull := benchBroker(t), benchSend(), anyPull()
+	var slow atomic.Bool
+	disk := make(chan struct{})
+	b := openOn(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".log") && slow.CompareAndSwap(true, false) {
+			<-disk
+		}
+		return nil
+	})))
+	t.Cleanup(func() { require.NoError(t, b.Close()) })
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 4, WriteQueues: 4, Perm: 6}))
+	require.NoError(t, b.Admin(tester).PutGroup(t.Context(), entry.DefaultGroup("G")))
+	send, pull := benchSend(), anyPull()
 	send.QueueID, pull.QueueID, pull.Client = 1, 1, &clients.Client{ID: "slow"}
 	b.mustSend(t, &send)
-	c := *b.Config()
-	c.ColdBytesPerSec = 1
-	b.Configure(c)
-	require.NoError(t, b.store.Budget.Spend(t.Context(), 1))
+	for send.QueueID = 0; b.Shard().Log().Tail() < 2<<20; { // until the ring has lost the message
+		b.mustSend(t, &send)
+	}
+	slow.Store(true)
 	var reading sync.WaitGroup
-	reading.Go(func() { got, err = b.pulling.Pull(t.Context(), pull) })
+	reading.Go(func() { got, err = b.pulling.Pull(t.Context(), pull, nil) })
 	synctest.Wait()
+	require.False(t, slow.Load(), "it waits for the disk")
 	meanwhile(b)
+	close(disk)
 	reading.Wait()
 	return got, err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
@@ -81,6 +82,8 @@ type Options struct {
 	// Shard says where the data are and how safe they are. Views and callbacks are set here.
 	Shard  shard.Options
 	Config Config
+	// Budget is that of the node's disk reads, which its shards share. Nil: the broker has one of its own.
+	Budget *budget.Budget
 	// IndexMemory is how many bytes of queue index stay in memory; 64 MiB when zero.
 	IndexMemory int
 	// YoungBytes is how far back in the log a message counts as young: a new group starts at the beginning of a young queue.
@@ -126,7 +129,8 @@ type Broker struct {
 
 	polls     *longpoll.Polls
 	pool      *pool.Pool // for what may block
-	readers   *pool.Pool // for what waits for the budget of reads
+	readers   *pool.Pool // for queries, which wait for the budget of reads
+	consumers *pool.Pool // for pulls and pops that need the disk: all wait in the budget, which decides their order
 	callbacks replies.Callbacks
 	calls     sync.Pool     // of *call
 	closed    chan struct{} // by Close
@@ -150,6 +154,7 @@ type views struct {
 // Open opens a broker on its data. One with other replicas (Options.Shard.Send) writes nothing, and serves when Run has seen it elected.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
+	b.consumers = pool.New(b.readers.Limit, 1)
 	rec, err := b.openStore(&o)
 	if errors.Is(err, shard.ErrReopen) {
 		rec, err = b.openStore(&o)
@@ -177,7 +182,7 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows}
 	so.Keys, so.Folded = b.keys, b.folded
 	b.store, rec, err = store.Open(store.Options{
-		Shard: so, Offsets: offsets, Config: o.Config, Now: o.Now, Raise: o.Raise, Applied: b.applied,
+		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, Applied: b.applied,
 		IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
 	})
 	return rec, err
@@ -254,6 +259,9 @@ func (b *Broker) Configure(c Config) { b.store.Configure(c) }
 // Config is the configuration in force. It must not be changed.
 func (b *Broker) Config() *Config { return b.store.Config() }
 
+// Budget is that of the node's disk reads.
+func (b *Broker) Budget() *budget.Budget { return b.store.Budget }
+
 // Shard is the broker's shard, for its statistics and tools.
 func (b *Broker) Shard() *shard.Shard { return b.store.Shard }
 
@@ -322,6 +330,7 @@ func (b *Broker) Close() error {
 	b.closing.Do(func() { close(b.closed) })
 	b.pool.Close()
 	b.readers.Close()
+	b.consumers.Close()
 	b.callbacks.Close()
 	whole := b.store.Shard.Failure() == nil
 	err := b.store.Shard.Close()

@@ -207,7 +207,7 @@ func (m *dayMember) pull(q *taken) bool {
 		}
 	})
 	if errors.Is(err, store.ErrCold) {
-		got, err = d.b.pulling.Pull(d.t.Context(), r)
+		got, err = d.b.pulling.Pull(d.t.Context(), r, nil)
 		require.NoError(d.t, err)
 		body, err = got.AppendRecords(nil)
 	}

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/pool"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -30,7 +31,7 @@ func (l *Loop) Go(to Reply, t Task) {
 // GoRead is Go for a task that reads much from the disk. It waits for room for its answer, and may wait long for the budget of such reads, so nobody
 // else waits behind it.
 func (l *Loop) GoRead(to Reply, t Task) {
-	l.read(to, func(ctx context.Context, detached Reply) error {
+	l.read(l.b.readers, to, func(ctx context.Context, detached Reply) error {
 		if !to.Conn.Full() {
 			return t(ctx, detached)
 		}
@@ -39,9 +40,9 @@ func (l *Loop) GoRead(to Reply, t Task) {
 	})
 }
 
-// read is GoRead for an answer that has its room.
-func (l *Loop) read(to Reply, t Task) {
-	if !l.b.readers.Go(l.detach(to, t), false) {
+// read runs a task on one of the pools of readers.
+func (l *Loop) read(on *pool.Pool, to Reply, t Task) {
+	if !on.Go(l.detach(to, t), false) {
 		l.b.finish(to, errPoolFull)
 	}
 }

@@ -55,7 +55,7 @@ func (b *Broker) Gauges() Gauges {
 	g.DedupLimit = b.store.Config().MaxDedup
 	b.store.Shard.RUnlock()
 	g.Replies, g.ReplyLimit = b.callbacks.Len(), b.store.Config().MaxReplies
-	for _, p := range []*pool.Pool{b.pool, b.readers} {
+	for _, p := range []*pool.Pool{b.pool, b.readers, b.consumers} {
 		running, waiting := p.Load()
 		g.PoolRunning, g.PoolWaiting = g.PoolRunning+running, g.PoolWaiting+waiting
 	}

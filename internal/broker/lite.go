@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/lite"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -44,7 +45,17 @@ func (b *Broker) receiveLite(ctx context.Context, c *Caller, r *popping.Request)
 		b.Stats.Pops.Add(1)
 	}
 	r.Wait = min(r.Wait, maxWait)
-	result, err := b.lite.Receive(ctx, c, r)
+	var result lite.Result
+	var err error
+	if r.Only != popping.Ask && b.store.Budget.Owes(r.Group) {
+		err = b.popping.AwaitTurn(ctx, r)
+	}
+	if err == nil {
+		result, err = b.lite.Receive(ctx, c, r)
+	}
+	if errors.Is(err, budget.ErrLimited) {
+		result.More, err = true, nil
+	}
 	all := Received{More: result.More, Crowded: result.Crowded}
 	for _, got := range result.Popped {
 		one, failed := receivedOf(got)

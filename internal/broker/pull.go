@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -54,13 +55,25 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 
 func (l *Loop) pullFromDisk(r *pulling.Request, to Reply) {
 	began := time.Now()
-	l.GoRead(to, func(ctx context.Context, to Reply) error {
-		got, err := l.b.pulling.Pull(ctx, r)
+	l.read(l.b.consumers, to, func(ctx context.Context, detached Reply) error {
+		var got *pulling.Pulled
+		turn, err := l.b.store.GroupTurn(ctx, string(r.Group), budget.Poll)
+		switch {
+		case errors.Is(err, budget.ErrLimited):
+			got, err = l.b.pulling.Postpone(r)
+		case err == nil:
+			defer turn.Leave() // after the answer, so that the next turn sees whether the connection is full
+			if to.Conn.Full() {
+				to.Conn.Run(func() { to.Conn.Later(func() { l.pullFromDisk(r, to) }) })
+				return nil
+			}
+			got, err = l.b.pulling.Pull(ctx, r, turn)
+		}
 		if err != nil {
 			return err
 		}
 		l.b.Stats.TimePulls(time.Since(began), 1)
-		return to.Conn.Pulled(to, got)
+		return to.Conn.Pulled(detached, got)
 	})
 }
 

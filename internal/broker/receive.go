@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/store"
 )
@@ -23,7 +24,26 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 		l.b.Stats.Pops.Add(1)
 	}
 	r.Wait = min(r.Wait, maxWait)
+	if r.Only != popping.Ask && l.b.store.Budget.Owes(r.Group) {
+		l.receiveAfter(l.b.popping.AwaitTurn, c, r.Clone(), to)
+		return
+	}
 	l.receive(c, r, to)
+}
+
+// receiveAfter serves a pop when its group has had a turn at the disk. If a limit gives it none, the client is told to ask again.
+func (l *Loop) receiveAfter(turn func(context.Context, *popping.Request) error, c *Caller, r *popping.Request, to Reply) {
+	l.read(l.b.consumers, to, func(ctx context.Context, _ Reply) error {
+		switch err := turn(ctx, r); {
+		case errors.Is(err, budget.ErrLimited):
+			to.Conn.Run(func() { l.deliver(to, l.pass.pop.Nothing(r, true)) })
+		case err != nil:
+			return err
+		default:
+			to.Conn.Run(func() { l.receive(c, r, to) })
+		}
+		return nil
+	})
 }
 
 func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
@@ -58,7 +78,7 @@ func (l *Loop) receiveFailed(c *Caller, r *popping.Request, to Reply, err error)
 	case r.Only == popping.Ask: // something old is there
 		l.deliver(to, l.pass.pop.Nothing(r, true))
 	default:
-		l.GoRead(to, prepare(func(ctx context.Context) error { return l.b.popping.Warm(ctx, r) }, again))
+		l.receiveAfter(l.b.popping.Warm, c, r, to)
 	}
 }
 
@@ -85,7 +105,7 @@ func (l *Loop) deliver(to Reply, got *popping.Popped) {
 		l.pass.pop.Spare(got)
 		return
 	}
-	l.read(to, func(ctx context.Context, to Reply) error { // if this fails, the messages come again when their time is over
+	l.read(l.b.consumers, to, func(ctx context.Context, to Reply) error { // if this fails, the messages come again when their time is over
 		if err := got.Load(ctx); err != nil {
 			return err
 		}

@@ -27,3 +27,15 @@ func LimitMemory() (int64, error) {
 	}
 	return set, nil
 }
+
+// ColdCache is cold-cache-bytes in bytes; 0 = no limit. Auto is an eighth of the container's memory, or else of the machine's.
+func (s Settings) ColdCache() int64 {
+	if s.ColdCacheBytes >= 0 {
+		return s.ColdCacheBytes
+	}
+	memory, _ := memlimit.FromSystem() // 0 where it is unknown
+	if limit, err := memlimit.FromCgroup(); err == nil {
+		memory = min(memory, limit)
+	}
+	return int64(memory / 8)
+}

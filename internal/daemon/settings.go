@@ -112,7 +112,8 @@ type Settings struct {
 	MaxSubscriptions       int
 	MaxTimers              int
 	MaxTransactions        int
-	ColdReadBytesPerSecond int64 // 0 = no limit
+	ColdReadBytesPerSecond int64 // 0 = no limit, -1 = auto
+	ColdCacheBytes         int64 // 0 = no limit, -1 = auto
 
 	// Operation.
 	LogLevel       slog.Level

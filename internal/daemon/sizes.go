@@ -21,6 +21,21 @@ func size(field func(*Settings) *int64, low, high int64) binding {
 	return bind("bytes", field, func(v string) (int64, error) { return parseSizeBetween(v, low, high) }, units.FormatSize).between(units.FormatSize(low), units.FormatSize(high))
 }
 
+// sizeOrAuto stores auto as -1.
+func sizeOrAuto(field func(*Settings) *int64, high int64) binding {
+	return bind("bytes", field, func(v string) (int64, error) {
+		if v == auto {
+			return -1, nil
+		}
+		return parseSizeBetween(v, 0, high)
+	}, func(n int64) string {
+		if n < 0 {
+			return auto
+		}
+		return units.FormatSize(n)
+	}).between(units.FormatSize(0), units.FormatSize(high))
+}
+
 func intSize(field func(*Settings) *int, low, high int64) binding {
 	return bind("bytes", field, func(v string) (int, error) {
 		n, err := parseSizeBetween(v, low, high)

@@ -351,9 +351,13 @@ var Table = append([]Setting{
 		Help:    "Maximum open transactions. Further half messages are rejected as busy.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTransactions }, 0, 100_000_000),
 	}, {
-		Name: "cold-read-bytes-per-second", Group: "Limits", Default: "128MiB", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Rate limit on reads that miss the page cache, so that lagging consumers do not slow down sends.",
-		binding: size(func(s *Settings) *int64 { return &s.ColdReadBytesPerSecond }, 0, 1<<40),
+		Name: "cold-read-bytes-per-second", Group: "Limits", Default: auto, Unit: "bytes, 0 = no limit", Reloadable: true,
+		Help:    "Rate limit on a node's reads that miss the page cache, shared fairly among groups. `auto` limits them only while sends are slow.",
+		binding: sizeOrAuto(func(s *Settings) *int64 { return &s.ColdReadBytesPerSecond }, 1<<40),
+	}, {
+		Name: "cold-cache-bytes", Group: "Limits", Default: auto, Unit: "bytes, 0 = no limit", Reloadable: true,
+		Help:    "Page cache for what old readers have read, and as much again for messages of 256 KiB or more. `auto` is an eighth of the memory.",
+		binding: sizeOrAuto(func(s *Settings) *int64 { return &s.ColdCacheBytes }, 1<<40),
 	},
 
 	{

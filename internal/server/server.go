@@ -17,6 +17,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/leader"
@@ -84,6 +85,7 @@ type Server struct {
 
 	certificate *certificate.Source // nil: clients cannot use TLS
 	addresses   *addresses
+	budget      *budget.Budget // of disk reads, for all shards
 	broker      *broker.Broker
 	door        *classic.Door
 	remote      *remoting.Server
@@ -140,6 +142,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
+	n.budget = budget.New(budget.Options{})
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())
@@ -261,7 +264,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
 			Failed: func(err error) { n.failed <- err },
 		}),
-		Config: n.config(s), YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
+		Config: n.config(s), Budget: n.budget, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
 }
 
@@ -394,7 +397,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes
-	c.ColdBytesPerSec, c.RetentionTime, c.RetentionBytes = s.ColdReadBytesPerSecond, s.RetentionTime, s.RetentionBytes
+	c.RetentionTime, c.RetentionBytes = s.RetentionTime, s.RetentionBytes
 	c.CompactionLag, c.FollowerWait = s.CompactionLag, s.RetentionFollowerWait
 	c.DiskMaxUse, c.DiskStopUse = float64(s.DiskMaxUse)/100, float64(s.DiskStopUse)/100
 	c.TransactionTimeout, c.TransactionInterval = s.TransactionTimeout, s.TransactionCheckInterval

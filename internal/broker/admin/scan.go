@@ -54,11 +54,11 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 	if err != nil || len(entries) == 0 {
 		return res, err
 	}
-	leave, err := st.Budget.Enter(ctx)
+	turn, err := st.ServerTurn(ctx)
 	if err != nil {
 		return res, err
 	}
-	defer leave()
+	defer turn.Leave()
 	read, goOn := 0, true
 	for _, e := range entries {
 		if !goOn || res.Examined == s.Max || read >= scanBytes {
@@ -72,7 +72,7 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 		if store.IsGone(err) {
 			continue
 		}
-		if err := cmp.Or(err, st.Budget.Spend(ctx, int(e.Size))); err != nil {
+		if err := cmp.Or(err, turn.Pace(ctx)); err != nil {
 			return res, err
 		}
 		read += int(e.Size)

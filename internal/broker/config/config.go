@@ -58,8 +58,6 @@ type Config struct {
 	ClientExpiry     time.Duration // of a client without heartbeat
 	ServerReset      bool          // offsets are reset here, and pulls follow; else the members are told to do it
 
-	ColdReads       int   // pulls that read the disk at a time
-	ColdBytesPerSec int64 // budget of reads that are not in memory; 0 = none
 	RetentionTime   time.Duration
 	FollowerWait    time.Duration                             // by which retention is put off for a replica that is behind
 	RetentionBytes  int64                                     // 0 = none
@@ -102,7 +100,7 @@ func Defaults() Config {
 		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
-		ColdReads: 4, RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
+		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
 		StoreHost: func(local netip.AddrPort) netip.AddrPort { return local },
 	}
 }

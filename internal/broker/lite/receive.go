@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/match"
 	"github.com/metaqio/metaq/internal/broker/popping"
@@ -242,11 +243,15 @@ func (n *round) settle(stored bool) {
 // prepare does the blocking work that feeds need before the next round. After a failure of its own a feed waits for Rescan, and holds up no other.
 func (n *round) prepare(ctx context.Context) (first error) {
 	finish := func(f *feed, err error) {
-		n.table.release(f, err == nil || ctx.Err() != nil, 0)
+		n.table.release(f, err == nil || ctx.Err() != nil || errors.Is(err, budget.ErrLimited), 0)
 		first = cmp.Or(first, err)
 	}
 	n.count = 0
 	for _, f := range n.cold {
+		if errors.Is(first, budget.ErrLimited) { // each would wait as long again
+			finish(f, first)
+			continue
+		}
 		finish(f, n.src.Popping.Warm(ctx, n.requestFor(f)))
 	}
 	for _, f := range n.spent {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/filter"
@@ -43,6 +44,7 @@ type Scan struct {
 type Picker struct {
 	Entries []queue.Entry // chosen last
 	Scanned int           // bytes that filters have looked at; the owner sets it to 0 for each pass
+	Turn    *budget.Turn  // charged for what filters read from the disk; nil: the server is
 
 	store   *store.Store
 	tx      *store.Tx
@@ -209,7 +211,7 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 	for _, i := range run {
 		p.run = append(p.run, c.found[i])
 	}
-	p.scratch, err = p.store.AppendRecords(p.scratch[:0], p.run, hot)
+	p.scratch, err = p.store.AppendRecordsIn(p.Turn, p.scratch[:0], p.run, hot)
 	if err != nil {
 		return run[0], err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/match"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -16,23 +17,23 @@ import (
 const aheadEntries = 4096
 
 // Warm reads what a Pop needs that was not in memory, for one queue at least. Then the pop is to be tried again, in a pass.
+// [budget.ErrLimited]: the group has got no turn at the disk.
 func (s *Service) Warm(ctx context.Context, r *Request) error {
-	leave, err := s.store.Budget.Enter(ctx)
+	turn, err := s.store.GroupTurn(ctx, string(r.Group), budget.Poll)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	if done, err := s.warmFIFO(ctx, r); done {
+	defer turn.Leave()
+	if done, err := s.warmFIFO(ctx, r, turn); done {
 		return err
 	}
-	tx := s.store.Begin()
-	p := s.In(tx, match.NewPicker(s.store, tx))
+	p := s.beginCold(turn)
 	look, err := p.lookColdPop(r)
 	if err != nil || look == nil {
 		return err
 	}
 	if look.unplaced {
-		return s.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
+		return p.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
 	}
 	found := make([]queue.Entry, min(aheadEntries, int(look.high-look.scan.Offset)))
 	n, err := look.stored.Read(look.scan.Offset, found)
@@ -46,16 +47,39 @@ func (s *Service) Warm(ctx context.Context, r *Request) error {
 	look.by.mu.Lock()
 	look.by.cursor(look.kind, look.scan.Queue.ID()).ahead = a
 	look.by.mu.Unlock()
-	return s.store.Budget.Spend(ctx, p.picker.Scanned)
+	return nil
+}
+
+// AwaitTurn waits for the turn at the disk that a group owes. Waiting before a pop spends no time of a lease. See Warm for the error.
+func (s *Service) AwaitTurn(ctx context.Context, r *Request) error {
+	turn, err := s.store.GroupTurn(ctx, string(r.Group), budget.Poll)
+	if err == nil {
+		turn.Leave()
+	}
+	return err
+}
+
+// beginCold begins a pass that may read the disk.
+func (s *Service) beginCold(turn *budget.Turn) *Pass {
+	tx := s.store.Begin()
+	picker := match.NewPicker(s.store, tx)
+	picker.Turn = turn
+	return s.In(tx, picker)
+}
+
+// storeCold writes the result of a cold pass. It ends the turn first: a shard that cannot commit must not keep the disk from the others.
+func (p *Pass) storeCold(ctx context.Context, commands ...entry.Command) error {
+	p.picker.Turn.Leave()
+	return p.store.Do(ctx, commands...)
 }
 
 // placeCold commits the first offset of a group in a queue that ends at high.
-func (s *Service) placeCold(ctx context.Context, group, topic string, id int32, high message.QueueOffset) error {
-	at, err := s.store.FirstOffset(topic, id)
+func (p *Pass) placeCold(ctx context.Context, group, topic string, id int32, high message.QueueOffset) error {
+	at, err := p.store.FirstOffset(topic, id)
 	if err != nil {
 		at = high - 1
 	}
-	return s.store.Do(ctx, &entry.CommitOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: id, Offset: at}}})
+	return p.storeCold(ctx, &entry.CommitOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: id, Offset: at}}})
 }
 
 // coldPop is a queue whose index, or whose records as far as a filter needs them, are not in memory.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -139,21 +140,21 @@ func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 	return out, err
 }
 
-// Load reads the records from the disk, within the budget of such reads. It needs no Tx; what was loaded is not given back with Spare.
+// Load reads the records from the disk, and charges their group. It needs no Tx; what was loaded is not given back with Spare.
 func (g *Popped) Load(ctx context.Context) error {
-	leave, err := g.store.Budget.Enter(ctx)
+	turn, err := g.store.GroupTurn(ctx, g.by.group, budget.Leased)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer turn.Leave()
 	g.records = make([][]byte, len(g.Parts))
 	for i, p := range g.Parts {
 		if p.Void {
 			continue
 		}
-		if g.records[i], err = g.store.AppendRecords(nil, g.entries[p.at:p.end], false); err != nil {
+		if g.records[i], err = g.store.AppendRecordsIn(turn, nil, g.entries[p.at:p.end], false); err != nil {
 			return err
 		}
 	}
-	return g.store.Budget.Spend(ctx, g.bytes)
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/match"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -88,20 +89,15 @@ func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO) {
 }
 
 // warmFIFO does what popFIFO cannot do in a pass, for one queue. done is false if the request is not concerned.
-func (s *Service) warmFIFO(ctx context.Context, r *Request) (done bool, err error) {
+func (s *Service) warmFIFO(ctx context.Context, r *Request, turn *budget.Turn) (done bool, err error) {
 	if r.ByMessageGroup && !s.store.Allowed(entry.KindPopFIFO) {
 		return true, s.store.Allow(entry.KindPopFIFO)
 	}
-	tx := s.store.Begin()
-	p := s.In(tx, match.NewPicker(s.store, tx))
-	work, err := p.lookColdFIFO(r)
+	work, err := s.beginCold(turn).lookColdFIFO(r)
 	if err != nil || work == nil {
 		return r.ByMessageGroup || err != nil, err
 	}
-	if err := work(ctx); err != nil {
-		return true, err
-	}
-	return true, s.store.Budget.Spend(ctx, p.picker.Scanned)
+	return true, work(ctx)
 }
 
 // lookColdFIFO finds a queue that needs the disk, and gives the views back. work reads the disk and stores the result; nil: there is no such queue.
@@ -149,5 +145,5 @@ func (p *Pass) readCold(ctx context.Context, s *keyScan, end message.QueueOffset
 		return err
 	}
 	c.Read = s.queued(p.picker.Entries)
-	return p.store.Do(ctx, c)
+	return p.storeCold(ctx, c)
 }

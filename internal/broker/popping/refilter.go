@@ -71,7 +71,6 @@ func (p *Pass) refilter(q *attempt, in *fifoQueue) func(context.Context) error {
 			if err != nil && !store.IsGone(err) {
 				return err
 			}
-			p.picker.Scanned += int(m.Place.Size)
 			i := slices.IndexFunc(subscriptions, func(s *clients.Subscription) bool {
 				return err != nil || s.Filter.MatchProperties(rec.Properties) // a damaged message is reported when its lease ends
 			})
@@ -85,6 +84,6 @@ func (p *Pass) refilter(q *attempt, in *fifoQueue) func(context.Context) error {
 			}
 			commands = append(commands, &c)
 		}
-		return p.store.Do(ctx, commands...)
+		return p.storeCold(ctx, commands...)
 	}
 }

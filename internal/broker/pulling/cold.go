@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -19,30 +20,36 @@ func (s *Service) Prepare(ctx context.Context, r *Request) error {
 	return s.registry.EnsureGroups(ctx, []string{string(r.Group)})
 }
 
-// Pull is [Pass.Pull] for messages that are not in memory: it reads the disk, within the budget of such reads. It commits nothing.
-func (s *Service) Pull(ctx context.Context, r *Request) (*Pulled, error) {
+// Pull is [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the turn. It commits nothing.
+func (s *Service) Pull(ctx context.Context, r *Request, turn *budget.Turn) (*Pulled, error) {
 	s.meters.Stats.ColdPulls.Add(1)
-	leave, err := s.store.Budget.Enter(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer leave()
 	if err := s.Prepare(ctx, r); err != nil && !errors.Is(err, shard.ErrFull) { // reads go on
 		return nil, err
 	}
 	p := s.begin()
-	p.cold = true
+	p.cold, p.picker.Turn = true, turn
 	index, err := p.lookCold(r)
 	if err != nil || index == nil {
 		return &p.answer, err
 	}
-	if err := p.chooseCold(ctx, index); err != nil || p.answer.Status != Found {
+	if err := p.chooseCold(index); err != nil || p.answer.Status != Found {
 		return &p.answer, err
 	}
-	if err := p.readCold(ctx); err != nil {
+	if err := p.readCold(); err != nil {
 		return nil, err
 	}
 	return p.confirm()
+}
+
+// Postpone answers a pull that has got no turn at the disk: its client is to come again at once.
+func (s *Service) Postpone(r *Request) (*Pulled, error) {
+	p := s.begin()
+	p.cold = true
+	index, err := p.lookCold(r)
+	if index != nil {
+		p.answer.Status = NoMatchedMessage
+	}
+	return &p.answer, err
 }
 
 // coldIndex is the index entries that a pull looks at, or where they are.
@@ -72,7 +79,7 @@ func (p *Pass) lookCold(r *Request) (*coldIndex, error) {
 }
 
 // chooseCold picks the entries of the answer.
-func (p *Pass) chooseCold(ctx context.Context, index *coldIndex) error {
+func (p *Pass) chooseCold(index *coldIndex) error {
 	q, a, found := &p.looked, &p.answer, index.found
 	if index.cold {
 		n, err := index.stored.ReadAhead(q.Offset, found[:cap(found)])
@@ -94,17 +101,17 @@ func (p *Pass) chooseCold(ctx context.Context, index *coldIndex) error {
 		return fmt.Errorf("filter messages: %w", err)
 	}
 	a.picked(next)
-	return p.store.Budget.Spend(ctx, p.picker.Scanned)
+	return nil
 }
 
 // readCold reads the records of the answer.
-func (p *Pass) readCold(ctx context.Context) (err error) {
+func (p *Pass) readCold() (err error) {
 	q, a, entries := &p.looked, &p.answer, p.picker.Entries
 	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.Compacted() {
 		q.removing(&a.Result)
 		return nil
 	}
-	a.records, err = p.store.AppendRecords(nil, entries, false)
+	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, nil, entries, false)
 	if errors.Is(err, commitlog.ErrDropped) && q.Queue.Compacted() {
 		q.removing(&a.Result)
 		return nil
@@ -112,7 +119,7 @@ func (p *Pass) readCold(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("cold pull: %w", err)
 	}
-	return p.store.Budget.Spend(ctx, len(a.records))
+	return nil
 }
 
 // confirm takes the messages out of the answer if the consumer has lost its right to them, or its lock, while they were read.

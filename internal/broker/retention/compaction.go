@@ -195,7 +195,7 @@ func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f f
 		if err != nil {
 			return err
 		}
-		if err := c.service.store.Budget.Spend(ctx, len(raw)); err != nil {
+		if err := c.service.store.AwaitServerTurn(ctx); err != nil {
 			return err
 		}
 		rest := raw

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/storage/view/key"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -13,12 +14,12 @@ import (
 // QueryAll is Query for an ID or key in several topics. It calls visit with the newest q.Max messages that allowed accepts, the newest first, until visit
 // returns false. The index hashes topic and key together, so each topic costs one lookup.
 func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allowed, visit func(*message.Record) bool) error {
-	leave, err := s.store.Budget.Enter(ctx)
+	turn, err := s.store.ServerTurn(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	found, err := s.findInAll(ctx, q.withTimes(), topics, allowed)
+	defer turn.Leave()
+	found, err := s.findInAll(ctx, turn, q.withTimes(), topics, allowed)
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allow
 }
 
 // findInAll returns the positions in ascending order.
-func (s *Service) findInAll(ctx context.Context, q *Query, topics []string, allowed func(*message.Record) bool) (found []message.Position, err error) {
+func (s *Service) findInAll(ctx context.Context, turn *budget.Turn, q *Query, topics []string, allowed func(*message.Record) bool) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	index := s.keys.Search()
 	s.store.Shard.RUnlock()
@@ -57,12 +58,12 @@ func (s *Service) findInAll(ctx context.Context, q *Query, topics []string, allo
 			if known || at == 0 && len(found) >= q.Max {
 				return known
 			}
-			raw, r, err := s.store.RecordAt(pos)
+			_, r, err := s.store.RecordAt(pos)
 			if err == nil && q.matches(&r) && allowed(&r) {
 				found = slices.Insert(found, at, pos)
 				found = found[max(len(found)-q.Max, 0):]
 			}
-			ended = s.store.Budget.Spend(ctx, len(raw))
+			ended = turn.Pace(ctx)
 			return ended == nil
 		})
 		if err := errors.Join(err, ended, context.Cause(ctx)); err != nil {

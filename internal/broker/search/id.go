@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/key"
 	"github.com/metaqio/metaq/message"
@@ -11,16 +12,16 @@ import (
 
 // findID gives the positions of a topic's messages with a unique key; else of those that are delayed on their way to it; else of the one whose
 // offset id it is. The form of an id says nothing: some clients make keys that read as offset ids.
-func (s *Service) findID(ctx context.Context, q *Query, index *key.Search) ([]message.Position, error) {
+func (s *Service) findID(ctx context.Context, turn *budget.Turn, q *Query, index *key.Search) ([]message.Position, error) {
 	for _, in := range []string{q.Topic, message.TopicTimer, message.TopicSchedule} {
-		if found, err := s.findKey(ctx, q, in, index); err != nil || len(found) > 0 {
+		if found, err := s.findKey(ctx, turn, q, in, index); err != nil || len(found) > 0 {
 			return found, err
 		}
 	}
 	if _, pos, err := message.ParseOffsetID(q.Key); err == nil {
-		raw, r, err := s.store.RecordAt(pos)
+		_, r, err := s.store.RecordAt(pos)
 		if err == nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
-			return []message.Position{pos}, s.store.Budget.Spend(ctx, len(raw))
+			return []message.Position{pos}, turn.Pace(ctx)
 		}
 	}
 	return nil, nil

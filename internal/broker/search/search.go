@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/view/key"
@@ -67,11 +68,11 @@ type Result struct {
 // Query looks for messages by a key or tag. It reads the disk, within the budget of
 // cold reads. Nothing found is no error.
 func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
-	leave, err := s.store.Budget.Enter(ctx)
+	turn, err := s.store.ServerTurn(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	defer leave()
+	defer turn.Leave()
 	s.store.Shard.RLock()
 	search := s.keys.Search()
 	res.LastTime, res.LastPosition = s.keys.Last()
@@ -80,11 +81,11 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 	var found []message.Position
 	switch q = q.withTimes(); q.Kind {
 	case Tag:
-		found, err = s.findTag(ctx, q)
+		found, err = s.findTag(ctx, turn, q)
 	case UniqueKey:
-		found, err = s.findID(ctx, q, search)
+		found, err = s.findID(ctx, turn, q, search)
 	default:
-		found, err = s.findKey(ctx, q, q.Topic, search)
+		found, err = s.findKey(ctx, turn, q, q.Topic, search)
 	}
 	if err != nil {
 		return res, err
@@ -113,17 +114,17 @@ const queryBytes = 8 << 20
 
 // findKey gives the positions of the newest messages stored in a topic that have the key. It fails when
 // ctx ends before all that may have it were looked at: what is found then is not all.
-func (s *Service) findKey(ctx context.Context, q *Query, in string, index *key.Search) (found []message.Position, err error) {
+func (s *Service) findKey(ctx context.Context, turn *budget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
 	var ended error
 	err = index.Each(key.Topic([]byte(in)).Of([]byte(q.Key)), q.Begin, q.End, func(pos message.Position) bool {
 		if slices.Contains(found, pos) { // two words of a message may have one hash
 			return true
 		}
-		raw, r, err := s.store.RecordAt(pos)
+		_, r, err := s.store.RecordAt(pos)
 		if err == nil && string(r.Topic) == in && q.matches(&r) {
 			found = append(found, pos)
 		}
-		ended = s.store.Budget.Spend(ctx, len(raw))
+		ended = turn.Pace(ctx)
 		return ended == nil && len(found) < q.Max
 	})
 	return found, errors.Join(err, ended)
@@ -163,7 +164,7 @@ const tagScan = 1 << 20
 
 // findTag gives the positions of the newest messages that have the tag. There is no
 // index of tags: the index of the topic's queues is read backwards.
-func (s *Service) findTag(ctx context.Context, q *Query) (found []message.Position, err error) {
+func (s *Service) findTag(ctx context.Context, turn *budget.Turn, q *Query) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	var ends []message.QueueOffset
 	var queues []*queue.Queue
@@ -175,7 +176,7 @@ func (s *Service) findTag(ctx context.Context, q *Query) (found []message.Positi
 	}
 	s.store.Shard.RUnlock()
 	for i, one := range queues {
-		at, err := s.findTagIn(ctx, q, one, ends[i])
+		at, err := s.findTagIn(ctx, turn, q, one, ends[i])
 		if err != nil {
 			return nil, err
 		}
@@ -185,7 +186,7 @@ func (s *Service) findTag(ctx context.Context, q *Query) (found []message.Positi
 	return found[max(len(found)-q.Max, 0):], nil
 }
 
-func (s *Service) findTagIn(ctx context.Context, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
+func (s *Service) findTagIn(ctx context.Context, turn *budget.Turn, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
 	tag := message.TagHash([]byte(q.Key))
 	least := max(in.Min(), end-tagScan)
 	var entries [1024]queue.Entry
@@ -210,7 +211,7 @@ func (s *Service) findTagIn(ctx context.Context, q *Query, in *queue.Queue, end 
 			if err != nil {
 				return found, nil // older ones are gone, too
 			}
-			if err := s.store.Budget.Spend(ctx, int(e.Size)); err != nil {
+			if err := turn.Pace(ctx); err != nil {
 				return nil, err
 			}
 			if r.StoreTime < q.Begin {

@@ -2,49 +2,29 @@ package store
 
 import (
 	"context"
-	"sync"
 
-	"golang.org/x/time/rate"
+	"github.com/metaqio/metaq/internal/broker/budget"
 )
 
-// Budget limits the reads that are not in memory, so that one consumer far
-// behind does not take the disk from everybody else.
-type Budget struct {
-	mu    sync.Mutex // guards the following
-	slots chan struct{}
-	bytes *rate.Limiter
+// GroupTurn waits until a group may read the disk. The views must not be held.
+func (s *Store) GroupTurn(ctx context.Context, group string, mode budget.Mode) (*budget.Turn, error) {
+	r := budget.Reader{Group: group, Mode: mode}
+	if g, _ := s.Group(group); g.Attributes[budget.Attribute] != "" {
+		r.Limit, _ = budget.ParseLimit(g.Attributes[budget.Attribute]) // an older release stores any value; a wrong one is no limit
+	}
+	return s.Budget.Enter(ctx, r)
 }
 
-func (c *Budget) set(reads int, bytesPerSec int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.slots = make(chan struct{}, max(reads, 1))
-	c.bytes = nil
-	if bytesPerSec > 0 {
-		c.bytes = rate.NewLimiter(rate.Limit(bytesPerSec), int(min(bytesPerSec, 1<<30)))
-	}
+// ServerTurn waits until a reader without a group may read the disk.
+func (s *Store) ServerTurn(ctx context.Context) (*budget.Turn, error) {
+	return s.Budget.Enter(ctx, budget.Reader{Group: budget.Server})
 }
 
-// Enter waits for a slot; the function it returns gives it back.
-func (c *Budget) Enter(ctx context.Context) (leave func(), err error) {
-	c.mu.Lock()
-	slots := c.slots
-	c.mu.Unlock()
-	select {
-	case slots <- struct{}{}:
-		return func() { <-slots }, nil
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+// AwaitServerTurn is for work that reads a little and then does something else: it waits for a turn without keeping it.
+func (s *Store) AwaitServerTurn(ctx context.Context) error {
+	turn, err := s.ServerTurn(ctx)
+	if err == nil {
+		turn.Leave()
 	}
-}
-
-// Spend waits until n more bytes may be read.
-func (c *Budget) Spend(ctx context.Context, n int) error {
-	c.mu.Lock()
-	l := c.bytes
-	c.mu.Unlock()
-	if l == nil {
-		return nil
-	}
-	return l.WaitN(ctx, min(n, l.Burst()))
+	return err
 }

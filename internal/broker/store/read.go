@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -12,8 +13,13 @@ import (
 )
 
 // AppendRecords appends the records of entries. Hot reads take only what is in
-// memory or in the page cache, and answer ErrCold for anything else.
+// memory or in the page cache, and answer ErrCold for anything else. Others are charged to the server's account of disk reads.
 func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
+	return s.AppendRecordsIn(nil, dst, entries, hot)
+}
+
+// AppendRecordsIn is AppendRecords that charges a turn, unless that is nil.
+func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
 	start := len(dst)
 	log := s.Shard.Log()
 	dst, ok := log.Gather(dst, len(entries), func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) })
@@ -23,6 +29,7 @@ func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]by
 	if hot {
 		return dst, ErrCold
 	}
+	s.fetch(turn, entries)
 	for i := 0; i < len(entries); { // neighbours are read in one go
 		first, pos, n := i, entries[i].Position, int(entries[i].Size)
 		for i++; i < len(entries) && entries[i].Position == pos+message.Position(n); i++ {
@@ -37,6 +44,19 @@ func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]by
 		}
 	}
 	return dst, nil
+}
+
+// fetch charges the budget for the records of entries.
+func (s *Store) fetch(turn *budget.Turn, entries []queue.Entry) {
+	var bytes int64
+	for _, e := range entries {
+		bytes += int64(e.Size)
+	}
+	if turn == nil {
+		s.Budget.Charge(bytes)
+	} else {
+		turn.Charge(bytes)
+	}
 }
 
 // appendKept appends records of a part of the log that is gone, or partly, as far as they were kept.
@@ -85,7 +105,7 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 	if pos < log.Start() || pos >= s.Shard.Applied() {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
 	}
-	head, err := log.Read(nil, pos, 4)
+	head, err := s.AppendRecords(nil, []queue.Entry{{Position: pos, Size: 4}}, false)
 	if errors.Is(err, commitlog.ErrDamaged) {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "the message at the offset %d is lost: the disk has damaged it", pos)
 	}

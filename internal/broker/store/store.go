@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/gate"
@@ -36,6 +37,7 @@ type Options struct {
 	Shard       shard.Options
 	Offsets     *offset.View
 	Config      config.Config
+	Budget      *budget.Budget         // of the node; nil: the store has one of its own
 	IndexMemory int                    // bytes of queue index that stay in memory
 	YoungBytes  int64                  // how far back in the log a new group begins with the first message
 	Now         func() time.Time       // nil: the machine's clock
@@ -56,7 +58,7 @@ type Store struct {
 	Clock    *clock.Clock
 	Ages     *clock.Ages
 	Log      *slog.Logger
-	Budget   Budget
+	Budget   *budget.Budget
 	Gates    gate.Set
 	Denials  admission.Denials
 	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
@@ -73,7 +75,10 @@ type Store struct {
 func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s := &Store{
 		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets, Records: record.New(),
-		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, opts: o,
+		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, Budget: o.Budget, opts: o,
+	}
+	if s.Budget == nil {
+		s.Budget = budget.New(budget.Options{})
 	}
 	s.Configure(o.Config)
 	so := o.Shard
@@ -96,10 +101,7 @@ func (s *Store) folded() {
 }
 
 // Configure puts a configuration into force.
-func (s *Store) Configure(c config.Config) {
-	s.conf.Store(&c)
-	s.Budget.set(c.ColdReads, c.ColdBytesPerSec)
-}
+func (s *Store) Configure(c config.Config) { s.conf.Store(&c) }
 
 // Config is the configuration in force. It must not be changed.
 func (s *Store) Config() *config.Config { return s.conf.Load() }

@@ -78,6 +78,7 @@ var floors = []room{
 
 	{path: "internal/broker/refusal", floor: 5, step: 1},
 	{path: "internal/broker/config", floor: 5, step: 1},
+	{path: "internal/broker/budget", floor: 5, step: 1},
 	{path: "internal/broker/clock", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/pool", floor: 5, step: 1, onlyBy: "internal/broker"},
 	{path: "internal/broker/longpoll", floor: 5, step: 1, onlyBy: "internal/broker"},

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/timers"
@@ -69,11 +70,11 @@ func (s suite) TestC048ReadersOfTheDiskHoldUpNobody(t *testing.T) {
 	r, c := s.start(t, options{
 		broker: func(o *broker.Options) {
 			coldIndex(o)
+			o.Budget = budget.New(budget.Options{Slots: 2})
 			o.Shard.CheckpointBytes = 1 << 30 // none comes by itself, so that what is new stays in memory
 			g.wrap(o)
 		},
-		shard:  func(o *shard.Options) { o.RingBytes, o.SegmentBytes = 1<<20, 1<<20 },
-		config: func(c *broker.Config) { c.ColdReads = 2 },
+		shard: func(o *shard.Options) { o.RingBytes, o.SegmentBytes = 1<<20, 1<<20 },
 	})
 	old := r.client()
 	r.makeTopic("Old", 1)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -291,7 +292,7 @@ func (s suite) TestAColdPullIsAnsweredLikeAHotOne(t *testing.T) {
 
 // Cold reads are limited, and answered all the same.
 func (s suite) TestManyColdPullsAreAnswered(t *testing.T) {
-	r, c := s.start(t, options{queues: 1, broker: coldIndex, config: func(c *broker.Config) { c.ColdReads = 1 }})
+	r, c := s.start(t, options{queues: 1, broker: func(o *broker.Options) { coldIndex(o); o.Budget = budget.New(budget.Options{Slots: 1}) }})
 	c.fill("T", 0, 200, strings.Repeat("x", 300))
 	r.untilCold(c, "T")
 	var answers []<-chan pulled
