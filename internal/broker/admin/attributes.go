@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/lite"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -43,6 +44,11 @@ var topicAttributes = map[string]attribute{
 	dedup.AttributeCount:              {text: true},
 	retention.AttributeRetentionTime:  {text: true, stored: storedDuration},
 	retention.AttributeRetentionBytes: {text: true, stored: storedSize},
+
+	limits.Messages:   {text: true, stored: storedLimit(limits.Messages)},
+	limits.Bytes:      {text: true, stored: storedLimit(limits.Bytes)},
+	limits.Size:       {text: true, stored: storedLimit(limits.Size)},
+	limits.Importance: {values: []string{limits.Low, limits.Normal, limits.High}},
 }
 
 // unbuilt lists values that would change how messages are kept, which this version does not do.

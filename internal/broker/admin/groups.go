@@ -63,7 +63,7 @@ func (a *Admin) planGroup(g entry.Group, created int) ([]entry.Command, error) {
 		}
 	}
 	attributes, err := changeGroupAttributes(old.Attributes, g.Attributes)
-	if err != nil {
+	if err := cmp.Or(err, checkLimits(old.Attributes, attributes)); err != nil {
 		return nil, err
 	}
 	g.Attributes, g.Forbidden = attributes, old.Forbidden // what is forbidden has an order of its own: ForbidTopic

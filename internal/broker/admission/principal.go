@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/metaqio/metaq/internal/broker/limits"
 )
 
 // The tables of records that say who may do what. Part of the on-disk format.
@@ -22,6 +24,8 @@ type Principal struct {
 	Owner    string `json:"owner,omitempty"` // of a service; the owner's grants count for the service
 	Keys     []Key  `json:"keys,omitempty"`
 	Rules    []Rule `json:"rules,omitempty"`
+
+	Limit limits.Rate `json:"limit,omitzero"` // for the user's sends, and separately for the user's reads
 }
 
 // Key is one secret of a user. The access key is the user's name.
@@ -72,6 +76,9 @@ func (s *State) principal(name []byte) *principal {
 	row.Decoded.Store(new(any(p)))
 	return p
 }
+
+// LimitOf returns the rate limit of a user.
+func (s *State) LimitOf(user string) limits.Rate { return s.principal([]byte(user)).Limit }
 
 // accepts reports whether a key, by its ID, still authenticates the user.
 func (p *principal) accepts(key string) bool {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"syscall"
+	"time"
 
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -73,6 +74,7 @@ type Error struct {
 	// For doors that can show more than a text, and all optional: the limit that was reached, the setting that changes it, what to do next.
 	Limit, Setting, Next string
 	Detail               Detail
+	RetryAfter           time.Duration // when a limit will let the request pass; 0: not known
 }
 
 // A Detail tells refusals of one Reason apart, for clients that repeat requests. Most refusals have none.

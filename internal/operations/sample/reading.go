@@ -49,6 +49,10 @@ type Replica struct {
 	RefusedRate                              float64 // of sends
 	Refusal                                  string  // of the last one
 	Denial                                   string  // the latest client of a user that was refused within the last minute, with the reason
+
+	Slowed      []Slowed    // by kind, name, Reads and limit; only of a leader
+	Degradation Degradation // of the node
+	HeldBytes   int64       // of the sends that wait for a limit, on the node
 }
 
 // Topic is what a topic holds and gets.

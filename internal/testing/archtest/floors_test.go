@@ -77,6 +77,7 @@ var floors = []room{
 	{path: "internal/protocols/nameserver", floor: 5},
 
 	{path: "internal/broker/refusal", floor: 5, step: 1},
+	{path: "internal/broker/limits", floor: 5, step: 1},
 	{path: "internal/broker/config", floor: 5, step: 1},
 	{path: "internal/broker/budget", floor: 5, step: 1},
 	{path: "internal/broker/clock", floor: 5, step: 1, onlyBy: "internal/broker"},
