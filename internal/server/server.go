@@ -32,6 +32,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/server/legacy"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/transport/certificate"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -86,6 +87,7 @@ type Server struct {
 	certificate *certificate.Source // nil: clients cannot use TLS
 	addresses   *addresses
 	budget      *budget.Budget // of disk reads, for all shards
+	cache       commitlog.Cache
 	broker      *broker.Broker
 	door        *classic.Door
 	remote      *remoting.Server
@@ -262,7 +264,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
-			Failed: func(err error) { n.failed <- err },
+			Cache: &n.cache, Failed: func(err error) { n.failed <- err },
 		}),
 		Config: n.config(s), Budget: n.budget, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}

@@ -31,6 +31,7 @@ func (n *Server) followSettings() {
 		n.names.Configure(s.Configured.Extra, values)
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
+		n.cache.SetLimit(s.ColdCache())
 		n.http.Configure(httpConfig(s.Settings))
 		n.metrics.Configure(metricsConfig(s.Settings))
 		n.api.Configure(n.apiConfig(s.Settings))

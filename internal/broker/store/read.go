@@ -46,16 +46,16 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 	return dst, nil
 }
 
-// fetch charges the budget for the records of entries.
+// serverReadAhead is what a read without a turn may fetch besides its records. It is Linux's default.
+const serverReadAhead = 128 << 10
+
+// fetch reads the pages of records, and charges the budget with what has come from the disk.
 func (s *Store) fetch(turn *budget.Turn, entries []queue.Entry) {
-	var bytes int64
-	for _, e := range entries {
-		bytes += int64(e.Size)
-	}
+	at := func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) }
 	if turn == nil {
-		s.Budget.Charge(bytes)
+		s.Budget.Charge(s.Shard.Log().Fetch(len(entries), at, serverReadAhead))
 	} else {
-		turn.Charge(bytes)
+		turn.Charge(s.Shard.Log().Fetch(len(entries), at, turn.Allowance()))
 	}
 }
 

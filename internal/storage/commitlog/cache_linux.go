@@ -3,6 +3,7 @@
 package commitlog
 
 import (
+	"sync/atomic"
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -33,4 +34,67 @@ func uncached(f vfs.File, off, n int64) (forget func()) {
 		}
 	}
 	return func() { evict(f, from, to-from) }
+}
+
+// absent lists the pages of a range that the page cache lacks.
+func (m *fileMap) absent(in extent) (pages []extent) {
+	m.survey(in.from, in.to, func(page int64, cached bool) {
+		if !cached {
+			pages = withPage(pages, page)
+		}
+	})
+	return pages
+}
+
+func withPage(pages []extent, page int64) []extent {
+	from, to := page<<pageShift, (page+1)<<pageShift
+	if n := len(pages); n > 0 && pages[n-1].to == from {
+		pages[n-1].to = to
+		return pages
+	}
+	return append(pages, extent{from, to})
+}
+
+// claim marks pages as loading, and returns those that were not.
+func (m *fileMap) claim(pages extent) (own []extent) {
+	for page := pages.from >> pageShift; page<<pageShift < pages.to; page++ {
+		if bit := uint64(1) << (page % 64); m.loading[page/64].Or(bit)&bit == 0 {
+			own = withPage(own, page)
+		}
+	}
+	return own
+}
+
+func (m *fileMap) unclaim(pages extent) { clearPages(m.loading, pages) }
+
+// forget has the next reader of a range ask the kernel. Otherwise an event loop would wait for the disk in a page fault.
+func (m *fileMap) forget(off, n int64) { clearPages(m.had, extent{off, off + n}) }
+
+func clearPages(bitmap []atomic.Uint64, in extent) {
+	for page := in.from >> pageShift; page<<pageShift < in.to; page++ {
+		bitmap[page/64].And(^(1 << (page % 64)))
+	}
+}
+
+// unmap removes a range from the page tables. The next access maps it again.
+func (m *fileMap) unmap(off, n int64) {
+	_ = unix.Madvise(m.mem[off>>pageShift<<pageShift:min(off+n, int64(len(m.mem)))], unix.MADV_DONTNEED) // advice
+}
+
+// loadStep is what the kernel reads for one piece of advice on any disk: it cuts the advice to the disk's read-ahead or request size.
+const loadStep = 128 << 10
+
+// loadPages reads pages into the page cache, and waits for them.
+func loadPages(f vfs.File, pages []extent) {
+	for _, e := range pages {
+		for off := e.from; off < e.to; off += loadStep {
+			readAhead(f, off, min(loadStep, e.to-off))
+		}
+	}
+	var one [1]byte
+	for _, e := range pages {
+		for off := e.from; off < e.to; off += loadStep {
+			_, _ = f.ReadAt(one[:], min(off+loadStep, e.to)-1) // the reader of the records reports an error
+		}
+	}
 }

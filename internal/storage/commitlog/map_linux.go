@@ -24,6 +24,8 @@ type fileMap struct {
 	// had is a bit for each page that the page cache had since then. Neighbours are read by many, and asking the kernel costs more than copying.
 	had   []atomic.Uint64
 	since atomic.Int64 // ns of clock
+	// loading is a bit for each page that a Fetch is reading. The kernel reports such pages as absent.
+	loading []atomic.Uint64
 }
 
 // stillThere is for how long a page that was in the page cache is taken to be there.
@@ -54,7 +56,10 @@ func newFileMap(f vfs.File, size int64) (*fileMap, error) {
 	if err != nil {
 		return nil, fmt.Errorf("map segment: %w", err)
 	}
-	return &fileMap{mem: unsafe.Slice((*byte)(mem), size), had: make([]atomic.Uint64, size>>pageShift/64+1)}, nil
+	words := size>>pageShift/64 + 1
+	m := &fileMap{mem: unsafe.Slice((*byte)(mem), size), had: make([]atomic.Uint64, words), loading: make([]atomic.Uint64, words)}
+	_ = unix.Madvise(m.mem, unix.MADV_RANDOM) // advice: a page fault must not start a read-ahead that no Cache knows of
+	return m, nil
 }
 
 // renew forgets what was in the page cache, if that is long ago. It comes before calls of resident.
@@ -96,18 +101,22 @@ func (m *fileMap) knows(off, n int64) bool {
 
 // ask notes which pages of a range the page cache has.
 func (m *fileMap) ask(from, to int64) {
+	m.survey(from, to, func(page int64, cached bool) {
+		if cached {
+			m.had[page/64].Or(1 << (page % 64))
+		}
+	})
+}
+
+// survey asks the kernel about each page of a range.
+func (m *fileMap) survey(from, to int64, each func(page int64, cached bool)) {
 	var buf [1024]byte // a byte a page
 	for page := from >> pageShift; page<<pageShift < to; page += int64(len(buf)) {
 		pages := min((to-1)>>pageShift+1-page, int64(len(buf)))
 		length := min(pages<<pageShift, int64(len(m.mem))-page<<pageShift)
 		_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&m.mem[page<<pageShift])), uintptr(length), uintptr(unsafe.Pointer(&buf)))
-		if errno != 0 {
-			return
-		}
 		for i, b := range buf[:pages] {
-			if at := page + int64(i); b&1 != 0 {
-				m.had[at/64].Or(1 << (at % 64))
-			}
+			each(page+int64(i), errno == 0 && b&1 != 0)
 		}
 	}
 }

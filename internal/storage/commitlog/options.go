@@ -34,6 +34,8 @@ type Options struct {
 	Alone bool
 	// PlainRing takes the portable ring (two copies at its seam) where a ring mapped twice would be available. The bytes are the same.
 	PlainRing bool
+	// Cache bounds what old readers and large records take of the page cache. No bound when nil.
+	Cache *Cache
 	// Log receives one line for each event: a segment made, a tail cut. Discarded when nil.
 	Log *slog.Logger
 }
@@ -47,6 +49,9 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.RingBytes == 0 {
 		o.RingBytes = 64 << 20
+	}
+	if o.Cache == nil {
+		o.Cache = new(Cache)
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/metaqio/metaq/message"
 )
 
@@ -170,39 +168,6 @@ func (s *segment) residentMap(off, n int64) *fileMap {
 		return nil
 	}
 	return m
-}
-
-// ReadAhead asks for a range to be fetched from the disk, without waiting for it. Any goroutine.
-func (l *Log) ReadAhead(pos message.Position, n int) {
-	if l.readable(pos, n) == nil && !l.ring.holds(pos, n) {
-		l.tellKernel(pos, pos+message.Position(n), readAhead)
-	}
-}
-
-// evictStep is a multiple of the units in which the page cache gives memory up.
-const evictStep = 2 << 20
-
-// Evict asks the page cache to give up about a range that is synced. Ranges that follow each other leave no gap. Any goroutine.
-func (l *Log) Evict(from, to message.Position) {
-	l.tellKernel(max(from/evictStep*evictStep, l.Start()), to/evictStep*evictStep, evict)
-}
-
-// tellKernel gives advice on a range, in each of its files. Errors do not count.
-func (l *Log) tellKernel(pos, end message.Position, tell func(f vfs.File, off, n int64)) {
-	for pos < end {
-		s, err := l.pin(pos)
-		if err != nil {
-			return
-		}
-		part := min(end, s.end())
-		if f, err := s.open(); err == nil {
-			tell(f, int64(pos-s.start), int64(part-pos))
-		}
-		if s.release() != nil {
-			return
-		}
-		pos = part
-	}
 }
 
 // FrameAt reads and verifies the frame at a position. The payload is the caller's. Damage is a [*CorruptError]. Any goroutine.

@@ -37,7 +37,7 @@ func TestReadsOfAllAges(t *testing.T) {
 			all := fill(t, l, 600_000)
 			prefix := []byte("before")
 			for _, e := range all {
-				l.ReadAhead(e.pos, e.size)
+				fetchOne(l, e.pos, e.size, 1<<20)
 				b, err := l.Read(prefix, e.pos+HeaderSize, e.size)
 				require.NoError(t, err)
 				require.Equal(t, "before", string(b[:6]))
@@ -131,7 +131,7 @@ func TestReadersBesideDropAndTruncate(t *testing.T) {
 							require.NoError(t, err)
 						}
 						_ = l.Resident(e.pos, 10)
-						l.ReadAhead(e.pos, 10)
+						fetchOne(l, e.pos, 10, 1<<20)
 					}
 				})
 			}
@@ -271,4 +271,15 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 		require.False(t, ok, "behind the tail")
 		require.Equal(t, "before", string(got))
 	}
+}
+
+func fetchOne(l *Log, pos message.Position, n int, spare int64) int64 {
+	return l.Fetch(1, func(int) (message.Position, int) { return pos, n }, spare)
+}
+
+func TestWithoutAPageCacheFetchChargesTheRanges(t *testing.T) {
+	l, _ := open(t, small(vfs.NewMem(), false))
+	fill(t, l, 600_000)
+	ranges := []message.Position{100, 2000, 70_000, l.Tail() - 500}
+	require.EqualValues(t, 1500, l.Fetch(len(ranges), func(i int) (message.Position, int) { return ranges[i], 500 }, 1<<20), "the ring has the last one")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -39,4 +40,22 @@ func TestOnlyAFollowerGivesUpThePageCache(t *testing.T) {
 	require.NoError(t, unix.Statfs(".", &disk))
 	require.Equal(t, disk.Type == unix.TMPFS_MAGIC, follower.Log().Resident(0, 100), "only a disk in memory keeps it")
 	require.Equal(t, body, follower.body(t, "T", 0, 0))
+}
+
+func TestALeaderCountsItsLargeRecords(t *testing.T) {
+	var cache commitlog.Cache
+	cache.SetLimit(1 << 30)
+	s := mustOpen(t, setup{fs: vfs.NewMem(), id: 1, voters: []uint64{1}, segment: 8 << 20, ring: 8 << 20, cache: &cache})
+	defer func() { require.NoError(t, s.Close()) }()
+	s.command(t, putTopic("T", 1))
+	b := &shard.Batch{}
+	for _, size := range []int{200 << 10, 300 << 10, 200 << 10} {
+		require.True(t, s.add(b, "T", 0, strings.Repeat("x", size)))
+	}
+	require.NoError(t, s.submit(b).Err)
+	for range 2 {
+		shard.Evict(s.Shard, 0)
+		_, large := cache.Bytes()
+		require.InDelta(t, 300<<10, large, 1000, "one record, once")
+	}
 }

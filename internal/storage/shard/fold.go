@@ -71,6 +71,9 @@ func (s *Shard) foldOwn(e raftlog.Entry, f proposal) error {
 				continue
 			}
 			at.Position = b.Position(i)
+			if m.Size >= commitlog.LargeRecord {
+				s.large.add(at.Position, int(m.Size))
+			}
 			counts := m.Target.Append(m.Offset, at.Position, m.Size, m.Tag)
 			if counts && !m.Watched {
 				continue

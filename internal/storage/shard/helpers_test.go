@@ -75,6 +75,8 @@ type setup struct {
 	durability shard.Durability
 	slow       time.Duration // shard.Options.SlowSync; an hour
 	segment    int64
+	ring       int // 1 MiB
+	cache      *commitlog.Cache
 	checkpoint int64
 	log        io.Writer
 	keys       bool // messages are found by their keys
@@ -96,8 +98,8 @@ func (s setup) open() (*replica, error) {
 		s.now = func() int64 { return 1_700_000_000_000 }
 	}
 	o := shard.Options{
-		FS: s.fs, Dir: "shard", ID: s.id, Voters: s.voters, Durability: s.durability, SegmentBytes: s.segment, RingBytes: 1 << 20,
-		CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(),
+		FS: s.fs, Dir: "shard", ID: s.id, Voters: s.voters, Durability: s.durability, SegmentBytes: s.segment, RingBytes: cmp.Or(s.ring, 1<<20),
+		Cache: s.cache, CheckpointBytes: s.checkpoint, Queues: r.queues, Views: r.views(),
 		Manual: !s.running, ElectionTicks: s.election, SlowSync: cmp.Or(s.slow, time.Hour), // a batch is done when Submit returns, however slow the machine is
 		Send: s.send, Now: s.now, Log: slog.New(slog.NewTextHandler(cmp.Or(s.log, logTo), &slog.HandlerOptions{Level: slog.LevelWarn})),
 		Failed: func(err error) { r.failed = err },

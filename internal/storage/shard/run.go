@@ -22,9 +22,7 @@ func (s *Shard) Run(ctx context.Context) error {
 	if s.alone() || s.opts.ExternalClock {
 		interval = time.Second // no election depends on it
 	}
-	if !s.alone() {
-		evicting.Go(func() { s.runEvictions(ctx) })
-	}
+	evicting.Go(func() { s.runEvictions(ctx) })
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	last := s.opts.Now()

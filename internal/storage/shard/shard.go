@@ -44,6 +44,8 @@ type Options struct {
 
 	SegmentBytes int64 // 1 GiB
 	RingBytes    int   // 64 MiB
+	// Cache is as in [commitlog.Options].
+	Cache *commitlog.Cache
 
 	CheckpointBytes    int64         // of log between two checkpoints; 64 MiB
 	CheckpointInterval time.Duration // when something changed; 30 s
@@ -138,6 +140,7 @@ type Stats struct {
 type Shard struct {
 	opts  Options
 	log   *commitlog.Log
+	large largeRecords
 	store *kv.Store
 	node  *raftlog.Node
 	Stats Stats
@@ -257,7 +260,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	}
 	s.log, err = commitlog.Open(commitlog.Options{
 		FS: fs, Dir: fs.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes,
-		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Log: o.Log,
+		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Cache: o.Cache, Log: o.Log,
 	})
 	if err != nil {
 		return rec, err

@@ -1,0 +1,101 @@
+package commitlog
+
+import "github.com/metaqio/metaq/message"
+
+// maxGap is how far apart ranges may lie for one read to cover both. Reading so much costs a disk about as much as one more request.
+const maxGap = 64 << 10
+
+// Fetch reads into the page cache what n ranges lack, and returns the bytes that this has taken from the disk. It reads up to spare bytes besides:
+// gaps between the ranges, which other queues need next, and what follows them. The kernel's own read-ahead could be neither charged to a
+// reader nor evicted. Where the page cache cannot be asked, Fetch reads nothing and returns the size of the ranges. Errors are left to the
+// [Log.Read] that follows. Any goroutine.
+func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) (bytes int64) {
+	for i := 0; i < n; {
+		pos, size := at(i)
+		s, err := l.pin(pos)
+		if err != nil {
+			bytes += int64(size) // it may have been kept in the view store
+			i++
+			continue
+		}
+		f := fetching{segment: s, cache: &l.opts.Cache.cold, written: int64(min(s.end(), l.Written()) - s.start), spare: spare}
+		for ; i < n; i++ {
+			if pos, size = at(i); pos < s.start || pos >= s.end() {
+				break
+			}
+			if !l.ring.holds(pos, size) {
+				f.add(int64(pos-s.start), int64(size))
+			}
+		}
+		bytes, spare = bytes+f.load(), f.spare
+		_ = s.release() // nothing was written
+	}
+	return bytes
+}
+
+// fetching is the part of a Fetch in one segment.
+type fetching struct {
+	segment *segment
+	cache   *cachePart
+	written int64 // nothing is read behind it
+	spare   int64
+	asked   int64    // bytes of the ranges
+	runs    []extent // the ranges with the gaps that are read too
+}
+
+func (f *fetching) add(off, n int64) {
+	f.asked += n
+	end := min(off+n, f.written)
+	if off < 0 || off >= end {
+		return
+	}
+	if len(f.runs) > 0 {
+		last := &f.runs[len(f.runs)-1]
+		if gap := off - last.to; gap >= 0 && gap <= min(f.spare, maxGap) {
+			last.to, f.spare = end, f.spare-gap
+			return
+		}
+	}
+	f.runs = append(f.runs, extent{off, end})
+}
+
+// load reads the missing pages, all at the same time, and returns the bytes of those that no other reader was loading.
+func (f *fetching) load() (bytes int64) {
+	m := f.segment.mapped()
+	file, err := f.segment.open()
+	if m == nil || err != nil {
+		return f.asked
+	}
+	missing := f.missing(m)
+	var own []cachedRange
+	for _, run := range missing {
+		for _, e := range m.claim(run) {
+			own, bytes = append(own, cachedRange{f.segment, e}), bytes+e.to-e.from
+		}
+	}
+	f.cache.add(own...) // first, so that the read takes the memory of evicted pages
+	loadPages(file, missing)
+	for _, r := range own {
+		m.unclaim(r.extent)
+	}
+	return bytes
+}
+
+// missing lists the pages to read. The read-ahead is as long as the last run and what is cached right before its first missing page, so it
+// doubles with each step of a sequential reader, and stays small for others.
+func (f *fetching) missing(m *fileMap) (pages []extent) {
+	for i, run := range f.runs {
+		absent := m.absent(run)
+		if pages = append(pages, absent...); i < len(f.runs)-1 || len(absent) == 0 {
+			continue
+		}
+		cachedFrom := max(absent[0].from-f.spare, 0)
+		if before := m.absent(extent{cachedFrom, absent[0].from}); len(before) > 0 {
+			cachedFrom = before[len(before)-1].to
+		}
+		ahead := min(run.to-min(run.from, cachedFrom), f.spare, f.written-run.to)
+		f.spare -= ahead
+		pages = append(pages[:len(pages)-len(absent)], m.absent(extent{run.from, run.to + ahead})...)
+	}
+	return pages
+}
