@@ -36,6 +36,7 @@ type Budget struct {
 	recent      meter
 	accounts    map[string]*account
 	waiting     []*account // those with waiters
+	reading     []*account // those that have a turn, or are expected
 	running     int
 	floor       int64       // the least that the groups in competition were served
 	timer       *time.Timer // for the end of a debt
@@ -100,9 +101,11 @@ type account struct {
 	running int
 	waiters []*Turn
 	owes    bool
+	// expected is until when the group counts as reading after a turn: for as long as the turn took.
+	expected time.Time
 
 	bytes       int64
-	waited      time.Duration
+	delays      Delays
 	recent      meter
 	first, last time.Time
 }

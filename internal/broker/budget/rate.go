@@ -21,10 +21,20 @@ func ParseLimit(text string) (float64, error) {
 		period, err = units.ParseDuration(per)
 	}
 	if err != nil || bytes <= 0 || period < time.Second || period > time.Minute {
-		return 0, fmt.Errorf("value %.60q is not possible for attribute %s: it is a size above 0 for each second, like 20MiB, or for a period "+
-			"of 1s to 1m, like 100MiB/5s", text, Attribute)
+		return 0, fmt.Errorf("%s is %.60q, but it has to be a size above 0 for each second, like 20MiB, or for a period of 1s to 1m, "+
+			"like 100MiB/5s; remove it for no limit", Attribute, text)
 	}
 	return float64(bytes) / period.Seconds(), nil
+}
+
+// LimitOf reads a group's attributes. A value that ParseLimit refuses, which an older release may have stored, is no limit: 0.
+func LimitOf(attributes map[string]string) float64 {
+	text, ok := attributes[Attribute]
+	if !ok {
+		return 0
+	}
+	limit, _ := ParseLimit(text)
+	return limit
 }
 
 // burst is for how long a bucket saves up.

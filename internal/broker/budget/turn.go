@@ -3,6 +3,7 @@ package budget
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 )
@@ -16,6 +17,9 @@ const (
 	maxAllowance = 2 << 20
 	// maxCredit is how much a group may catch up after a pause, so that one request at a time gets the same share as many.
 	maxCredit = 8 * maxAllowance
+	// maxLead is how far a group may be ahead of another that needs the disk, before it gets only one slot. A disk serves requests, not groups:
+	// without a rate, the order of turns alone would favour the group with the most requests.
+	maxLead = 2 * maxAllowance
 )
 
 // ErrLimited says that a limit has held a reader for all of its Patience.
@@ -47,7 +51,7 @@ type Turn struct {
 	account *account
 	mode    Mode
 	granted chan struct{}
-	since   time.Time
+	since   time.Time // of the wait, and then of the turn
 
 	held      bool
 	allowance int64
@@ -86,7 +90,7 @@ func (t *Turn) enqueue(now time.Time) {
 // dequeue ends the wait. REQUIRES: mu.
 func (t *Turn) dequeue(now time.Time) {
 	b, a := t.budget, t.account
-	a.waited += now.Sub(t.since)
+	a.delays.note(t.since, now, b.limits(a))
 	if a.waiters = remove(a.waiters, t); len(a.waiters) == 0 {
 		b.waiting = remove(b.waiting, a)
 	}
@@ -184,6 +188,7 @@ func (t *Turn) release(now time.Time) {
 	t.budget.debit(t.account, now, -t.reserved)
 	t.held, t.reserved = false, 0
 	t.account.running--
+	t.account.expected = now.Add(min(now.Sub(t.since), time.Second))
 	t.budget.running--
 }
 
@@ -205,7 +210,7 @@ func (b *Budget) dispatch(now time.Time) {
 
 // choose finds the account that has read least of those that may read. Without one, wait is the time until a debt ends, or 0. REQUIRES: mu.
 func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time.Duration) {
-	nodeWait := b.node.wait(now)
+	nodeWait, behind := b.node.wait(now), b.leastOfReading(now)
 	var least *account // of those that their own limit does not hold
 	for _, a := range b.waiting {
 		a.served = max(a.served, b.floor-maxCredit)
@@ -214,7 +219,7 @@ func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time
 			least = a
 		}
 		switch debt := max(nodeWait, ownWait); {
-		case a.running >= groupSlots:
+		case a.running >= groupSlots, a.running > 0 && a.served-maxLead > behind:
 		case debt > 0 && a.waiters[0].mode != Leased:
 			if wait == 0 || debt < wait {
 				wait = debt
@@ -229,6 +234,16 @@ func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time
 	return next, wait
 }
 
+// leastOfReading is the least that a group was served which reads now, or is expected back. REQUIRES: mu.
+func (b *Budget) leastOfReading(now time.Time) int64 {
+	b.reading = slices.DeleteFunc(b.reading, func(a *account) bool { return a.running == 0 && now.After(a.expected) })
+	least := int64(math.MaxInt64)
+	for _, a := range b.reading {
+		least = min(least, a.served)
+	}
+	return least
+}
+
 // grant begins a turn. REQUIRES: mu.
 func (b *Budget) grant(t *Turn, now time.Time) {
 	a := t.account
@@ -239,7 +254,10 @@ func (b *Budget) grant(t *Turn, now time.Time) {
 			t.allowance = int64(max(min(float64(t.allowance), rate*turnTime.Seconds()), 1))
 		}
 	}
-	t.held, t.reserved, t.mark = true, t.allowance, a.bytes
+	t.held, t.reserved, t.mark, t.since = true, t.allowance, a.bytes, now
+	if !slices.Contains(b.reading, a) {
+		b.reading = append(b.reading, a)
+	}
 	b.debit(a, now, t.reserved)
 	a.running++
 	b.running++

@@ -8,11 +8,8 @@ import (
 
 // GroupTurn waits until a group may read the disk. The views must not be held.
 func (s *Store) GroupTurn(ctx context.Context, group string, mode budget.Mode) (*budget.Turn, error) {
-	r := budget.Reader{Group: group, Mode: mode}
-	if g, _ := s.Group(group); g.Attributes[budget.Attribute] != "" {
-		r.Limit, _ = budget.ParseLimit(g.Attributes[budget.Attribute]) // an older release stores any value; a wrong one is no limit
-	}
-	return s.Budget.Enter(ctx, r)
+	g, _ := s.Group(group)
+	return s.Budget.Enter(ctx, budget.Reader{Group: group, Limit: budget.LimitOf(g.Attributes), Mode: mode})
 }
 
 // ServerTurn waits until a reader without a group may read the disk.
