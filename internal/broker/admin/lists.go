@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -136,6 +138,33 @@ func (a *Admin) PutGroups(ctx context.Context, groups []entry.Group) error {
 	defer a.f.Meters.Stats.Timings.Since(metrics.GroupChange, time.Now())
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	return a.putGroups(ctx, groups)
+}
+
+// SetGroupAttribute changes one attribute of groups, and nothing else. An empty value removes the attribute, and needs no group.
+func (a *Admin) SetGroupAttribute(ctx context.Context, attribute string, byGroup map[string]string) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	var groups []entry.Group
+	for _, name := range slices.Sorted(maps.Keys(byGroup)) {
+		g, exists := a.f.Store.Group(name)
+		switch value := byGroup[name]; {
+		case !exists && value == "":
+			continue
+		case !exists:
+			return refusal.New(refusal.GroupNotFound, "subscription group [%.255s] not exist", name)
+		case value == "":
+			g.Attributes = map[string]string{"-" + attribute: ""}
+		default:
+			g.Attributes = map[string]string{"+" + attribute: value}
+		}
+		groups = append(groups, g)
+	}
+	return a.putGroups(ctx, groups)
+}
+
+// putGroups is PutGroups. REQUIRES: Registry.Changing.
+func (a *Admin) putGroups(ctx context.Context, groups []entry.Group) error {
 	last := map[string]int{}
 	for i := range groups {
 		last[groups[i].Name] = i

@@ -422,7 +422,7 @@ func TestCleaningUpSucceeds(t *testing.T) {
 
 func TestWhatHasNoEqualIsRefusedWithTheReason(t *testing.T) {
 	c := start(t, rigOptions{}).client(t)
-	for code, word := range map[int32]string{2001: "cold-read-bytes-per-second", 2003: "budget", 5001: "timers", 513: "static", 908: "replicas", 902: "container"} {
+	for code, word := range map[int32]string{5001: "timers", 513: "static", 908: "replicas", 902: "container"} {
 		a := c.call(code, nil, nil)
 		require.Equal(t, int32(3), a.Code, code)
 		require.Contains(t, a.Remark, "not supported")

@@ -56,9 +56,6 @@ func dropExpired(ctx context.Context, r *request) *protocol.Command {
 // pointless are requests of tools that ask for parts of RocketMQ which have no equal here, and why.
 var pointless = map[int32]string{
 	protocol.ReqUpdateAndCreateStaticTopic:  "static topics are not supported: their queues lie on several brokers, and here a topic's queues move with their shard",
-	protocol.ReqUpdateColdDataFlowCtrConfig: "reads from the disk have one budget for all groups (cold-read-bytes-per-second), none of their own",
-	protocol.ReqRemoveColdDataFlowCtrConfig: "reads from the disk have one budget for all groups (cold-read-bytes-per-second), none of their own",
-	protocol.ReqGetColdDataFlowCtrInfo:      "reads from the disk have one budget for all groups (cold-read-bytes-per-second); what they read is among the metrics",
 	protocol.ReqSetCommitlogReadMode:        "the log is not read through a map that could be advised",
 	protocol.ReqSwitchTimerEngine:           "there is one engine for timers, which needs no switch",
 	protocol.ReqCheckRocksdbCqWriteProgress: "there is one index of queues, which is compared with the log by metaq log verify",

@@ -100,6 +100,8 @@ func init() {
 		protocol.ReqUpdateAndCreateSubscriptiongroupList: {admission.CreateOrChange, admission.Group, needsClient | shared | namesLater, cold(updateGroupList)},
 		protocol.ReqUpdateAndGetGroupForbidden:           {admission.Change, admission.Group, needsClient | shared, cold(groupForbidden)},
 		protocol.ReqSetMessageRequestMode:                {admission.Change, admission.Group, needsClient | shared | namesLater, cold(setRequestMode)},
+		protocol.ReqUpdateColdDataFlowCtrConfig:          {admission.Change, admission.Group, needsClient | shared | namesLater, cold(limitColdReads)},
+		protocol.ReqRemoveColdDataFlowCtrConfig:          {admission.Change, admission.Group, needsClient | shared | namesLater, cold(unlimitColdReads)},
 		protocol.ReqDeleteSubscriptiongroup:              {admission.Delete, admission.Group, needsClient | shared, cold(deleteGroup)},
 		protocol.ReqInvokeBrokerToResetOffset:            {admission.ChangeOffsets, admission.Group, needsClient, cold(resetOffset)},
 		protocol.ReqCloneGroupOffset:                     {admission.ChangeOffsets, admission.Group, needsClient, cold(cloneOffsets)},
@@ -115,6 +117,7 @@ func init() {
 		protocol.ReqQueryTopicsByConsumer:                {admission.View, admission.Group, repeatable, cold(groupTopics)},
 		protocol.ReqGetAllConsumerOffset:                 {admission.View, admission.Group, repeatable | lists, cold(allOffsets)},
 		protocol.ReqGetBrokerConsumeStats:                {admission.View, admission.Cluster, repeatable, cold(allConsumeStats)},
+		protocol.ReqGetColdDataFlowCtrInfo:               {admission.View, admission.Cluster, repeatable, cold(coldReads)},
 		protocol.ReqQuerySubscriptionByConsumer:          {admission.View, admission.Group, repeatable, cold(subscriptionOfGroup)},
 		protocol.ReqQueryConsumeTimeSpan:                 {admission.View, admission.Group, repeatable, cold(timeSpan)},
 		protocol.ReqQueryCorrectionOffset:                {admission.View, admission.Group, repeatable, cold(correction)},
@@ -172,8 +175,6 @@ func init() {
 
 		// Refused with a reason.
 		protocol.ReqUpdateAndCreateStaticTopic:  {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
-		protocol.ReqUpdateColdDataFlowCtrConfig: {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
-		protocol.ReqRemoveColdDataFlowCtrConfig: {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
 		protocol.ReqSetCommitlogReadMode:        {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
 		protocol.ReqSwitchTimerEngine:           {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
 		protocol.ReqCheckRocksdbCqWriteProgress: {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
@@ -182,7 +183,6 @@ func init() {
 		protocol.ReqResetMasterFlushOffset:      {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
 		protocol.ReqAddBroker:                   {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
 		protocol.ReqRemoveBroker:                {admission.Operate, admission.Cluster, needsClient, cold(refusePointless)},
-		protocol.ReqGetColdDataFlowCtrInfo:      {admission.View, admission.Cluster, repeatable, cold(refusePointless)},
 
 		// Not served. Like all reads they are repeatable, so a change of leader does not close the connection.
 		protocol.ReqQueryBrokerOffset:           {admission.View, admission.Cluster, repeatable, handler{}},

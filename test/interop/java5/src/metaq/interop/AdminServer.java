@@ -19,6 +19,7 @@ final class AdminServer {
         suite.add("mqadmin-clean", AdminServer::clean);
         suite.add("mqadmin-export", AdminServer::export);
         suite.add("mqadmin-clusterList-more", AdminServer::cluster);
+        suite.add("mqadmin-coldData", AdminServer::coldData);
         suite.add("mqadmin-refused", AdminServer::refused);
     }
 
@@ -129,13 +130,33 @@ final class AdminServer {
         Commands.row(Commands.run(rig, "brokerStatus", "-c", place.cluster()), place.address(), "brokerVersionDesc");
     }
 
+    /** A group's limit of disk reads is set and removed at one broker or at all, and every broker shows it. */
+    private static void coldData(Rig rig) throws Exception {
+        AdminGroups.Running running = AdminGroups.Running.of(rig, 1, 1);
+        String group = running.group(), broker = running.place().address(), cluster = running.place().cluster();
+        Check.contains(Commands.run(rig, "getColdDataFlowCtrInfo", "-b", broker), "\"runtimeTable\"", "\"globalAcc\"");
+        Check.contains(Commands.run(rig, "updateColdDataFlowCtrGroupConfig", "-b", broker, "-g", group, "-v", "52428801"), "success");
+        awaitThreshold(rig, cluster, group, "52428801");
+        Check.contains(Commands.run(rig, "getConsumerConfig", "-g", group), "limit.disk.bytes=52428801/5s");
+        Check.contains(Commands.run(rig, "updateColdDataFlowCtrGroupConfig", "-c", cluster, "-g", group, "-v", "1024"), "success");
+        awaitThreshold(rig, cluster, group, "1024");
+        Commands.refused(rig, 29, "at least 1", "updateColdDataFlowCtrGroupConfig", "-b", broker, "-g", group, "-v", "0");
+        Commands.refused(rig, 26, "not exist", "updateColdDataFlowCtrGroupConfig", "-b", broker, "-g", group + "_none", "-v", "1");
+        Check.contains(Commands.run(rig, "removeColdDataFlowCtrGroupConfig", "-c", cluster, "-g", group), "success");
+        Commands.runUntil(rig, printed -> !printed.contains("\"" + group + "\":1024"), "getColdDataFlowCtrInfo", "-c", cluster);
+    }
+
+    private static void awaitThreshold(Rig rig, String cluster, String group, String threshold) throws Exception {
+        Commands.runUntil(rig, printed -> {
+            List<String> brokers = Stream.of(printed.split("Master: ")).skip(1).toList();
+            return !brokers.isEmpty() && brokers.stream().allMatch(one -> one.contains("\"" + group + "\":" + threshold));
+        }, "getColdDataFlowCtrInfo", "-c", cluster);
+    }
+
     /** What has no equal here is refused, with the reason. */
     private static void refused(Rig rig) throws Exception {
         Admin.Place place = Admin.Place.of(rig, 1);
         String broker = place.address();
-        Commands.refused(rig, 3, "cold-read-bytes-per-second", "getColdDataFlowCtrInfo", "-b", broker);
-        Commands.refused(rig, 3, "cold-read-bytes-per-second", "updateColdDataFlowCtrGroupConfig", "-b", broker, "-g", "G", "-v", "1");
-        Commands.refused(rig, 3, "cold-read-bytes-per-second", "removeColdDataFlowCtrGroupConfig", "-b", broker, "-g", "G");
         Commands.refused(rig, 3, "not supported", "setCommitLogReadAheadMode", "-b", broker, "-m", "0");
         Commands.refused(rig, 3, "one engine for timers", "switchTimerEngine", "-b", broker, "-e", "F");
         Commands.refused(rig, 3, "replicas agree by themselves", "resetMasterFlushOffset", "-b", broker, "-o", "1");
