@@ -6,6 +6,9 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,27 +17,56 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-// TestImportRate logs how long the copy of a backlog into a single server takes, and how long `metaq bench consume` takes for it.
+// processorTime is what a running process has used.
+func processorTime(t *testing.T, p *os.Process) (used time.Duration) {
+	const tick, firstTimeField = 10 * time.Millisecond, 11
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
+	require.NoError(t, err)
+	_, afterName, _ := strings.Cut(string(stat), ") ")
+	for _, field := range strings.Fields(afterName)[firstTimeField:][:2] {
+		ticks, err := strconv.Atoi(field)
+		require.NoError(t, err)
+		used += time.Duration(ticks) * tick
+	}
+	return used
+}
+
+// TestImportRate logs how long the copy of a backlog into a single server takes, how long `metaq bench consume` takes for it, and the processor
+// time of each party. The two take turns, because the source gets faster while its JVM compiles.
 func TestImportRate(t *testing.T) {
-	const messages = 500_000
-	n := newNode(t)
-	n.start()
-	n.awaitReady()
+	const messages, rounds = 500_000, 5
 	s := startSource(t, apache5, sourceLock{}, brokerA)
 	s.createTopics(16, "backlog")
+	var n *node
 	timed := func(args ...string) time.Duration {
-		begun := time.Now()
-		out, err := command(t.Context(), binary, args...).CombinedOutput()
+		source, destination := processorTime(t, s.brokers[0].cmd.Process), processorTime(t, n.cmd.Process)
+		cmd, begun := command(t.Context(), binary, args...), time.Now()
+		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		took := time.Since(begun)
-		load, _ := os.ReadFile("/proc/loadavg") // only for the log
-		t.Logf("%v: %v, %.0f messages a second, load %.14s\n%s", args[:3], took.Round(time.Millisecond), messages/took.Seconds(), load, out)
+		source, destination = processorTime(t, s.brokers[0].cmd.Process)-source, processorTime(t, n.cmd.Process)-destination
+		t.Logf("%v: %v; processor time for each message: source %v, command %v, destination %v", args[:2], took.Round(time.Millisecond),
+			source/messages, (cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())/messages, destination/messages)
 		return took
 	}
 	bench := func(args ...string) time.Duration {
 		return timed(append(args, "--server", apacheNames, "--topic", "backlog", "--count", fmt.Sprint(messages), "--warm-up", "0s", "--timeout", "1m")...)
 	}
-	holdsAll := func(ctx context.Context, a *admin.Client) error {
+	follow := func() time.Duration {
+		return timed("import", "rocketmq", "follow", "--from", apacheNames, "--server", n.address, "--until-caught-up", "--rate", "0")
+	}
+	renew := func() {
+		if n != nil {
+			n.stop()
+		}
+		n = newNode(t)
+		n.start()
+		n.awaitReady()
+	}
+
+	renew()
+	bench("bench", "produce", "--size", "256", "--batch", "100", "--in-flight", "8")
+	s.admin(func(ctx context.Context, a *admin.Client) error {
 		var has int64
 		stats, err := a.TopicStats(ctx, "backlog")
 		for _, q := range stats {
@@ -44,21 +76,23 @@ func TestImportRate(t *testing.T) {
 			err = fmt.Errorf("the topic has %d messages", has)
 		}
 		return err
-	}
-	bench("bench", "produce", "--size", "256", "--batch", "100", "--in-flight", "8")
-	s.admin(holdsAll)
+	})
 	for _, header := range []string{"binary", "json"} { // has the JVM compile the pulls of both readers
 		bench("bench", "consume", "--group=warming", "--header", header)
 	}
-	read := bench("bench", "consume", "--group=measuring")
-	follow := []string{"import", "rocketmq", "follow", "--from", apacheNames, "--server", n.address, "--until-caught-up", "--rate", "0"}
-	copied, idle := timed(follow...), timed(follow...)
-	var contents struct{ Queues []struct{ End int } }
-	require.NoError(t, newAPIClient(t, "").call(t.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents))
-	has := 0
-	for _, q := range contents.Queues {
-		has += q.End
+	var percents []int
+	for range rounds {
+		renew()
+		read := bench("bench", "consume", "--group=measuring")
+		percents = append(percents, int(100*read/follow()))
+		var contents struct{ Queues []struct{ End int } }
+		require.NoError(t, newAPIClient(t, "").call(t.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents))
+		has := 0
+		for _, q := range contents.Queues {
+			has += q.End
+		}
+		require.Equal(t, messages, has)
 	}
-	require.Equal(t, messages, has)
-	t.Logf("the copy has %.0f %% of the rate of the consumer; with nothing to copy it takes %v", 100*read.Seconds()/copied.Seconds(), idle)
+	t.Logf("the copies have %v %% of the rate of the consumer, in the median %d %%; with nothing to copy a run takes %v",
+		percents, slices.Sorted(slices.Values(percents))[rounds/2], follow())
 }

@@ -41,6 +41,7 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 		if err != nil {
 			return Adopted{}, err
 		}
+		rec = new(*rec)
 		if all = append(all, rec); isParked(rec) || wasParked(rec) {
 			doubtful = append(doubtful, rec)
 		}

@@ -28,7 +28,7 @@ func (s *Service) Compare(ctx context.Context, raw []byte) (found []Difference, 
 			return nil, err
 		}
 		if row, _ := cursors.Get(s.Records, cursorKey(string(rec.Topic), rec.QueueID)); isParked(rec) || sealed && rec.QueueOffset >= row.Value.Cut {
-			adopted = append(adopted, rec)
+			adopted = append(adopted, new(*rec))
 			continue
 		}
 		s.Store.Shard.RLock()

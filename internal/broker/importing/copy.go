@@ -1,9 +1,11 @@
 package importing
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"net/netip"
+	"sync"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -29,8 +31,8 @@ func (s *Service) Copy(ctx context.Context, raw []byte, host netip.AddrPort) err
 	if err := s.Store.Allow(entry.KindBackdate); err != nil {
 		return err
 	}
-	c := copier{Service: s, host: host}
-	c.begin(len(raw))
+	c := copier{Service: s, host: host, batch: batches.Get().(*shard.Batch), next: map[*queue.Queue]*message.QueueOffset{}} //nolint:forcetypeassert // see New
+	c.begin()
 	for rec, err := range parse(raw) {
 		if err == nil {
 			err = c.add(ctx, rec)
@@ -39,21 +41,32 @@ func (s *Service) Copy(ctx context.Context, raw []byte, host netip.AddrPort) err
 			return err
 		}
 	}
-	return c.flush(ctx)
+	if err = c.flush(ctx); err == nil { // after an error the shard may still have the batch
+		batches.Put(c.batch)
+	}
+	return err
 }
+
+var batches = sync.Pool{New: func() any { return new(shard.Batch) }}
 
 // copier fills batches with records.
 type copier struct {
 	*Service
 	host   netip.AddrPort
 	batch  *shard.Batch
-	next   map[*queue.Queue]message.QueueOffset // of the queues in the batch
-	oldest int64                                // store time in the batch
+	next   map[*queue.Queue]*message.QueueOffset // of the queues that were located since the batch began
+	oldest int64                                 // store time in the batch
+
+	// The queue that was located last. Records come in runs of one queue.
+	topic []byte
+	queue *queue.Queue
+	end   *message.QueueOffset
 }
 
-func (c *copier) begin(size int) {
-	c.batch = &shard.Batch{KeepsTimes: true, Records: make([]byte, 0, min(size, c.Store.Shard.MaxBatch()))}
-	c.next, c.oldest = map[*queue.Queue]message.QueueOffset{}, math.MaxInt64
+func (c *copier) begin() {
+	c.batch.Reset()
+	c.batch.KeepsTimes, c.batch.Done, c.oldest, c.queue = true, nil, math.MaxInt64, nil
+	clear(c.next)
 }
 
 func (c *copier) flush(ctx context.Context) error {
@@ -61,47 +74,61 @@ func (c *copier) flush(ctx context.Context) error {
 		c.batch.Command(&entry.Backdate{Oldest: c.oldest})
 	}
 	err := c.Store.Submit(ctx, c.batch)
-	c.begin(0)
+	if err == nil {
+		c.begin()
+	}
 	return err
 }
 
 // locate finds the queue of a record, and the offset that its next message gets.
-func (c *copier) locate(rec *message.Record) (q *queue.Queue, next message.QueueOffset, err error) {
+func (c *copier) locate(rec *message.Record) (err error) {
+	if c.queue != nil && c.queue.ID() == rec.QueueID && bytes.Equal(c.topic, rec.Topic) {
+		return nil
+	}
 	c.Store.Shard.RLock()
 	defer c.Store.Shard.RUnlock()
-	if q, err = c.queue(rec.Topic, rec.QueueID); err != nil {
-		return nil, 0, err
+	if c.queue, err = c.Service.queue(rec.Topic, rec.QueueID); err != nil {
+		return err
 	}
-	return q, max(q.End(), c.next[q]), nil
+	if c.topic, c.end = rec.Topic, c.next[c.queue]; c.end == nil {
+		c.end = new(c.queue.End())
+		c.next[c.queue] = c.end
+	}
+	return nil
 }
 
 func (c *copier) add(ctx context.Context, rec *message.Record) error {
-	q, next, err := c.locate(rec)
-	switch {
-	case err != nil:
+	if err := c.locate(rec); err != nil {
 		return err
+	}
+	switch next := *c.end; {
 	case rec.QueueOffset < next:
-		return c.checkCopied(ctx, q, rec)
-	case rec.QueueOffset > next && !q.Compacted():
+		return c.checkCopied(ctx, c.queue, rec)
+	case rec.QueueOffset > next && !c.queue.Compacted():
 		return refusal.New(refusal.Conflict, "%s does not follow the copied ones, which end at %d", describe(rec), next)
 	case rec.QueueOffset > next: // commands are applied after the messages of their entry
 		c.batch.Command(&entry.SkipOffsets{Topic: string(rec.Topic), Items: []entry.QueueAt{{Queue: rec.QueueID, Offset: rec.QueueOffset}}})
-		err = c.flush(ctx)
+		fallthrough
 	case c.isFull(c.batch, rec):
-		err = c.flush(ctx)
-	}
-	if err != nil {
-		return err
+		if err := c.flush(ctx); err != nil {
+			return err
+		}
+		if err := c.locate(rec); err != nil {
+			return err
+		}
 	}
 	rec.StoreHost = c.host
-	sending.AppendVerbatim(c.batch, q, rec)
-	c.next[q], c.oldest = rec.QueueOffset+1, min(c.oldest, rec.StoreTime)
+	sending.AppendVerbatim(c.batch, c.queue, rec)
+	*c.end, c.oldest = rec.QueueOffset+1, min(c.oldest, rec.StoreTime)
 	return nil
 }
 
 // checkCopied compares a record with its copy. They differ if the source has lost messages and has used their offsets again.
 func (c *copier) checkCopied(ctx context.Context, q *queue.Queue, rec *message.Record) error {
-	if c.next[q] > 0 {
+	c.Store.Shard.RLock()
+	isInBatch := rec.QueueOffset >= q.End()
+	c.Store.Shard.RUnlock()
+	if isInBatch {
 		if err := c.flush(ctx); err != nil {
 			return err
 		}

@@ -53,11 +53,10 @@ func (s *Service) isFull(b *shard.Batch, rec *message.Record) bool {
 	return !b.Empty() && len(b.Records)+len(b.Commands)+len(rec.Body)+2*sending.RecordRoom > s.Store.Shard.MaxBatch()
 }
 
-// parse yields the records of a source as they are stored here. After an error it ends.
+// parse yields the records of a source as they are stored here, each in the same variable. After an error it ends.
 func parse(raw []byte) iter.Seq2[*message.Record, error] {
 	return func(yield func(*message.Record, error) bool) {
-		for len(raw) > 0 {
-			rec := new(message.Record)
+		for rec := new(message.Record); len(raw) > 0; {
 			n, err := rec.Parse(raw)
 			if err == nil {
 				err = rec.CheckBody()
@@ -81,10 +80,14 @@ func parse(raw []byte) iter.Seq2[*message.Record, error] {
 // becomes its unique key.
 func normalize(rec *message.Record) {
 	rec.PreparedOffset = 0
-	if has(rec, message.PropertyMultiQueueOffset) {
+	var hasKey, hasOffsets bool
+	for name := range message.Properties(rec.Properties) {
+		hasKey, hasOffsets = hasKey || string(name) == message.PropertyUniqueKey, hasOffsets || string(name) == message.PropertyMultiQueueOffset
+	}
+	if hasOffsets {
 		rec.Properties = message.AppendWithout(nil, rec.Properties, message.PropertyMultiQueueOffset)
 	}
-	if has(rec, message.PropertyUniqueKey) {
+	if hasKey {
 		return
 	}
 	props := message.AppendPropertyAt(append([]byte(nil), rec.Properties...), 0, message.PropertyUniqueKey, message.AppendOffsetID(nil, rec.StoreHost, rec.Position))

@@ -1,6 +1,8 @@
 package importer
 
 import (
+	"slices"
+
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/message"
 )
@@ -13,6 +15,7 @@ type batcher struct {
 	send func(records apiclient.Bytes, count int64) error
 
 	records []byte
+	spare   []byte // of the request before
 	count   int64
 	sent    chan error // has the outcome of the request under way; nil: there is none
 }
@@ -37,7 +40,7 @@ func (b *batcher) start() error {
 		return err
 	}
 	records, count, sent := b.records, b.count, make(chan error, 1)
-	b.records, b.count, b.sent = make([]byte, 0, len(records)+len(records)/8), 0, sent
+	b.records, b.spare, b.count, b.sent = slices.Grow(b.spare[:0], len(records)), records, 0, sent
 	go func() { sent <- b.send(records, count) }()
 	return nil
 }

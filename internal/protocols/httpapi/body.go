@@ -18,9 +18,10 @@ import (
 
 // Limits of the bodies of requests, in bytes.
 const (
-	maxBody    = 256 << 10 // unless it has messages
-	maxBulk    = 20 << 20  // of an import
-	maxReading = 256 << 20 // of all that are larger, together
+	maxBody     = 256 << 10 // unless it has messages
+	maxBulk     = 20 << 20  // of an import
+	trustedBulk = 3 << 20   // of an import, before it has arrived
+	maxReading  = 256 << 20 // of all that are larger, together
 )
 
 // messageRoom is the key in an operation's metadata that says how many times max-message-bytes its body may have.
@@ -35,8 +36,10 @@ func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (b
 	if times, ok := op.Metadata[messageRoom].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
 	}
+	// Memory is taken as bytes arrive, so that announcing a large body takes nothing from others. Only an administrator's import is trusted.
+	atOnce := int64(16 << 10)
 	if op.Metadata[bulkBody] != nil && a.opts.Manage.Permits(c, admission.Configure, admission.Cluster.Any()) {
-		limit = maxBulk
+		limit, atOnce = maxBulk, trustedBulk
 	}
 	step := int64(maxBody)
 	if hasNoRights(c) {
@@ -45,8 +48,7 @@ func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (b
 	if r.ContentLength == 0 {
 		return nil, 0, nil
 	}
-	// Memory is taken as bytes arrive, so that announcing a large body takes nothing from others.
-	buffer := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, 16<<10)+bytes.MinRead))
+	buffer := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, atOnce)+bytes.MinRead))
 	for {
 		if max(r.ContentLength, int64(buffer.Len())) > limit {
 			p := problem.New(http.StatusRequestEntityTooLarge, "too-large", fmt.Sprintf("the request's body has more than %d bytes", limit), "send less at a time")

@@ -100,12 +100,8 @@ func (c *Cluster) conn(ctx context.Context, address string) (*remoting.Client, e
 // header is the typed header of a request.
 type header interface{ Encode(*protocol.Ext) }
 
-// call asks a server. h may be nil. An answer other than SUCCESS comes with a [*Refusal].
-func (c *Cluster) call(ctx context.Context, address string, code int32, h header, body []byte) (*protocol.Command, error) {
-	conn, err := c.conn(ctx, address)
-	if err != nil {
-		return nil, err
-	}
+// request makes a signed one. h may be nil.
+func (c *Cluster) request(code int32, h header, body []byte) *protocol.Command {
 	request := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
 	if code == protocol.ReqPullMessage {
 		request.Encoding = protocol.Binary // cheaper for the broker
@@ -114,16 +110,30 @@ func (c *Cluster) call(ctx context.Context, address string, code int32, h header
 		h.Encode(&request.Ext)
 	}
 	c.Credentials.Sign(request)
+	return request
+}
+
+// failure is the error of a call, or a [*Refusal] for an answer other than SUCCESS.
+func failure(address string, code int32, answer *protocol.Command, err error) error {
+	switch {
+	case err != nil:
+		return fmt.Errorf("ask %s for %s: %w", address, protocol.ReqName(code), err)
+	case answer.Code != protocol.RespSuccess:
+		return &Refusal{address, code, answer.Code, strings.Clone(strings.Join(strings.Fields(answer.Remark), " "))}
+	}
+	return nil
+}
+
+// call asks a server. h may be nil. A [*Refusal] comes with its answer.
+func (c *Cluster) call(ctx context.Context, address string, code int32, h header, body []byte) (*protocol.Command, error) {
+	conn, err := c.conn(ctx, address)
+	if err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	answer, err := conn.Call(ctx, request)
-	if err != nil {
-		return nil, fmt.Errorf("ask %s for %s: %w", address, protocol.ReqName(code), err)
-	}
-	if answer.Code != protocol.RespSuccess {
-		err = &Refusal{address, code, answer.Code, strings.Join(strings.Fields(answer.Remark), " ")}
-	}
-	return answer, err
+	answer, err := conn.Call(ctx, c.request(code, h, body))
+	return answer, failure(address, code, answer, err)
 }
 
 // ask is call for an answer in JSON. Without a body, the result is zero.

@@ -41,31 +41,36 @@ func (w *waiting) Pop() any {
 	return last
 }
 
-// pulled is the outcome of one pull.
+// pulled is the outcome of one pull. Its memory is used again for the next.
 type pulled struct {
 	r       *Range
 	records []byte
-	header  protocol.PullMessageResponse
+	next    int64 // where the broker says to go on
 	err     error
 }
 
 // Read reads ranges to their ends. The queue that is furthest back in the log goes next, so the broker reads its disk about once, from old to new.
 func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	var next waiting
 	for _, r := range ranges {
 		if r.Next < r.End {
 			heap.Push(&next, r)
 		}
 	}
-	results := make(chan pulled, pullsAtOnce)
-	for running := 0; len(next)+running > 0; running-- {
-		for ; running < pullsAtOnce && len(next) > 0; running++ {
-			r := heap.Pop(&next).(*Range)
-			go func() { results <- b.pull(ctx, r) }()
+	results, idle := make(chan *pulled, pullsAtOnce), make([]*pulled, pullsAtOnce)
+	for i := range idle {
+		idle[i] = new(pulled)
+	}
+	for len(next) > 0 || len(idle) < pullsAtOnce {
+		for ; len(idle) > 0 && len(next) > 0; idle = idle[:len(idle)-1] {
+			b.pull(ctx, heap.Pop(&next).(*Range), idle[len(idle)-1], results)
 		}
-		p := <-results
+		var p *pulled
+		select {
+		case p = <-results:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
 		before := p.r.Next
 		if err := p.visit(v); err != nil {
 			return fmt.Errorf("queue %d of topic %s: %w", p.r.ID, p.r.Topic, err)
@@ -77,23 +82,33 @@ func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
 		case !r.Sparse:
 			return fmt.Errorf("queue %d of topic %s: %s gives no message at offset %d, although the queue ended at %d", r.ID, r.Topic, b.Address, r.Next, r.End)
 		}
+		idle = append(idle, p)
 	}
 	return nil
 }
 
-func (b *Broker) pull(ctx context.Context, r *Range) (p pulled) {
-	answer, err := b.c.call(ctx, b.Address, protocol.ReqPullMessage, &protocol.PullMessageRequest{
+// pull begins one, whose outcome goes into p and then to results, which has room. Pulls that begin together leave in one write.
+func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *pulled) {
+	conn, err := b.c.conn(ctx, b.Address)
+	if p.r, p.records, p.err = r, p.records[:0], err; err != nil {
+		results <- p
+		return
+	}
+	conn.Go(b.c.request(protocol.ReqPullMessage, &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(readGroup), Topic: []byte(r.Topic), QueueId: r.ID, QueueOffset: r.Next, MaxMsgNums: int32(min(r.End-r.Next, pullMessages)),
 		SysFlag: pullSubscribes, Subscription: []byte("*"), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(b.Name), Lo: true,
-	}, nil)
-	if err == nil {
-		p.records = answer.Body
-	}
-	if err == nil || refusedWith(err, protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved) {
-		err = p.header.Decode(&answer.Ext)
-	}
-	p.r, p.err = r, err
-	return p
+	}, nil), func(answer *protocol.Command, err error) {
+		switch p.err = failure(b.Address, protocol.ReqPullMessage, answer, err); {
+		case p.err == nil:
+			p.records = append(p.records, answer.Body...)
+			fallthrough
+		case refusedWith(p.err, protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved):
+			var h protocol.PullMessageResponse
+			p.err = h.Decode(&answer.Ext)
+			p.next = h.NextBeginOffset
+		}
+		results <- p
+	})
 }
 
 // visit moves the range on.
@@ -112,7 +127,7 @@ func (p *pulled) visit(v Visitor) error {
 		return p.err
 	}
 	if len(p.records) == 0 {
-		return skipTo(p.header.NextBeginOffset)
+		return skipTo(p.next)
 	}
 	var rec message.Record
 	for rest := p.records; len(rest) > 0 && r.Next < r.End; {
