@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
@@ -195,6 +196,7 @@ func (b *Broker) assemble(o *Options) {
 		now = time.Now
 	}
 	b.windows.SetAge(st.Ages.InWindow)
+	st.Gates.Add(breaker.Manual{})
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
 	b.Records = records.New(st)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/lite"
@@ -131,6 +132,7 @@ func (a attribute) allows(value string) bool {
 }
 
 var groupAttributes = map[string]attribute{
+	breaker.AttributeOpen:            {values: []string{"true", "false"}},
 	clients.AttributeProgress:        {values: []string{"client", "server"}},
 	clients.AttributeRetry:           {values: []string{"off", "member"}},
 	popping.AttributePriorityFactor:  {max: 100},

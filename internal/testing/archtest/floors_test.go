@@ -94,6 +94,7 @@ var floors = []room{
 	{path: "internal/broker/search", floor: 5, step: 4},
 	{path: "internal/testing/storetest", floor: 5, step: 4, onlyBy: "nobody"}, // tests only
 	{path: "internal/broker/audit", floor: 5, step: 5},
+	{path: "internal/broker/breaker", floor: 5, step: 5},
 	{path: "internal/broker/letters", floor: 5, step: 5},
 	{path: "internal/broker/sending", floor: 5, step: 5},
 	{path: "internal/broker/pulling", floor: 5, step: 5},
