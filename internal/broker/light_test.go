@@ -185,8 +185,10 @@ func BenchmarkLightQueues(b *testing.B) {
 	}
 	var before, after runtime.MemStats
 	runtime.GC()
+	runtime.GC() // pools keep their content through one collection
 	runtime.ReadMemStats(&before)
 	require.NoError(b, br.Registry.EnsureLights(b.Context(), names...))
+	runtime.GC()
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	p, batch, r := br.testPass(), passBatch(), benchSend()

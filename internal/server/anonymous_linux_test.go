@@ -62,9 +62,19 @@ func everyRoute(t *testing.T, api *apiclient.Client) map[string]int {
 	return routes
 }
 
-func liveHeap() int64 {
+// liveHeap measures what the process keeps, once the server has no more than so many connections. net/http keeps a connection with an unread body for
+// half a second, so a faster machine has more of them.
+func liveHeap(t *testing.T, n *Server, connections int64) int64 {
+	require.Eventually(t, func() bool {
+		var open int64
+		for _, ln := range n.remote.Stats().Listeners {
+			open += ln.Open
+		}
+		return open <= connections
+	}, time.Minute, 10*time.Millisecond)
 	var m runtime.MemStats
 	runtime.GC()
+	runtime.GC() // pools keep their content through one collection
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
@@ -116,11 +126,13 @@ func TestAnonymousHTTPGetsOnlyRefusals(t *testing.T) {
 
 	routes := everyRoute(t, api)
 	requireRefusals(t, routes, m.addr)
-	before := liveHeap()
+	before := liveHeap(t, n, 1) // the connection of api
 	for _, ln := range n.listeners {
 		requireRefusals(t, routes, ln.Addr().String())
 	}
-	require.Less(t, liveHeap()-before, int64(2<<20))
+	growth := liveHeap(t, n, 1) - before
+	t.Logf("the heap has grown by %d bytes", growth)
+	require.Less(t, growth, int64(2<<20))
 	for _, page := range []string{"/", "/timers", "/debug/pprof/"} {
 		answer := announce(t, m.addr, "GET "+page, "Authorization: Bearer "+api.Token+"\r\n")
 		require.Equal(t, http.StatusOK, answer.StatusCode, page)

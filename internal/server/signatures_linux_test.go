@@ -3,7 +3,6 @@ package server
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -143,17 +142,14 @@ func TestAnonymousRequestsCreateNothingAndTakeNoMemory(t *testing.T) {
 	ended := make(chan error)
 	go func() { ended <- errors.Join(n.Run(t.Context()), n.Close()) }()
 	t.Cleanup(func() { require.NoError(t, <-ended) })
-	round := func() uint64 {
+	round := func() int64 {
 		for _, address := range n.Addresses() {
 			s := (&member{addr: address}).signer(t, "", "")
 			requireOnlyRefusals(s)
 			s.gets(protocol.RespSuccess, protocol.ReqGetRouteinfoByTopic, "", "topic", "TBW102")
 			s.conn.Close()
 		}
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return stats.HeapAlloc
+		return liveHeap(t, n, 1) // the connection of root
 	}
 	root := (&member{addr: n.Address()}).signer(t, "root", "root's secret")
 	catalog := func() string {

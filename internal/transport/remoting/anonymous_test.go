@@ -67,3 +67,17 @@ func TestTheOldestAnonymousConnectionGivesWay(t *testing.T) {
 		exchange(t, member, codeEcho, make([]byte, 2<<20))
 	})
 }
+
+func TestAConnectionOfAnotherProtocolIsNoAnonymousSession(t *testing.T) {
+	overDrivers(t, func(t *testing.T, d driverCase) {
+		taken := make(chan net.Conn, 1)
+		ts := start(t, d, Options{SignInRequired: func() bool { return true }, SignInTime: time.Hour, HTTP: func(c net.Conn) { taken <- c }})
+		_, err := ts.dial().Write([]byte("GET / HTTP/1.1\r\n"))
+		require.NoError(t, err)
+		defer wait(t, taken).Close()
+		set := ts.srv.anonymous
+		set.mu.Lock()
+		defer set.mu.Unlock()
+		require.Zero(t, set.all.Len())
+	})
+}

@@ -378,6 +378,7 @@ func (l *loop) handOver(s *Session, to protocolKind, prefix []byte) {
 		return
 	}
 	l.release(s)
+	s.SignIn() // the other protocol has bounds of its own
 	l.bufs.putOut(s.Out)
 	s.Out = nil
 	if t := s.tls; t != nil {

@@ -371,6 +371,7 @@ func (r *routine) adopt(*Session) {}
 // handOver implements endpoint.
 func (r *routine) handOver(s *Session, to protocolKind, prefix []byte) {
 	r.release(s)
+	s.SignIn() // the other protocol has bounds of its own
 	s.gone = true
 	r.conn.SetReadDeadline(time.Time{})
 	r.srv.serveOther(to, r.conn, append([]byte(nil), prefix...), s.listener, s.tls)
