@@ -102,6 +102,9 @@ func (p *Producer) again(err error) bool {
 	return !errors.Is(err, ErrClosed) && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNoTopic) && p.c.ctx.Err() == nil
 }
 
+// maxRetryAfter bounds the wait that a server asks for: the next attempt may go to another shard, with a limit of its own.
+const maxRetryAfter = time.Second
+
 // patience is how long to wait before the next attempt: longer each time when servers are busy, with a bit of chance, so that not all come
 // back at once.
 func patience(err error, try int) time.Duration {
@@ -109,7 +112,11 @@ func patience(err error, try int) time.Duration {
 		return time.Duration(rand.Int64N(int64(10 * time.Millisecond)))
 	}
 	most := int64(50*time.Millisecond) << min(try, 5)
-	return time.Duration(most/2 + rand.Int64N(most/2))
+	wait := time.Duration(most/2 + rand.Int64N(most/2))
+	if e, ok := errors.AsType[*ServerError](err); ok {
+		wait += min(e.RetryAfter, maxRetryAfter)
+	}
+	return wait
 }
 
 // attempt sends a parcel once and waits for the answer. Afterwards pc.link is nil if it has not left.

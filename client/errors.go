@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -26,7 +28,7 @@ var (
 	ErrUnavailable = cluster.ErrUnavailable
 	// ErrRefused says that a server has answered with an error, which is a [ServerError].
 	ErrRefused = cluster.ErrRefused
-	// ErrBusy says that a server is overloaded.
+	// ErrBusy says that a server is overloaded, or that a rate limit has refused a send.
 	ErrBusy = errors.New("server is busy")
 	// ErrDenied says that the credentials, or the permissions of a topic, group or broker, do not allow it.
 	ErrDenied = errors.New("permission denied")
@@ -58,6 +60,8 @@ type ServerError struct {
 	Code    int    // RocketMQ's response code
 	Name    string // its name, such as TOPIC_NOT_EXIST
 	Remark  string // the server's words
+	// RetryAfter is the time after which a rate limit of MetaQ would let the request pass; 0: the server does not say.
+	RetryAfter time.Duration
 
 	detail error // see cluster.Detail
 }
@@ -112,9 +116,11 @@ func mayBeStored(err error) bool {
 }
 
 func serverError(request int32, server string, answer *protocol.Command) error {
+	text, _ := answer.Ext.Get(protocol.FieldRetryAfter)
+	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 without the field
 	return &ServerError{
 		Request: protocol.ReqName(request), Server: server, Code: int(answer.Code), Name: protocol.RespName(answer.Code), Remark: answer.Remark,
-		detail: cluster.Detail(answer),
+		RetryAfter: time.Duration(ms) * time.Millisecond, detail: cluster.Detail(answer),
 	}
 }
 

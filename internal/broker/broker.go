@@ -38,6 +38,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -85,6 +86,8 @@ type Options struct {
 	Config Config
 	// Budget is that of the node's disk reads, which its shards share. Nil: the broker has one of its own.
 	Budget *budget.Budget
+	// Node is the degradation and the held sends of the node. Nil: the broker has its own.
+	Node *throttle.Node
 	// IndexMemory is how many bytes of queue index stay in memory; 64 MiB when zero.
 	IndexMemory int
 	// YoungBytes is how far back in the log a message counts as young: a new group starts at the beginning of a young queue.
@@ -114,6 +117,9 @@ type Broker struct {
 
 	store        *store.Store
 	senders      *clients.Senders
+	node         *throttle.Node
+	ownNode      bool
+	throttle     *throttle.Service
 	sending      *sending.Service
 	retries      *retries.Service
 	letters      *letters.Ledger
@@ -156,6 +162,9 @@ type views struct {
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
 	b.consumers = pool.New(b.readers.Limit, 1)
+	if b.node, b.ownNode = o.Node, o.Node == nil; b.ownNode {
+		b.node = throttle.NewNode(throttle.Options{Log: o.Log})
+	}
 	rec, err := b.openStore(&o)
 	if errors.Is(err, shard.ErrReopen) {
 		rec, err = b.openStore(&o)
@@ -181,7 +190,7 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
 	b.overrides, b.settings = override.New(), setting.New()
 	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows}
-	so.Keys, so.Folded = b.keys, b.folded
+	so.Keys, so.Folded, so.Paused = b.keys, b.folded, b.node.BackgroundPaused
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, Applied: b.applied,
 		IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
@@ -203,6 +212,8 @@ func (b *Broker) assemble(o *Options) {
 	b.Audit = audit.New(st, b.Records)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
+	b.throttle = throttle.New(st, b.node)
+	st.Gates.Add(b.throttle)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
 	b.letters = letters.NewLedger(st, b.Records)
 	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters)
@@ -218,7 +229,7 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.scheduled,
+		Letters: b.letters, Scheduled: b.scheduled, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
@@ -322,6 +333,7 @@ func (b *Broker) tidy(ctx context.Context) error {
 		b.Clients.ExpireClients(time.Now().Add(-b.Config().ClientExpiry))
 		b.Clients.Locks.Tidy()
 		b.popping.Tidy()
+		b.throttle.Tidy()
 		b.lite.Tidy(time.Now().Add(-b.Config().ClientExpiry))
 		b.lite.Rescan()
 	}
@@ -330,6 +342,9 @@ func (b *Broker) tidy(ctx context.Context) error {
 // Close ends the broker in order, and with it the blocking calls that still wait; Run must have ended.
 func (b *Broker) Close() error {
 	b.closing.Do(func() { close(b.closed) })
+	if b.ownNode {
+		b.node.Close()
+	}
 	b.pool.Close()
 	b.readers.Close()
 	b.consumers.Close()

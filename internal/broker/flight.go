@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -15,7 +16,9 @@ type flight struct {
 	loop  *Loop
 	batch shard.Batch
 
-	began         time.Time // when the first of the sends came
+	began         time.Time           // when the first of the sends came
+	stored        int                 // sends, with the one-way ones
+	importance    throttle.Importance // the highest of their topics
 	sends         []pendingSend
 	keys          []byte // unique ones of the sends, side by side: their records have left the processor's cache when they are answered
 	copies, bytes int    // what transactions have committed: it was counted when it was sent
@@ -72,8 +75,12 @@ func (f *flight) done(batch *shard.Batch) {
 // answer answers everybody who waits for the batch, which is done.
 func (f *flight) answer() {
 	l, failed := f.loop, f.batch.Err
-	if len(f.sends) > 0 && failed == nil {
-		l.b.Stats.Timings.Observe(metrics.SendRequest, time.Since(f.began), int64(len(f.sends)))
+	if f.stored > 0 && failed == nil {
+		wait := time.Since(f.began)
+		l.b.node.Observe(f.began, wait, f.stored, f.importance)
+		if len(f.sends) > 0 {
+			l.b.Stats.Timings.Observe(metrics.SendRequest, wait, int64(len(f.sends)))
+		}
 	}
 	for i := range f.sends {
 		s := &f.sends[i]
@@ -107,6 +114,7 @@ func (f *flight) reset() {
 	f.batch.Reset()
 	f.sends, f.commits, f.ends, f.pops, f.popped, f.acks = emptied(f.sends), emptied(f.commits), emptied(f.ends), emptied(f.pops), emptied(f.popped), emptied(f.acks)
 	f.receipts, f.keys, f.copies, f.bytes = f.receipts[:0], f.keys[:0], 0, 0
+	f.stored, f.importance = 0, throttle.Low
 }
 
 // emptied is a slice for its next use, which keeps nothing alive.

@@ -32,15 +32,17 @@ type Loop struct {
 	after  []func() // to be done when the views are given back
 	polls  *longpoll.List
 	parked map[Conn]*parked
+	held   map[Conn]map[string]*heldQueue // by topic
 
 	sent    sending.Sent // the answer at hand
 	pulled  int64        // pulls that this pass has answered at once
 	pulling time.Time    // when the first pull of this pass came; zero before
 
-	mu       sync.Mutex // guards the following
-	landed   []*flight  // whose batches are done
-	woken    bool       // a request that waits is to be looked at
-	flushing bool       // the loop will see both by itself
+	mu       sync.Mutex   // guards the following
+	landed   []*flight    // whose batches are done
+	due      []*heldQueue // whose timers have fired
+	woken    bool         // a request that waits is to be looked at
+	flushing bool         // the loop will see both by itself
 
 	took []*flight // were landed
 }
@@ -55,7 +57,7 @@ type Driver struct {
 
 // NewLoop makes a Loop. What it does on other goroutines ends with ctx.
 func (b *Broker) NewLoop(ctx context.Context, d Driver) *Loop {
-	l := &Loop{b: b, ctx: ctx, driver: d, pass: b.newPass(), parked: map[Conn]*parked{}}
+	l := &Loop{b: b, ctx: ctx, driver: d, pass: b.newPass(), parked: map[Conn]*parked{}, held: map[Conn]map[string]*heldQueue{}}
 	l.polls, l.cur = b.polls.NewList(l.wake), l.newFlight()
 	return l
 }
@@ -151,6 +153,7 @@ func (l *Loop) Flush() (again bool) {
 		if woken {
 			l.Begin()
 			l.polls.Serve()
+			l.releaseDue()
 			l.end()
 		}
 	}

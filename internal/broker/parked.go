@@ -101,4 +101,5 @@ func (l *Loop) Forget(conn Conn) {
 		w.end()
 	}
 	delete(l.parked, conn)
+	l.forgetHeld(conn)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -14,6 +15,7 @@ import (
 type pass struct {
 	tx     *store.Tx
 	picker *match.Picker
+	limit  *throttle.Pass
 	send   *sending.Pass
 	pull   *pulling.Pass
 	pop    *popping.Pass
@@ -23,12 +25,13 @@ type pass struct {
 func (b *Broker) newPass() pass {
 	tx := b.store.NewTx()
 	picker, send := match.NewPicker(b.store, tx), b.sending.In(tx)
-	return pass{tx, picker, send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
+	return pass{tx, picker, b.throttle.In(tx), send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
 }
 
 // begin takes the views; changes go into batch.
 func (p *pass) begin(batch *shard.Batch) {
 	p.tx.Begin(batch)
+	p.limit.Begin()
 	p.picker.Scanned = 0
 }
 

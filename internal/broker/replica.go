@@ -198,6 +198,7 @@ func (l *Loop) enter(term uint64) {
 		return
 	}
 	l.term = term
+	l.bounceHeld()
 	for conn := range l.parked {
 		for _, w := range l.waiters(conn) {
 			w.end()

@@ -17,12 +17,20 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Send stores a message, or several, and answers when they are safe. The topic is made first if it is missing and may be made.
+// Send stores a message, or several, and answers when they are safe. The topic is made first if it is missing and may be made. Over a rate
+// limit, the send waits.
 func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 	if err := l.admitSend(c, r.Topic, len(r.Body)); err != nil {
 		l.b.answerSend(to, nil, err)
 		return
 	}
+	if !l.limit(c, r, to) {
+		l.store(c, r, to)
+	}
+}
+
+// store is Send for a request that has passed admission and limits.
+func (l *Loop) store(c *Caller, r *sending.Request, to Reply) {
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
 	producer := l.b.senders.Sends(c, r.Producer)
 	if l.pass.send.Full(r) { // a batch has a largest size
@@ -38,12 +46,13 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 		producer.Messages.Add(int64(ticket.Count()))
 		producer.Bytes.Add(int64(len(r.Body)))
 	}
+	f := l.cur
+	if f.stored++; f.stored == 1 {
+		f.began = time.Now()
+	}
+	f.importance = max(f.importance, l.pass.limit.Importance(r.Topic))
 	if to.OneWay {
 		return
-	}
-	f := l.cur
-	if len(f.sends) == 0 {
-		f.began = time.Now()
 	}
 	at := len(f.keys)
 	if r.Batch {

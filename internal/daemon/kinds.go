@@ -200,6 +200,25 @@ func validPort(p string) bool {
 	return err == nil && n > 0 && n <= 65535
 }
 
+// integerOrAuto stores auto as -1.
+func integerOrAuto(field func(*Settings) *int, high int) binding {
+	return bind("text", field, func(v string) (int, error) {
+		if strings.EqualFold(v, auto) {
+			return -1, nil
+		}
+		n, err := strconv.Atoi(v)
+		if err != nil || n < 0 || n > high {
+			return 0, fmt.Errorf("%q is neither auto nor a number from 0 to %d", v, high)
+		}
+		return n, nil
+	}, func(n int) string {
+		if n < 0 {
+			return auto
+		}
+		return strconv.Itoa(n)
+	})
+}
+
 func choice[T ~string](field func(*Settings) *T, allowed ...T) binding {
 	return bind("choice", field, func(v string) (T, error) {
 		names := make([]string, len(allowed))

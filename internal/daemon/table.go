@@ -358,6 +358,22 @@ var Table = append([]Setting{
 		Name: "cold-cache-bytes", Group: "Limits", Default: auto, Unit: "bytes, 0 = no limit", Reloadable: true,
 		Help:    "Page cache for what old readers have read, and as much again for messages of 256 KiB or more. `auto` is an eighth of the memory.",
 		binding: sizeOrAuto(func(s *Settings) *int64 { return &s.ColdCacheBytes }, 1<<40),
+	}, {
+		Name: "max-held-bytes", Group: "Limits", Default: "64MiB", Unit: "bytes", Reloadable: true,
+		Help:    "Memory of a node for sends that wait for a rate limit. Further sends over their limit are refused.",
+		binding: size(func(s *Settings) *int64 { return &s.MaxHeldBytes }, mib, 1<<40),
+	}, {
+		Name: "degradation-step", Group: "Limits", Default: auto, Unit: "auto, or 0 to 4", Reloadable: true,
+		Help:    "Pins the step of degradation; 0 turns degradation off. With `auto`, each node follows how long its sends wait.",
+		binding: integerOrAuto(func(s *Settings) *int { return &s.DegradationStep }, 4),
+	}, {
+		Name: "degradation-wait", Group: "Limits", Default: "50ms", Reloadable: true,
+		Help:    "Mean time that sends wait for their commit above which a node degrades.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.DegradationWait }, time.Millisecond, time.Minute),
+	}, {
+		Name: "degradation-wait-high", Group: "Limits", Default: "2ms", Reloadable: true,
+		Help:    "The same for sends to topics of high importance. A wait that degradation does not shorten, as of a slow disk, is allowed twice.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.DegradationWaitHigh }, 100*time.Microsecond, time.Minute),
 	},
 
 	{

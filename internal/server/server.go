@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/budget"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/leader"
@@ -88,6 +89,7 @@ type Server struct {
 	addresses   *addresses
 	budget      *budget.Budget // of disk reads, for all shards
 	cache       commitlog.Cache
+	throttle    *throttle.Node
 	broker      *broker.Broker
 	door        *classic.Door
 	remote      *remoting.Server
@@ -145,6 +147,8 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	}
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
 	n.budget = budget.New(budget.Options{})
+	n.throttle = throttle.NewNode(throttle.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
+	n.closers = append(n.closers, func() error { n.throttle.Close(); return nil })
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, n.Close())
@@ -266,7 +270,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
 			Cache: &n.cache, Failed: func(err error) { n.failed <- err },
 		}),
-		Config: n.config(s), Budget: n.budget, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
+		Config: n.config(s), Budget: n.budget, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
 }
 

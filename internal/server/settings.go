@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -32,6 +33,7 @@ func (n *Server) followSettings() {
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
 		n.cache.SetLimit(s.ColdCache())
+		n.throttle.Configure(throttle.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
 		n.http.Configure(httpConfig(s.Settings))
 		n.metrics.Configure(metricsConfig(s.Settings))
 		n.api.Configure(n.apiConfig(s.Settings))

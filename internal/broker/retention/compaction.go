@@ -49,7 +49,7 @@ func (s *Service) runCompaction(ctx context.Context) error {
 		}
 		now := s.store.Now()
 		last = min(last, now) // the clock may be set back
-		if len(topics) == 0 || now-last < s.store.Config().CompactionLag.Milliseconds()/8 || !s.store.Shard.Leads() {
+		if len(topics) == 0 || now-last < s.store.Config().CompactionLag.Milliseconds()/8 || !s.store.Shard.Leads() || s.store.Shard.Paused() {
 			continue
 		}
 		last = now

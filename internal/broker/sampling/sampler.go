@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -36,6 +37,8 @@ type Sources struct {
 	Pops      *pop.View
 	Lite      LiteSubscriptions
 	Letters   *letters.Ledger
+	Throttle  *throttle.Service
+	Node      *throttle.Node
 	Scheduled func(*sample.Replica) // fills in timers and transactions
 }
 
@@ -147,7 +150,9 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
 	if s.leads() {
 		next.size, next.Producers, next.ProducerGroups = c.take(next.Reading), s.producerUsers(), s.producerGroups()
+		next.Slowed = s.src.Throttle.Slowed()
 	}
+	next.Degradation, next.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes()
 	if periodic && c.base != nil && c.base.term == next.term {
 		next.SetRates(c.base.Reading)
 	}

@@ -67,7 +67,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
 		}
 		if d.ruled {
-			if err := p.obey(r, d, props, &info); err != nil {
+			if err := p.obey(r, d, body, props, &info); err != nil {
 				return err
 			}
 		}

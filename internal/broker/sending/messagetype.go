@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
@@ -50,6 +51,7 @@ func (s *scanned) messageType() string {
 type rules struct {
 	kind string // "": any
 	keys bool   // they need KEYS
+	size int64  // of a body at most; 0: any
 
 	strictTags bool // ambiguous tags are refused
 }
@@ -58,7 +60,7 @@ func rulesOf(t *topic.Topic) (r rules) {
 	if len(t.Attributes) == 0 {
 		return r
 	}
-	return rules{kind: RequiredType(&t.Topic), keys: t.Compacted(), strictTags: t.Attributes[AttributeTagPolicy] == TagsStrict}
+	return rules{kind: RequiredType(&t.Topic), keys: t.Compacted(), size: limits.SizeOf(t.Attributes), strictTags: t.Attributes[AttributeTagPolicy] == TagsStrict}
 }
 
 // RequiredType returns the type of the messages that a topic is for, or "" if it is for all.
@@ -70,7 +72,11 @@ func RequiredType(t *entry.Topic) string {
 }
 
 // obey refuses a message that is not what its topic is for.
-func (p *Pass) obey(r *Request, d *destination, props []byte, info *scanned) error {
+func (p *Pass) obey(r *Request, d *destination, body, props []byte, info *scanned) error {
+	if d.rules.size > 0 && int64(len(body)) > d.rules.size {
+		return &refusal.Error{Reason: refusal.MessageIllegal, Limit: limits.Size, Text: fmt.Sprintf("the message body has %d bytes, the limit of topic %s is %d (%s)",
+			len(body), d.topic.Name, d.rules.size, limits.Size)}
+	}
 	if err := checkTag(r, d, info.tag(props)); err != nil {
 		return err
 	}

@@ -109,7 +109,7 @@ func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error
 		return Ticket{}, refusal.New(refusal.MessageIllegal, "the delay level (DELAY) is not a number")
 	}
 	if d.ruled && !r.internal {
-		if err := p.obey(r, d, r.Properties, &info); err != nil {
+		if err := p.obey(r, d, r.Body, r.Properties, &info); err != nil {
 			return Ticket{}, err
 		}
 	}

@@ -41,18 +41,22 @@ func (w *worker) newConn(s *remoting.Session) *conn {
 
 // Bits of broker.Reply.Tag: what an answer has to know of its request.
 const (
-	tagBinary = 1 << iota // its header was not JSON
-	tagSend               // refusals carry MSG_REGION and TRACE_ON
-	tagReply              // SEND_REPLY_MESSAGE
-	tagNotice             // NOTIFICATION
-	tagPeek               // PEEK_MESSAGE
-	tagOrder              // the receipt is of a pop in order
+	tagBinary    = 1 << iota // its header was not JSON
+	tagSend                  // refusals carry MSG_REGION and TRACE_ON
+	tagReply                 // SEND_REPLY_MESSAGE
+	tagNotice                // NOTIFICATION
+	tagPeek                  // PEEK_MESSAGE
+	tagOrder                 // the receipt is of a pop in order
+	tagOwnClient             // it is from MetaQ's Go client
 )
 
 // reply says where the answer of a request goes.
 func (c *conn) reply(cmd *protocol.Command, tag uint16) broker.Reply {
 	if cmd.Encoding == protocol.Binary {
 		tag |= tagBinary
+	}
+	if cmd.Language == protocol.LanguageGo && cmd.Version == protocol.ServerVersion {
+		tag |= tagOwnClient
 	}
 	return broker.Reply{Conn: c, ID: cmd.Opaque, Tag: tag, OneWay: cmd.IsOneway()}
 }
@@ -130,6 +134,9 @@ func (c *conn) Refused(to broker.Reply, why *refusal.Error) {
 	if conf := c.w.d.b.Config(); to.Tag&tagSend != 0 {
 		a.Ext.Set("MSG_REGION", conf.Region)
 		a.Ext.SetBool("TRACE_ON", conf.TraceOn)
+		if why.Reason == refusal.Busy && to.Tag&tagOwnClient == 0 {
+			a.Code = protocol.RespServiceNotAvailable // the only code that all official clients retry; MetaQ's reports it as ErrUnavailable
+		}
 	}
 	c.write(to, a)
 }

@@ -57,6 +57,9 @@ func refusalOf(request *protocol.Command, why *refusal.Error) *protocol.Command 
 	if detail, ok := details[why.Detail]; ok {
 		a.Ext.Set(protocol.FieldDetail, detail)
 	}
+	if why.RetryAfter > 0 {
+		a.Ext.SetInt(protocol.FieldRetryAfter, why.RetryAfter.Milliseconds())
+	}
 	return a
 }
 

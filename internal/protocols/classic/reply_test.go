@@ -300,7 +300,7 @@ func TestTooManyRepliesAreRefused(t *testing.T) {
 		wait(t, pushed)
 	}
 	a := wait(t, send(10))
-	require.Equal(t, int32(protocol.RespSystemBusy), a.Code)
+	require.Equal(t, int32(protocol.RespServiceNotAvailable), a.Code)
 	require.Contains(t, a.Remark, "[OVERLOAD]")
 	require.Contains(t, a.Remark, "max-replies")
 	r.configure(func(c *broker.Config) { c.MaxReplies = 100 })
@@ -311,7 +311,7 @@ func TestTooManyRepliesAreRefused(t *testing.T) {
 		case <-pushed:
 		}
 	}
-	require.Equal(t, int32(protocol.RespSystemBusy), refused.Code)
+	require.Equal(t, int32(protocol.RespServiceNotAvailable), refused.Code)
 	require.Contains(t, refused.Remark, "max-message-bytes")
 	require.Less(t, r.b.Gauges().Replies, 20)
 	require.Equal(t, 100, r.b.Gauges().ReplyLimit)

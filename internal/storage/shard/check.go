@@ -71,8 +71,19 @@ func (c *checker) pace(n int) error {
 	return c.wait(int64(n))
 }
 
-// wait takes the time that n bytes take.
+// Paused says whether background work is to wait.
+func (s *Shard) Paused() bool { return s.opts.Paused != nil && s.opts.Paused() }
+
+// wait takes the time that n bytes take, and then waits for the end of a pause.
 func (c *checker) wait(n int64) error {
+	err := c.sleep(n)
+	for err == nil && c.shard.Paused() {
+		err = c.sleep(c.rate)
+	}
+	return err
+}
+
+func (c *checker) sleep(n int64) error {
 	t := time.NewTimer(time.Duration(float64(n) / float64(c.rate) * float64(time.Second)))
 	defer t.Stop()
 	select {

@@ -51,6 +51,8 @@ type Options struct {
 	CheckpointInterval time.Duration // when something changed; 30 s
 	// CheckRate is how many bytes of the log are read a second to find those that the disk has changed; 0: none.
 	CheckRate int64
+	// Paused, if set, says whether background work is to wait.
+	Paused func() bool
 	// SlowSync is how long a sync may take on average inside an event loop; 1 ms.
 	SlowSync time.Duration
 

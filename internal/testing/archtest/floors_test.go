@@ -92,6 +92,7 @@ var floors = []room{
 	{path: "internal/broker/clients", floor: 5, step: 4},
 	{path: "internal/broker/match", floor: 5, step: 4, onlyBy: "internal/broker"},
 	{path: "internal/broker/search", floor: 5, step: 4},
+	{path: "internal/broker/throttle", floor: 5, step: 4},
 	{path: "internal/testing/storetest", floor: 5, step: 4, onlyBy: "nobody"}, // tests only
 	{path: "internal/broker/audit", floor: 5, step: 5},
 	{path: "internal/broker/breaker", floor: 5, step: 5},

@@ -9,6 +9,8 @@ const (
 	FieldReplicated = "metaqReplicated"
 	// FieldDetail tells refusals apart that have one code.
 	FieldDetail = "metaqDetail"
+	// FieldRetryAfter, in a refusal by a rate limit, is the milliseconds after which the request would pass.
+	FieldRetryAfter = "metaqRetryAfter"
 	// FieldShard, in a request that changes topics, groups or settings, names the shard that it is for, or AllShards. Without it, the request is for
 	// the shard that gets it.
 	FieldShard = "metaqShard"

@@ -1,0 +1,152 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/throttle"
+)
+
+// heldQueue is the sends of one connection to one topic that wait for a limit, in their order. The connection's other requests do not wait.
+type heldQueue struct {
+	conn  Conn
+	topic string // or refusals
+	sends []heldSend
+	timer *time.Timer // for the first
+}
+
+// refusals names the queue of a connection's delayed refusals. No topic has this name.
+const refusals = " "
+
+// heldSend is a send that waits, or its refusal.
+type heldSend struct {
+	due     time.Time
+	to      Reply
+	size    int // that is reserved
+	caller  *Caller
+	request *sending.Request
+	refusal *refusal.Error
+}
+
+// heldOverhead is about the memory of a heldSend with its request, without the bytes that the request refers to.
+const heldOverhead = 512
+
+var errTooManyHeld = &refusal.Error{
+	Reason: refusal.Busy, Setting: "max-held-bytes", RetryAfter: throttle.MaxWait,
+	Text: "[OVERLOAD]too many sends wait for rate limits (max-held-bytes): nothing was stored, try again in 1s",
+}
+
+// limit asks the rate limits, and says whether they have taken the send over: to store it later, or to refuse it.
+func (l *Loop) limit(c *Caller, r *sending.Request, to Reply) (taken bool) {
+	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.Producer) + len(r.DefaultTopic) + heldOverhead
+	v := l.pass.limit.Decide(&throttle.Send{Topic: r.Topic, User: c.User, Body: r.Body, Batch: r.Batch, OneWay: to.OneWay, Size: size})
+	if v == (throttle.Verdict{}) {
+		if len(l.held) == 0 || l.held[to.Conn][string(r.Topic)] == nil {
+			return false
+		}
+		if !l.b.node.Reserve(size) { // it may not overtake
+			v.Refusal = errTooManyHeld
+		}
+	}
+	switch {
+	case v.Refusal == nil:
+		l.hold(string(r.Topic), v.Wait, heldSend{to: to, size: size, caller: c, request: r.Clone()})
+	case !to.OneWay && l.b.node.Reserve(heldOverhead):
+		l.hold(refusals, throttle.RefusalDelay, heldSend{to: to, size: heldOverhead, refusal: v.Refusal})
+	default:
+		l.b.answerSend(to, nil, v.Refusal)
+	}
+	return true
+}
+
+func (l *Loop) hold(topic string, wait time.Duration, s heldSend) {
+	conn := s.to.Conn
+	q := l.held[conn][topic]
+	if q == nil {
+		q = &heldQueue{conn: conn, topic: topic}
+		q.timer = time.AfterFunc(wait, func() {
+			l.mu.Lock()
+			l.due = append(l.due, q)
+			l.mu.Unlock()
+			l.wake()
+		})
+		if l.held[conn] == nil {
+			l.held[conn] = map[string]*heldQueue{}
+		}
+		l.held[conn][topic] = q
+	}
+	s.due = time.Now().Add(wait)
+	q.sends = append(q.sends, s)
+}
+
+// releaseDue goes on with the held sends whose time has come. REQUIRES: a pass.
+func (l *Loop) releaseDue() {
+	l.mu.Lock()
+	due := l.due
+	l.due = nil
+	l.mu.Unlock()
+	for _, q := range due {
+		for now := time.Now(); len(q.sends) > 0 && !q.sends[0].due.After(now); {
+			s := l.takeHeld(q)
+			if s.refusal != nil {
+				l.b.answerSend(s.to, nil, s.refusal)
+			} else {
+				l.store(s.caller, s.request, s.to)
+			}
+		}
+		if len(q.sends) > 0 {
+			q.timer.Reset(time.Until(q.sends[0].due))
+		}
+	}
+}
+
+// takeHeld removes the first send of a queue, and with the last one the queue.
+func (l *Loop) takeHeld(q *heldQueue) heldSend {
+	s := q.sends[0]
+	q.sends[0], q.sends = heldSend{}, q.sends[1:]
+	l.b.node.Release(s.size)
+	if len(q.sends) == 0 {
+		l.removeHeld(q)
+	}
+	return s
+}
+
+func (l *Loop) removeHeld(q *heldQueue) {
+	q.timer.Stop()
+	if delete(l.held[q.conn], q.topic); len(l.held[q.conn]) == 0 {
+		delete(l.held, q.conn)
+	}
+}
+
+// forgetHeld drops the held sends of a connection that has ended, because their sender will repeat them. One-way sends stay: those count as sent.
+func (l *Loop) forgetHeld(conn Conn) {
+	for _, q := range l.held[conn] {
+		var kept []heldSend
+		for _, s := range q.sends {
+			if s.to.OneWay {
+				kept = append(kept, s)
+			} else {
+				l.b.node.Release(s.size)
+			}
+		}
+		if q.sends = kept; len(kept) == 0 {
+			l.removeHeld(q)
+		}
+	}
+}
+
+// bounceHeld sends all held sends away, in their order, when the lead has moved.
+func (l *Loop) bounceHeld() {
+	for _, queues := range l.held {
+		for _, q := range queues {
+			for len(q.sends) > 0 {
+				if s := l.takeHeld(q); s.refusal != nil {
+					l.b.answerSend(s.to, nil, s.refusal)
+				} else {
+					s.to.refuse(refusal.ErrFollower)
+				}
+			}
+		}
+	}
+}

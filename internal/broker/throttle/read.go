@@ -1,0 +1,108 @@
+package throttle
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/gate"
+	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
+)
+
+// Readers in debt are all held for a round more, and come back in random order. Otherwise the reader that has just been served would take each
+// token as it arrives, and the other queues would starve.
+const (
+	round  = 100 * time.Millisecond
+	jitter = 5 * time.Millisecond
+)
+
+// Allow implements gate.Gate. REQUIRES: the state lock.
+func (s *Service) Allow(r gate.Reader) (g gate.Grant) {
+	if a := r.Group.Attributes; len(a) > 0 && (a[limits.Messages] != "" || a[limits.Bytes] != "") {
+		now := s.node.now()
+		l := s.limiter(subject{groupKind, r.Group.Name, true}, now)
+		l.mu.Lock()
+		if l.group != r.Group {
+			l.group = r.Group
+			l.setRate(now, limits.RateOf(a))
+		}
+		l.allow(&g, now, s.shardsOf(r.Topic, now))
+		l.mu.Unlock()
+	}
+	if rate := s.userRate(r.User); rate != (limits.Rate{}) && g.Wait == 0 {
+		now := s.node.now()
+		l := s.limiter(subject{userKind, r.User, true}, now)
+		l.mu.Lock()
+		l.setRate(now, rate)
+		l.allow(&g, now, s.shardsOf(r.Topic, now))
+		l.mu.Unlock()
+	}
+	return g
+}
+
+// allow narrows a grant. REQUIRES: mu.
+func (l *limiter) allow(g *gate.Grant, now time.Duration, shards int64) {
+	l.used = now
+	l.setShards(shards)
+	if i, debt := l.longest(now); debt > 0 && now >= l.closed {
+		wait := min(debt+round, time.Second) // the limit may be raised meanwhile
+		l.closed, l.cause = now+wait, &l.buckets[i]
+		l.cause.delays.waited += wait
+	}
+	if now < l.closed {
+		l.cause.delays.note(now)
+		l.cause.delays.delayed++
+		g.Wait = l.closed - now + rand.N(jitter)
+		return
+	}
+	if b := &l.buckets[messageBucket]; b.rate > 0 && (g.Max == 0 || g.Max > b.available(now)) {
+		g.Max = b.available(now)
+	}
+}
+
+// Delivered implements gate.Gate.
+func (s *Service) Delivered(r gate.Reader, messages, bytes int) {
+	if s.readers.Load() == 0 {
+		return
+	}
+	s.charge(subject{groupKind, r.Group.Name, true}, messages, bytes)
+	if r.User != "" {
+		s.charge(subject{userKind, r.User, true}, messages, bytes)
+	}
+}
+
+// maxRead is the longest time between Allow and Delivered. A limiter that was not asked within it belongs to a limit that has been removed.
+const maxRead = 10 * time.Second
+
+func (s *Service) charge(of subject, messages, bytes int) {
+	l := s.find(of)
+	if l == nil {
+		return
+	}
+	now := s.node.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now-l.used > maxRead {
+		l.group = nil
+		l.setRate(now, limits.Rate{})
+	}
+	l.take(now, messages, bytes)
+}
+
+// userRate is a user's limit. REQUIRES: the state lock.
+func (s *Service) userRate(user string) limits.Rate {
+	if user == "" {
+		return limits.Rate{}
+	}
+	return (&admission.State{Records: s.store.Records}).LimitOf(user)
+}
+
+// shardsOf is the number of shards that have a topic's queues.
+func (s *Service) shardsOf(t *topic.Topic, now time.Duration) int64 {
+	if t != nil && t.Attributes[entry.AttributeShard] != "" {
+		return 1
+	}
+	return s.shardCount(now)
+}
