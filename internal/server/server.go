@@ -90,6 +90,7 @@ type Server struct {
 	budget      *budget.Budget // of disk reads, for all shards
 	cache       commitlog.Cache
 	throttle    *throttle.Node
+	pacer       *commitlog.Pacer
 	broker      *broker.Broker
 	door        *classic.Door
 	remote      *remoting.Server
@@ -146,7 +147,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
-	n.budget = budget.New(budget.Options{})
+	n.budget, n.pacer = budget.New(budget.Options{}), commitlog.NewPacer()
 	n.throttle = throttle.NewNode(throttle.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
 	n.closers = append(n.closers, func() error { n.throttle.Close(); return nil })
 	defer func() {
@@ -268,7 +269,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
-			Cache: &n.cache, Failed: func(err error) { n.failed <- err },
+			Cache: &n.cache, Pacer: n.pacer, Failed: func(err error) { n.failed <- err },
 		}),
 		Config: n.config(s), Budget: n.budget, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}

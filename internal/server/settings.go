@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -32,6 +33,7 @@ func (n *Server) followSettings() {
 		n.names.Configure(s.Configured.Extra, values)
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
+		n.pacer.Enable(s.ColdReadBytesPerSecond == budget.Auto)
 		n.cache.SetLimit(s.ColdCache())
 		n.throttle.Configure(throttle.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
 		n.http.Configure(httpConfig(s.Settings))

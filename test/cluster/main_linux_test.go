@@ -64,7 +64,7 @@ func build(path, version string) error {
 }
 
 // missing leaves a test out that this machine cannot run; where all have to run (METAQ_TEST_SKIP=no) it fails.
-func missing(t *testing.T, what string) {
+func missing(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("METAQ_TEST_SKIP") == "no" {
 		t.Fatal("missing, and METAQ_TEST_SKIP=no: " + what)

@@ -84,9 +84,14 @@ func (m *fileMap) unmap(off, n int64) {
 // loadStep is what the kernel reads for one piece of advice on any disk: it cuts the advice to the disk's read-ahead or request size.
 const loadStep = 128 << 10
 
-// loadPages reads pages into the page cache, and waits for them.
-func loadPages(f vfs.File, pages []extent) {
+// load reads ranges into the page cache, all at the same time, and waits for them. It returns the bytes that were still absent.
+func (m *fileMap) load(f vfs.File, ranges []extent) (bytes int64) {
+	var pages []extent
+	for _, e := range ranges {
+		pages = append(pages, m.absent(e)...)
+	}
 	for _, e := range pages {
+		bytes += e.to - e.from
 		for off := e.from; off < e.to; off += loadStep {
 			readAhead(f, off, min(loadStep, e.to-off))
 		}
@@ -97,4 +102,5 @@ func loadPages(f vfs.File, pages []extent) {
 			_, _ = f.ReadAt(one[:], min(off+loadStep, e.to)-1) // the reader of the records reports an error
 		}
 	}
+	return bytes
 }

@@ -16,4 +16,4 @@ func (*fileMap) unmap(int64, int64) {}
 
 func (*fileMap) forget(int64, int64) {}
 
-func loadPages(vfs.File, []extent) {}
+func (*fileMap) load(vfs.File, []extent) int64 { return 0 }

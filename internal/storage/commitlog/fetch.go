@@ -18,7 +18,7 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 			i++
 			continue
 		}
-		f := fetching{segment: s, cache: &l.opts.Cache.cold, written: int64(min(s.end(), l.Written()) - s.start), spare: spare}
+		f := fetching{segment: s, cache: &l.opts.Cache.cold, pacer: l.opts.Pacer, written: int64(min(s.end(), l.Written()) - s.start), spare: spare}
 		for ; i < n; i++ {
 			if pos, size = at(i); pos < s.start || pos >= s.end() {
 				break
@@ -37,6 +37,7 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 type fetching struct {
 	segment *segment
 	cache   *cachePart
+	pacer   *Pacer
 	written int64 // nothing is read behind it
 	spare   int64
 	asked   int64    // bytes of the ranges
@@ -59,7 +60,7 @@ func (f *fetching) add(off, n int64) {
 	f.runs = append(f.runs, extent{off, end})
 }
 
-// load reads the missing pages, all at the same time, and returns the bytes of those that no other reader was loading.
+// load reads the missing pages, and returns the bytes of those that no other reader was loading.
 func (f *fetching) load() (bytes int64) {
 	m := f.segment.mapped()
 	file, err := f.segment.open()
@@ -74,7 +75,7 @@ func (f *fetching) load() (bytes int64) {
 		}
 	}
 	f.cache.add(own...) // first, so that the read takes the memory of evicted pages
-	loadPages(file, missing)
+	f.pacer.read(missing, func(pages []extent) int64 { return m.load(file, pages) })
 	for _, r := range own {
 		m.unclaim(r.extent)
 	}

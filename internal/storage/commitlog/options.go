@@ -36,6 +36,8 @@ type Options struct {
 	PlainRing bool
 	// Cache bounds what old readers and large records take of the page cache. No bound when nil.
 	Cache *Cache
+	// Pacer keeps reads of old records out of the way of syncs. They are not paced when nil.
+	Pacer *Pacer
 	// Log receives one line for each event: a segment made, a tail cut. Discarded when nil.
 	Log *slog.Logger
 }
@@ -52,6 +54,9 @@ func (o *Options) ensureDefaults() {
 	}
 	if o.Cache == nil {
 		o.Cache = new(Cache)
+	}
+	if o.Pacer == nil {
+		o.Pacer = NewPacer()
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

@@ -76,13 +76,17 @@ func (s *Shard) announceStatus() {
 	}
 }
 
-// announceRound tells of progress and elections at once; other changes wait for the next tick. Tail's holder only.
-func (s *Shard) announceRound(leadChanged bool) {
-	e := &s.events
-	if applied := s.applied.Load(); applied != e.applied {
+// announceProgress raises the signal if more of the log is applied. Tail's holder only.
+func (s *Shard) announceProgress() {
+	if e, applied := &s.events, s.applied.Load(); applied != e.applied {
 		e.applied = applied
 		e.progress.raise()
 	}
+}
+
+// announceRound tells of elections at once; other changes wait for the next tick. Tail's holder only.
+func (s *Shard) announceRound(leadChanged bool) {
+	e := &s.events
 	if term := s.node.Term(); leadChanged || term != e.term || e.leaderless.Load() {
 		e.term = term
 		s.announceStatus()

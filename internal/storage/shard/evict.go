@@ -14,7 +14,7 @@ const evictTime = 200 * time.Millisecond
 // runEvictions keeps a follower's log out of the page cache, and a leader's large records within their bound, until ctx ends. Nobody reads a
 // follower, and should it come to lead, the ring has the newest part.
 func (s *Shard) runEvictions(ctx context.Context) {
-	for from := s.Applied(); ; {
+	for from, messages := s.Applied(), s.Stats.Messages.Load(); ; {
 		var due <-chan time.Time
 		progressed := s.Progressed()
 		if from < s.Applied() {
@@ -27,9 +27,18 @@ func (s *Shard) runEvictions(ctx context.Context) {
 			return
 		case <-progressed:
 		case <-due:
-			from = s.evict(from)
+			from, messages = s.evict(from), s.noteSends(messages)
 		}
 	}
+}
+
+// noteSends tells the pacer if senders have waited for syncs since the shard had so many messages. It returns their number now.
+func (s *Shard) noteSends(before int64) int64 {
+	now := s.Stats.Messages.Load()
+	if now != before && s.opts.Durability == Sync && s.opts.Pacer != nil {
+		s.opts.Pacer.NoteSends()
+	}
+	return now
 }
 
 // evict takes what is synced and folded out of the page cache, from a position on, unless this replica leads. It returns where that ends.

@@ -3,8 +3,12 @@
 package shard_test
 
 import (
+	"context"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -42,20 +46,28 @@ func TestOnlyAFollowerGivesUpThePageCache(t *testing.T) {
 	require.Equal(t, body, follower.body(t, "T", 0, 0))
 }
 
-func TestALeaderCountsItsLargeRecords(t *testing.T) {
-	var cache commitlog.Cache
-	cache.SetLimit(1 << 30)
-	s := mustOpen(t, setup{fs: vfs.NewMem(), id: 1, voters: []uint64{1}, segment: 8 << 20, ring: 8 << 20, cache: &cache})
-	defer func() { require.NoError(t, s.Close()) }()
-	s.command(t, putTopic("T", 1))
-	b := &shard.Batch{}
-	for _, size := range []int{200 << 10, 300 << 10, 200 << 10} {
-		require.True(t, s.add(b, "T", 0, strings.Repeat("x", size)))
-	}
-	require.NoError(t, s.submit(b).Err)
-	for range 2 {
-		shard.Evict(s.Shard, 0)
-		_, large := cache.Bytes()
-		require.InDelta(t, 300<<10, large, 1000, "one record, once")
-	}
+func TestASingleServerCountsItsLargeRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var cache commitlog.Cache
+		cache.SetLimit(1 << 30)
+		s := mustOpen(t, setup{fs: vfs.NewMem(), id: 1, voters: []uint64{1}, segment: 8 << 20, ring: 8 << 20, cache: &cache})
+		defer func() { require.NoError(t, s.Close()) }()
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer stop()
+		running.Go(func() { shard.RunEvictions(s.Shard, ctx) })
+		s.command(t, putTopic("T", 1))
+		for round := 1; round <= 2; round++ {
+			<-time.After(time.Second)
+			b := &shard.Batch{}
+			for _, size := range []int{200 << 10, 300 << 10, 200 << 10} {
+				require.True(t, s.add(b, "T", 0, strings.Repeat("x", size)))
+			}
+			require.NoError(t, s.submit(b).Err)
+			<-time.After(time.Second)
+			_, large := cache.Bytes()
+			require.InDelta(t, round*300<<10, large, 1000, "one record of each batch, once")
+		}
+	})
 }

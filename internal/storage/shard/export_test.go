@@ -2,3 +2,6 @@ package shard
 
 // Evict is a turn of runEvictions.
 var Evict = (*Shard).evict
+
+// RunEvictions is a part of Run.
+var RunEvictions = (*Shard).runEvictions

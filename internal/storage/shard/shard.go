@@ -44,8 +44,9 @@ type Options struct {
 
 	SegmentBytes int64 // 1 GiB
 	RingBytes    int   // 64 MiB
-	// Cache is as in [commitlog.Options].
+	// Cache and Pacer are as in [commitlog.Options].
 	Cache *commitlog.Cache
+	Pacer *commitlog.Pacer
 
 	CheckpointBytes    int64         // of log between two checkpoints; 64 MiB
 	CheckpointInterval time.Duration // when something changed; 30 s
@@ -262,7 +263,7 @@ func (s *Shard) open() (rec commitlog.Recovery, err error) {
 	}
 	s.log, err = commitlog.Open(commitlog.Options{
 		FS: fs, Dir: fs.PathJoin(o.Dir, "log"), SegmentBytes: o.SegmentBytes, RingBytes: o.RingBytes,
-		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Cache: o.Cache, Log: o.Log,
+		Prewrite: o.Durability == Sync && !o.Manual, Alone: s.alone(), Cache: o.Cache, Pacer: o.Pacer, Log: o.Log,
 	})
 	if err != nil {
 		return rec, err

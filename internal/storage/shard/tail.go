@@ -325,6 +325,7 @@ func (s *Shard) noteLeading() {
 	if changed {
 		s.leads.Store(term)
 	}
+	s.announceProgress()
 	if !s.alone() {
 		s.announceRound(changed)
 	}
