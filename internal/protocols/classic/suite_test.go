@@ -79,8 +79,12 @@ type codeError struct {
 	remark string
 }
 
-func (e codeError) Error() string                   { return e.remark }
-func (e codeError) StandsFor(r refusal.Reason) bool { return e.code == codeOf[r] }
+func (e codeError) Error() string { return e.remark }
+
+func (e codeError) StandsFor(r refusal.Reason) bool {
+	overloadedSend := e.code == protocol.RespServiceNotAvailable && strings.HasPrefix(e.remark, "[OVERLOAD]")
+	return e.code == codeOf[r] || r == refusal.Busy && overloadedSend
+}
 
 // classicClient is a conformance.Client. It also checks what all answers of a kind have on the wire.
 type classicClient struct{ *client }
