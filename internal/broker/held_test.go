@@ -156,7 +156,17 @@ func TestLimitsOfBytesAndSize(t *testing.T) {
 }
 
 func TestAGroupReadsAtItsLimit(t *testing.T) {
-	for _, kind := range []string{"pop", "lite"} {
+	readers := map[string]func(r gatedRig, offset int) int{
+		"pop": func(r gatedRig, _ int) int { return gatedReads["pop"](r, time.Minute) },
+		"pull": func(r gatedRig, offset int) int {
+			pull := anyPull()
+			pull.Offset, pull.Suspend = message.QueueOffset(offset), time.Minute
+			_, records, err := r.b.Pull(r.t.Context(), tester, pull)
+			require.NoError(r.t, err)
+			return len(records)
+		},
+	}
+	for kind, read := range readers {
 		synctest.Test(t, func(t *testing.T) {
 			r, g := newGatedRig(t), entry.DefaultGroup("G")
 			g.Attributes = map[string]string{limits.Messages: "10"}
@@ -164,7 +174,7 @@ func TestAGroupReadsAtItsLimit(t *testing.T) {
 			r.send(110)
 			began := time.Now()
 			for got := 0; got < 110; {
-				got += gatedReads[kind](r, time.Minute)
+				got += read(r, got)
 			}
 			require.InDelta(t, 10, time.Since(began).Seconds(), 0.4, kind)
 			require.True(t, r.b.throttle.Slowed()[0].Reads)

@@ -310,9 +310,9 @@ func (l *Log) Sync() error {
 		if !ok || !s.acquire() {
 			return l.fail("sync", l.opts.Dir, errors.New("a segment that waits to be synced is gone"))
 		}
-		began := l.opts.Pacer.beginSync()
+		began := l.opts.Pacer.BeginSync()
 		err := disk.Retry(s.file.Load().SyncData)
-		l.opts.Pacer.endSync(began)
+		l.opts.Pacer.EndSync(began)
 		if e := s.release(); err == nil {
 			err = e
 		}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"sync"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -33,7 +34,7 @@ type cachePart struct {
 
 type cachedRange struct {
 	segment *segment
-	extent
+	pagecache.Extent
 }
 
 func (p *cachePart) setLimit(bytes int64) {
@@ -54,7 +55,7 @@ func (p *cachePart) size() int64 {
 func (p *cachePart) add(ranges ...cachedRange) {
 	for _, old := range p.replace(ranges) {
 		if old.segment.acquire() {
-			old.segment.evict(old.from, old.to-old.from)
+			old.segment.evict(old.From, old.To-old.From)
 			_ = old.segment.release() // nothing was written
 		}
 	}
@@ -68,11 +69,11 @@ func (p *cachePart) replace(ranges []cachedRange) (old []cachedRange) {
 		return nil
 	}
 	for _, r := range ranges {
-		p.bytes += r.to - r.from
+		p.bytes += r.To - r.From
 	}
 	n := 0
 	for ; p.bytes > p.limit && n < len(p.ranges); n++ {
-		p.bytes -= p.ranges[n].to - p.ranges[n].from
+		p.bytes -= p.ranges[n].To - p.ranges[n].From
 	}
 	old, p.ranges = p.ranges[:n], append(p.ranges[n:], ranges...)
 	return old
@@ -82,7 +83,7 @@ func (p *cachePart) replace(ranges []cachedRange) (old []cachedRange) {
 func (l *Log) CountLarge(pos message.Position, n int) {
 	if s, ok := l.find(pos); ok {
 		off := int64(pos - s.start)
-		l.opts.Cache.large.add(cachedRange{s, extent{off, min(off+int64(n), s.size)}})
+		l.opts.Cache.large.add(cachedRange{s, pagecache.Extent{From: off, To: min(off+int64(n), s.size)}})
 	}
 }
 
@@ -110,8 +111,8 @@ func (s *segment) evict(off, n int64) {
 		return
 	}
 	if m := s.view.Load(); m != nil {
-		m.unmap(off, n) // the kernel keeps pages that are mapped
-		defer m.forget(off, n)
+		m.Unmap(off, n) // the kernel keeps pages that are mapped
+		defer m.Forget(off, n)
 	}
-	evict(f, off, n)
+	pagecache.Evict(f, off, n)
 }

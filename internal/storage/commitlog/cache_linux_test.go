@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -43,7 +44,7 @@ func coldLog(t *testing.T, cache *Cache) *Log {
 // cachedBytes asks the kernel how much of a range the page cache has.
 func cachedBytes(l *Log, from, to message.Position) (bytes int64) {
 	for _, s := range l.segments() {
-		s.mapped().survey(int64(max(from-s.start, 0)), int64(min(to, s.end())-s.start), func(_ int64, cached bool) {
+		s.mapped().Survey(int64(max(from-s.start, 0)), int64(min(to, s.end())-s.start), func(_ int64, cached bool) {
 			if cached {
 				bytes += pageBytes
 			}
@@ -128,10 +129,10 @@ func TestFetchReadsGapsOnlyIfTheyAreSmallAndAllowed(t *testing.T) {
 func TestPagesThatAnotherReaderLoadsCostNothing(t *testing.T) {
 	l := coldLog(t, nil)
 	m := l.segments()[0].mapped()
-	require.Equal(t, []extent{{mib, 2 * mib}}, m.claim(extent{mib, 2 * mib}))
+	require.Equal(t, []pagecache.Extent{{From: mib, To: 2 * mib}}, m.Claim(pagecache.Extent{From: mib, To: 2 * mib}))
 	require.EqualValues(t, 2*mib, fetchOne(l, 0, 3*mib, 0))
 	require.EqualValues(t, 3*mib, cachedBytes(l, 0, cachedLogEnd))
-	m.unclaim(extent{mib, 2 * mib})
+	m.Unclaim(pagecache.Extent{From: mib, To: 2 * mib})
 	l.Evict(0, 4*mib)
 	require.EqualValues(t, 3*mib, fetchOne(l, 0, 3*mib, 0))
 }

@@ -1,6 +1,9 @@
 package commitlog
 
-import "github.com/metaqio/metaq/message"
+import (
+	"github.com/metaqio/metaq/internal/base/pagecache"
+	"github.com/metaqio/metaq/message"
+)
 
 // maxGap is how far apart ranges may lie for one read to cover both. Reading so much costs a disk about as much as one more request.
 const maxGap = 64 << 10
@@ -37,11 +40,11 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 type fetching struct {
 	segment *segment
 	cache   *cachePart
-	pacer   *Pacer
+	pacer   *pagecache.Pacer
 	written int64 // nothing is read behind it
 	spare   int64
-	asked   int64    // bytes of the ranges
-	runs    []extent // the ranges with the gaps that are read too
+	asked   int64              // bytes of the ranges
+	runs    []pagecache.Extent // the ranges with the gaps that are read too
 }
 
 func (f *fetching) add(off, n int64) {
@@ -52,12 +55,12 @@ func (f *fetching) add(off, n int64) {
 	}
 	if len(f.runs) > 0 {
 		last := &f.runs[len(f.runs)-1]
-		if gap := off - last.to; gap >= 0 && gap <= min(f.spare, maxGap) {
-			last.to, f.spare = end, f.spare-gap
+		if gap := off - last.To; gap >= 0 && gap <= min(f.spare, maxGap) {
+			last.To, f.spare = end, f.spare-gap
 			return
 		}
 	}
-	f.runs = append(f.runs, extent{off, end})
+	f.runs = append(f.runs, pagecache.Extent{From: off, To: end})
 }
 
 // load reads the missing pages, and returns the bytes of those that no other reader was loading.
@@ -70,33 +73,33 @@ func (f *fetching) load() (bytes int64) {
 	missing := f.missing(m)
 	var own []cachedRange
 	for _, run := range missing {
-		for _, e := range m.claim(run) {
-			own, bytes = append(own, cachedRange{f.segment, e}), bytes+e.to-e.from
+		for _, e := range m.Claim(run) {
+			own, bytes = append(own, cachedRange{f.segment, e}), bytes+e.To-e.From
 		}
 	}
 	f.cache.add(own...) // first, so that the read takes the memory of evicted pages
-	f.pacer.read(missing, func(pages []extent) int64 { return m.load(file, pages) })
+	f.pacer.Read(missing, func(pages []pagecache.Extent) int64 { return m.Load(file, pages) })
 	for _, r := range own {
-		m.unclaim(r.extent)
+		m.Unclaim(r.Extent)
 	}
 	return bytes
 }
 
 // missing lists the pages to read. The read-ahead is as long as the last run and what is cached right before its first missing page, so it
 // doubles with each step of a sequential reader, and stays small for others.
-func (f *fetching) missing(m *fileMap) (pages []extent) {
+func (f *fetching) missing(m *pagecache.Map) (pages []pagecache.Extent) {
 	for i, run := range f.runs {
-		absent := m.absent(run)
+		absent := m.Absent(run)
 		if pages = append(pages, absent...); i < len(f.runs)-1 || len(absent) == 0 {
 			continue
 		}
-		cachedFrom := max(absent[0].from-f.spare, 0)
-		if before := m.absent(extent{cachedFrom, absent[0].from}); len(before) > 0 {
-			cachedFrom = before[len(before)-1].to
+		cachedFrom := max(absent[0].From-f.spare, 0)
+		if before := m.Absent(pagecache.Extent{From: cachedFrom, To: absent[0].From}); len(before) > 0 {
+			cachedFrom = before[len(before)-1].To
 		}
-		ahead := min(run.to-min(run.from, cachedFrom), f.spare, f.written-run.to)
+		ahead := min(run.To-min(run.From, cachedFrom), f.spare, f.written-run.To)
 		f.spare -= ahead
-		pages = append(pages[:len(pages)-len(absent)], m.absent(extent{run.from, run.to + ahead})...)
+		pages = append(pages[:len(pages)-len(absent)], m.Absent(pagecache.Extent{From: run.From, To: run.To + ahead})...)
 	}
 	return pages
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -137,8 +138,8 @@ func (r *recovery) cut(to, end message.Position) error {
 		return nil
 	}
 	err := keep.change(func(f vfs.File) error {
-		for _, e := range dataExtents(f, keep.size) { // holes are zeros already, and filling them would take disk space
-			if err := zero(f, keep, max(e.from, int64(to-keep.start)), min(e.to, int64(end-keep.start))); err != nil {
+		for _, e := range pagecache.DataExtents(f, keep.size) { // holes are zeros already, and filling them would take disk space
+			if err := zero(f, keep, max(e.From, int64(to-keep.start)), min(e.To, int64(end-keep.start))); err != nil {
 				return err
 			}
 		}

@@ -5,7 +5,6 @@ package commitlog
 import (
 	"os"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -30,30 +29,11 @@ func mappedLog(t *testing.T) (l *Log, first *segment, at message.Position) {
 func TestFaultInAMapIsAnErrorOfTheRead(t *testing.T) {
 	l, s, at := mappedLog(t)
 	require.NoError(t, os.Truncate(s.path, 0)) // somebody cuts the file: touching the map is a bus error now
-	_, ok := s.view.Load().copyOut(nil, 0, 100)
+	_, ok := s.view.Load().CopyOut(nil, 0, 100)
 	require.False(t, ok)
 	_, err := l.FrameAt(at)
 	var damage *CorruptError
 	require.ErrorAs(t, err, &damage)
-}
-
-func TestWhatThePageCacheHadIsRememberedForAMoment(t *testing.T) {
-	_, s, _ := mappedLog(t)
-	m := s.view.Load()
-	longAgo := clock() - int64(time.Hour)
-	m.since.Store(longAgo)
-	m.renew()
-	require.False(t, m.knows(0, 1))
-	pageSize := int64(os.Getpagesize())
-	require.True(t, m.resident(0, 1, 3*pageSize)) // it was just written
-	require.True(t, m.knows(0, 3*pageSize), "those ahead were asked for as well")
-	require.False(t, m.knows(0, 3*pageSize+1))
-	m.since.Store(clock() + int64(time.Hour)) // just now, however slow the machine is
-	m.renew()
-	require.True(t, m.knows(0, 3*pageSize))
-	m.since.Store(longAgo)
-	m.renew()
-	require.False(t, m.knows(0, 1))
 }
 
 func TestWhatIsEvictedIsReadFromTheDisk(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
 const (
@@ -37,7 +39,7 @@ type Options struct {
 	// Cache bounds what old readers and large records take of the page cache. No bound when nil.
 	Cache *Cache
 	// Pacer keeps reads of old records out of the way of syncs. They are not paced when nil.
-	Pacer *Pacer
+	Pacer *pagecache.Pacer
 	// Log receives one line for each event: a segment made, a tail cut. Discarded when nil.
 	Log *slog.Logger
 }
@@ -56,7 +58,7 @@ func (o *Options) ensureDefaults() {
 		o.Cache = new(Cache)
 	}
 	if o.Pacer == nil {
-		o.Pacer = NewPacer()
+		o.Pacer = pagecache.NewPacer()
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
 // Patient is a disk for who reads a log that may be damaged: a read that fails is tried again, and what cannot be read at all is zeros, page by page, so
@@ -45,7 +47,7 @@ func (f *patientFile) ReadAt(b []byte, off int64) (int, error) {
 			return 0, err
 		}
 	}
-	forget := uncached(f.File, off, int64(len(b)))
+	forget := pagecache.Uncached(f.File, off, int64(len(b)))
 	defer forget()
 	n, err := f.again(b, off)
 	if err == nil || errors.Is(err, io.EOF) {

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,7 +30,7 @@ func (s *segment) allocate() error {
 	if err != nil {
 		return &FailedError{Path: s.path, Op: "stat", Err: err}
 	}
-	has := diskBytes(info)
+	has := pagecache.DiskBytes(info)
 	if has < s.size {
 		has = max(has/allocationUnit*allocationUnit, InitialBytes)
 	}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
 // usage is the disk space of the files in a directory.
@@ -23,7 +25,7 @@ func usage(t *testing.T, dir string) (n int64) {
 	for _, f := range files {
 		info, err := f.Info()
 		require.NoError(t, err)
-		n += diskBytes(info)
+		n += pagecache.DiskBytes(info)
 	}
 	return n
 }

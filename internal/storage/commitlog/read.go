@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -90,7 +91,7 @@ func (l *Log) pin(pos message.Position) (*segment, error) {
 // read appends bytes of the segment to dst: from the map where the page cache has them, else from the file. REQUIRES: acquired.
 func (s *segment) read(dst []byte, off int64, n int) ([]byte, error) {
 	if m := s.residentMap(off, int64(n)); m != nil {
-		if out, ok := m.copyOut(dst, off, n); ok {
+		if out, ok := m.CopyOut(dst, off, n); ok {
 			return out, nil
 		}
 	}
@@ -102,7 +103,7 @@ func (s *segment) read(dst []byte, off int64, n int) ([]byte, error) {
 }
 
 // mapped returns the map of the segment, made at the first use; nil where there can be none. REQUIRES: acquired.
-func (s *segment) mapped() *fileMap {
+func (s *segment) mapped() *pagecache.Map {
 	if m := s.view.Load(); m != nil || s.unmappable.Load() {
 		return m
 	}
@@ -115,7 +116,7 @@ func (s *segment) mapped() *fileMap {
 	if m := s.view.Load(); m != nil {
 		return m
 	}
-	m, err := newFileMap(f, s.size)
+	m, err := pagecache.NewMap(f, s.size)
 	if err != nil || m == nil { // everything can be read without
 		s.unmappable.Store(true)
 		return nil
@@ -159,12 +160,12 @@ func (s *segment) resident(off, n int64) bool {
 }
 
 // residentMap returns the map if a range can be read through it without the disk, else nil. REQUIRES: acquired.
-func (s *segment) residentMap(off, n int64) *fileMap {
+func (s *segment) residentMap(off, n int64) *pagecache.Map {
 	m := s.mapped()
 	if m == nil {
 		return nil
 	}
-	if m.renew(); !m.resident(off, n, 0) {
+	if m.Renew(); !m.Resident(off, n, 0) {
 		return nil
 	}
 	return m

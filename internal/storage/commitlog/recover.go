@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -108,7 +109,7 @@ func (r *recovery) run(fn func(*Frame) error) error {
 	}
 	for _, s := range r.log.segments() {
 		if f := s.file.Load(); f != nil {
-			readAsAsked(f, false)
+			pagecache.ReadAsAsked(f, false)
 		}
 	}
 	return r.finish()

@@ -5,6 +5,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
 func TestRestartsDoNotReadMoreAndMoreOfTheEmptyRest(t *testing.T) {
@@ -21,8 +23,8 @@ func TestRestartsDoNotReadMoreAndMoreOfTheEmptyRest(t *testing.T) {
 	counted := func() (n int64) {
 		f, err := vfs.Default.Open(vfs.Default.PathJoin(o.Dir, segmentName(0)))
 		require.NoError(t, err)
-		for _, e := range dataExtents(f, o.SegmentBytes) {
-			n += e.to - e.from
+		for _, e := range pagecache.DataExtents(f, o.SegmentBytes) {
+			n += e.To - e.From
 		}
 		require.NoError(t, f.Close())
 		return n

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -158,7 +159,7 @@ func (r *ring) copyRanges(dst []byte, i, n int, at func(i int) (message.Position
 	pin := &r.pins[int64(first)/r.chunk%ringChunks].n
 	pin.Add(1)
 	defer pin.Add(-1)
-	var some apart
+	var some pagecache.Scattered
 	k, end := 0, message.Position(-1)
 	for most := min(n, i+len(some)); i < most && k < len(some)-1; i++ {
 		pos, size := at(i)
@@ -178,7 +179,7 @@ func (r *ring) copyRanges(dst []byte, i, n int, at func(i int) (message.Position
 			k++
 		}
 	}
-	return some.appendTo(dst, k), i
+	return some.AppendTo(dst, k), i
 }
 
 // holds says whether a range may be read now.

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"bytes"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -19,13 +20,10 @@ type scanner struct {
 	exchange func(mem []byte) []byte
 	// holes says, by the start of a segment, where it has data, as the file system told before anything was read: what
 	// is read, and what the kernel reads ahead, counts as data from then on, and the empty rest would be read to its end.
-	holes map[message.Position][]extent
+	holes map[message.Position][]pagecache.Extent
 	// still says that nobody writes meanwhile, so that there are zeros where there is no data, and need not be read.
 	still bool
 }
-
-// extent is a part of a segment that may hold something.
-type extent struct{ from, to int64 }
 
 // reset points the scanner at another segment and forgets what it read.
 func (s *scanner) reset(seg *segment) {
@@ -37,15 +35,15 @@ func (s *scanner) reset(seg *segment) {
 		return
 	}
 	if s.holes == nil {
-		s.holes = map[message.Position][]extent{}
+		s.holes = map[message.Position][]pagecache.Extent{}
 	}
 	f, err := seg.open()
 	if err != nil {
 		return // the first read says so too
 	}
-	s.holes[seg.start] = dataExtents(f, seg.size)
+	s.holes[seg.start] = pagecache.DataExtents(f, seg.size)
 	if s.still {
-		readAsAsked(f, true)
+		pagecache.ReadAsAsked(f, true)
 	}
 }
 
@@ -59,7 +57,7 @@ func (s *scanner) fill(b []byte, off int64) error {
 	end := off + int64(len(b))
 	at := off // up to where b is filled
 	for _, e := range extents {
-		from, to := max(at, e.from), min(end, e.to)
+		from, to := max(at, e.From), min(end, e.To)
 		if from >= to {
 			continue
 		}
@@ -67,8 +65,8 @@ func (s *scanner) fill(b []byte, off int64) error {
 		if err := s.seg.readAt(b[from-off:to-off], from); err != nil {
 			return err
 		}
-		if at = to; to == end && e.to > end {
-			readAhead(s.seg.file.Load(), end, min(scanBytes, e.to-end))
+		if at = to; to == end && e.To > end {
+			pagecache.ReadAhead(s.seg.file.Load(), end, min(scanBytes, e.To-end))
 		}
 	}
 	clear(b[at-off:])
@@ -83,8 +81,8 @@ func (s *scanner) nextData(off int64) (int64, error) {
 		return off, err
 	}
 	for _, e := range extents {
-		if off < e.to {
-			return max(off, e.from), nil
+		if off < e.To {
+			return max(off, e.From), nil
 		}
 	}
 	return s.seg.size, nil
@@ -99,7 +97,7 @@ func (s *scanner) dataEnd() int64 {
 	if len(extents) == 0 {
 		return 0
 	}
-	return extents[len(extents)-1].to
+	return extents[len(extents)-1].To
 }
 
 // bytes returns n bytes at off, and reads ahead. They are valid until the next call. REQUIRES: off+n is not behind the segment's end.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -34,7 +35,7 @@ type segment struct {
 
 	mu   sync.Mutex // guards opening the file and the map
 	file atomic.Pointer[openFile]
-	view atomic.Pointer[fileMap]
+	view atomic.Pointer[pagecache.Map]
 	// unmappable says that no map could be made, and that trying again is no use.
 	unmappable atomic.Bool
 }
@@ -85,7 +86,7 @@ func (s *segment) release() error {
 	}
 	var errs []error
 	if m := s.view.Swap(nil); m != nil {
-		errs = append(errs, m.close())
+		errs = append(errs, m.Close())
 	}
 	if f := s.file.Swap(nil); f != nil {
 		errs = append(errs, f.Close())

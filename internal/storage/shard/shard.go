@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -46,7 +47,7 @@ type Options struct {
 	RingBytes    int   // 64 MiB
 	// Cache and Pacer are as in [commitlog.Options].
 	Cache *commitlog.Cache
-	Pacer *commitlog.Pacer
+	Pacer *pagecache.Pacer
 
 	CheckpointBytes    int64         // of log between two checkpoints; 64 MiB
 	CheckpointInterval time.Duration // when something changed; 30 s

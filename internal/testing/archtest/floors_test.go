@@ -31,6 +31,7 @@ var floors = []room{
 	{path: "internal/base/period", floor: 0},
 	{path: "internal/base/gbk", floor: 0},
 	{path: "internal/base/disk", floor: 0},
+	{path: "internal/base/pagecache", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
@@ -171,7 +172,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/base/disk", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/operations/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		by:  []string{"internal/base/disk", "internal/base/pagecache", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/operations/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},

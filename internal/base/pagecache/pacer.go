@@ -1,4 +1,4 @@
-package commitlog
+package pagecache
 
 import (
 	"sync/atomic"
@@ -17,7 +17,7 @@ const (
 	maxSyncWait = 20 * time.Millisecond
 )
 
-// Pacer keeps [Log.Fetch] out of the way of syncs, for all logs of a node. A disk serves requests in about their order, so a sync waits for all
+// Pacer keeps reads of old data out of the way of syncs, for all logs of a node. A disk serves requests in about their order, so a sync waits for all
 // reads before it. While senders wait for syncs, the node therefore reads one piece at a time, which takes about half as long as a sync, and
 // lets a running sync end first. Any goroutine may use it.
 type Pacer struct {
@@ -47,12 +47,14 @@ func (p *Pacer) active() bool {
 	return p.on.Load() && since >= 0 && since < sendingTime
 }
 
-func (p *Pacer) beginSync() time.Time {
+// BeginSync notes that a sync begins.
+func (p *Pacer) BeginSync() time.Time {
 	p.syncing.Add(1)
 	return time.Now()
 }
 
-func (p *Pacer) endSync(began time.Time) {
+// EndSync notes that the sync has ended.
+func (p *Pacer) EndSync(began time.Time) {
 	p.syncTime.Add((int64(time.Since(began)) - p.syncTime.Load()) / 16)
 	p.syncing.Add(-1)
 	select {
@@ -61,8 +63,8 @@ func (p *Pacer) endSync(began time.Time) {
 	}
 }
 
-// read passes all pages to load, which returns the bytes that it has read from the disk.
-func (p *Pacer) read(pages []extent, load func([]extent) int64) {
+// Read passes all pages to load, which returns the bytes that it has read from the disk.
+func (p *Pacer) Read(pages []Extent, load func([]Extent) int64) {
 	for len(pages) > 0 {
 		if !p.active() {
 			load(pages)
@@ -72,7 +74,7 @@ func (p *Pacer) read(pages []extent, load func([]extent) int64) {
 	}
 }
 
-func (p *Pacer) readPiece(pages []extent, load func([]extent) int64) (rest []extent) {
+func (p *Pacer) readPiece(pages []Extent, load func([]Extent) int64) (rest []Extent) {
 	p.turn <- struct{}{}
 	defer func() { <-p.turn }()
 	p.awaitSync()
@@ -103,12 +105,12 @@ func (p *Pacer) awaitSync() {
 }
 
 // cutPiece takes so many bytes from the front of pages.
-func cutPiece(pages []extent, bytes int64) (piece, rest []extent) {
+func cutPiece(pages []Extent, bytes int64) (piece, rest []Extent) {
 	for bytes > 0 && len(pages) > 0 {
 		first := &pages[0]
-		end := min(first.to, first.from+bytes)
-		piece, bytes = append(piece, extent{first.from, end}), bytes-max(end-first.from, requestBytes)
-		if first.from = end; end == first.to {
+		end := min(first.To, first.From+bytes)
+		piece, bytes = append(piece, Extent{first.From, end}), bytes-max(end-first.From, requestBytes)
+		if first.From = end; end == first.To {
 			pages = pages[1:]
 		}
 	}

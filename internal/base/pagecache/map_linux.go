@@ -1,6 +1,6 @@
 //go:build !portable
 
-package commitlog
+package pagecache
 
 import (
 	"errors"
@@ -17,14 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fileMap is a read-only map of a whole segment. It is only read where the page cache has the pages; a page that is gone a moment later is read
+// Map is a read-only map of a whole segment. It is only read where the page cache has the pages; a page that is gone a moment later is read
 // by a page fault, and if even that fails (an I/O error, a file cut by somebody else) the fault becomes an error (guard), not the end of the process.
-type fileMap struct {
+type Map struct {
 	mem []byte
 	// had is a bit for each page that the page cache had since then. Neighbours are read by many, and asking the kernel costs more than copying.
 	had   []atomic.Uint64
 	since atomic.Int64 // ns of clock
-	// loading is a bit for each page that a Fetch is reading. The kernel reports such pages as absent.
+	// loading is a bit for each page that a Load is reading. The kernel reports such pages as absent.
 	loading []atomic.Uint64
 }
 
@@ -39,8 +39,8 @@ var clockBegan = time.Now()
 // clock is a time in ns that nobody sets back.
 func clock() int64 { return int64(time.Since(clockBegan)) }
 
-// newFileMap maps a file; nil without an error when it has no descriptor (an in-memory disk).
-func newFileMap(f vfs.File, size int64) (*fileMap, error) {
+// NewMap maps a file; nil without an error when it has no descriptor (an in-memory disk).
+func NewMap(f vfs.File, size int64) (*Map, error) {
 	fd := f.Fd()
 	if fd == vfs.InvalidFd {
 		return nil, nil
@@ -57,13 +57,13 @@ func newFileMap(f vfs.File, size int64) (*fileMap, error) {
 		return nil, fmt.Errorf("map segment: %w", err)
 	}
 	words := size>>pageShift/64 + 1
-	m := &fileMap{mem: unsafe.Slice((*byte)(mem), size), had: make([]atomic.Uint64, words), loading: make([]atomic.Uint64, words)}
-	_ = unix.Madvise(m.mem, unix.MADV_RANDOM) // advice: a page fault must not start a read-ahead that no Cache knows of
+	m := &Map{mem: unsafe.Slice((*byte)(mem), size), had: make([]atomic.Uint64, words), loading: make([]atomic.Uint64, words)}
+	_ = unix.Madvise(m.mem, unix.MADV_RANDOM) // advice: a page fault must not start a read-ahead that nobody has counted
 	return m, nil
 }
 
-// renew forgets what was in the page cache, if that is long ago. It comes before calls of resident.
-func (m *fileMap) renew() {
+// Renew forgets what was in the page cache, if that is long ago. It comes before calls of Resident.
+func (m *Map) Renew() {
 	now, since := clock(), m.since.Load()
 	if now-since > int64(stillThere) && m.since.CompareAndSwap(since, now) {
 		for i := range m.had {
@@ -72,9 +72,9 @@ func (m *fileMap) renew() {
 	}
 }
 
-// resident says whether the page cache has all pages of a range, or had them a moment ago. When it has to ask the kernel, it does so for all up to ahead,
+// Resident says whether the page cache has all pages of a range, or had them a moment ago. When it has to ask the kernel, it does so for all up to ahead,
 // where others follow.
-func (m *fileMap) resident(off, n, ahead int64) bool {
+func (m *Map) Resident(off, n, ahead int64) bool {
 	if m.knows(off, n) {
 		return true
 	}
@@ -82,7 +82,7 @@ func (m *fileMap) resident(off, n, ahead int64) bool {
 	return m.knows(off, n)
 }
 
-func (m *fileMap) knows(off, n int64) bool {
+func (m *Map) knows(off, n int64) bool {
 	first, last := off>>pageShift, (off+n-1)>>pageShift
 	for word := first / 64; word <= last/64; word++ {
 		pages := ^uint64(0)
@@ -100,16 +100,16 @@ func (m *fileMap) knows(off, n int64) bool {
 }
 
 // ask notes which pages of a range the page cache has.
-func (m *fileMap) ask(from, to int64) {
-	m.survey(from, to, func(page int64, cached bool) {
+func (m *Map) ask(from, to int64) {
+	m.Survey(from, to, func(page int64, cached bool) {
 		if cached {
 			m.had[page/64].Or(1 << (page % 64))
 		}
 	})
 }
 
-// survey asks the kernel about each page of a range.
-func (m *fileMap) survey(from, to int64, each func(page int64, cached bool)) {
+// Survey asks the kernel about each page of a range.
+func (m *Map) Survey(from, to int64, each func(page int64, cached bool)) {
 	var buf [1024]byte // a byte a page
 	for page := from >> pageShift; page<<pageShift < to; page += int64(len(buf)) {
 		pages := min((to-1)>>pageShift+1-page, int64(len(buf)))
@@ -122,7 +122,7 @@ func (m *fileMap) survey(from, to int64, each func(page int64, cached bool)) {
 }
 
 // guard runs something that reads the memory; false when that could not be read.
-func (m *fileMap) guard(read func()) (ok bool) {
+func (m *Map) guard(read func()) (ok bool) {
 	old := debug.SetPanicOnFault(true)
 	defer debug.SetPanicOnFault(old)
 	defer func() {
@@ -134,62 +134,63 @@ func (m *fileMap) guard(read func()) (ok bool) {
 	return true
 }
 
-// copyOut appends a range to dst; false when the memory could not be read.
-func (m *fileMap) copyOut(dst []byte, off int64, n int) (out []byte, ok bool) {
+// CopyOut appends a range to dst; false when the memory could not be read.
+func (m *Map) CopyOut(dst []byte, off int64, n int) (out []byte, ok bool) {
 	out = dst
 	ok = m.guard(func() { out = append(dst, m.mem[off:off+int64(n)]...) })
 	return out, ok
 }
 
-// copyRanges appends ranges number i to next, which ascend; false when the page cache does not have all of them.
-func (m *fileMap) copyRanges(dst []byte, i, next int, at func(i int) (off int64, size int)) (out []byte, ok bool) {
-	m.renew()
+// CopyRanges appends ranges number i to next, which ascend; false when the page cache does not have all of them.
+func (m *Map) CopyRanges(dst []byte, i, next int, at func(i int) (off int64, size int)) (out []byte, ok bool) {
+	m.Renew()
 	first, _ := at(i)
 	last, size := at(next - 1)
 	ahead, has := last+int64(size), true
 	all := m.knows(first, ahead-first)
 	out = dst
 	ok = m.guard(func() {
-		var some apart
+		var some Scattered
 		for i < next && has {
 			n := 0
 			for ; n < len(some) && i < next && has; i++ {
 				off, size := at(i)
-				has = all || m.resident(off, int64(size), ahead)
+				has = all || m.Resident(off, int64(size), ahead)
 				some[n] = m.mem[off : off+int64(size)]
 				n++
 			}
 			if has {
-				out = some.appendTo(out, n)
+				out = some.AppendTo(out, n)
 			}
 		}
 	})
 	return out, ok && has
 }
 
-func (m *fileMap) close() error {
+// Close removes the map.
+func (m *Map) Close() error {
 	if err := unix.MunmapPtr(unsafe.Pointer(unsafe.SliceData(m.mem)), uintptr(len(m.mem))); err != nil {
 		return fmt.Errorf("unmap segment: %w", err)
 	}
 	return nil
 }
 
-// readAhead asks the kernel to fetch a range into the page cache, and does not wait for it.
-func readAhead(f vfs.File, off, n int64) {
+// ReadAhead asks the kernel to fetch a range into the page cache, and does not wait for it.
+func ReadAhead(f vfs.File, off, n int64) {
 	if fd := f.Fd(); fd != vfs.InvalidFd {
 		_ = unix.Fadvise(int(fd), off, n, unix.FADV_WILLNEED) // advice: a kernel that does not take it reads later
 	}
 }
 
-// evict asks the kernel to take a range out of the page cache.
-func evict(f vfs.File, off, n int64) {
+// Evict asks the kernel to take a range out of the page cache.
+func Evict(f vfs.File, off, n int64) {
 	if fd := f.Fd(); fd != vfs.InvalidFd {
 		_ = unix.Fadvise(int(fd), off, n, unix.FADV_DONTNEED) // advice
 	}
 }
 
-// readAsAsked has the kernel read what it is asked for and nothing ahead of it, or as usual again.
-func readAsAsked(f vfs.File, only bool) {
+// ReadAsAsked has the kernel read what it is asked for and nothing ahead of it, or as usual again.
+func ReadAsAsked(f vfs.File, only bool) {
 	advice := unix.FADV_NORMAL
 	if only {
 		advice = unix.FADV_RANDOM
@@ -199,9 +200,9 @@ func readAsAsked(f vfs.File, only bool) {
 	}
 }
 
-// dataExtents says where a file may hold something other than zeros; all of it, where the file system cannot tell.
-func dataExtents(f vfs.File, size int64) (out []extent) {
-	all := []extent{{0, size}}
+// DataExtents says where a file may hold something other than zeros; all of it, where the file system cannot tell.
+func DataExtents(f vfs.File, size int64) (out []Extent) {
+	all := []Extent{{0, size}}
 	fd := f.Fd()
 	if fd == vfs.InvalidFd {
 		return all
@@ -215,14 +216,14 @@ func dataExtents(f vfs.File, size int64) (out []extent) {
 		if err != nil || err2 != nil || to <= off {
 			return all
 		}
-		out = append(out, extent{from, to})
+		out = append(out, Extent{from, to})
 		off = to
 	}
 	return out
 }
 
-// diskBytes is the disk space that a file takes; 0 if the file system does not tell.
-func diskBytes(info os.FileInfo) int64 {
+// DiskBytes is the disk space that a file takes; 0 if the file system does not tell.
+func DiskBytes(info os.FileInfo) int64 {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return st.Blocks * 512
 	}

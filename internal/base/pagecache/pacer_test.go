@@ -1,4 +1,4 @@
-package commitlog
+package pagecache
 
 import (
 	"context"
@@ -35,8 +35,8 @@ func besideReaders(p *Pacer, d orderedDisk, syncRequests int, pause time.Duratio
 	for range 8 {
 		readers.Go(func() {
 			for ctx.Err() == nil {
-				p.read([]extent{{0, 2 << 20}}, func(pages []extent) int64 {
-					bytes := pages[0].to - pages[0].from
+				p.Read([]Extent{{0, 2 << 20}}, func(pages []Extent) int64 {
+					bytes := pages[0].To - pages[0].From
 					d.serve(bytes)
 					read.Add(bytes)
 					return bytes
@@ -45,11 +45,11 @@ func besideReaders(p *Pacer, d orderedDisk, syncRequests int, pause time.Duratio
 		})
 	}
 	for ; ctx.Err() == nil; <-time.After(pause) {
-		began := p.beginSync()
+		began := p.BeginSync()
 		for range syncRequests {
 			d.serve(0)
 		}
-		p.endSync(began)
+		p.EndSync(began)
 		p.NoteSends()
 		longest = max(longest, time.Since(began))
 	}
@@ -85,15 +85,15 @@ func TestReadsArePacedOnlyWhileSendersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := NewPacer()
 		p.Enable(true)
-		pieces := func() (all [][]extent) {
-			p.read([]extent{{0, 4096}, {8192, 8192 + minPiece}}, func(pages []extent) int64 { all = append(all, pages); return 0 })
+		pieces := func() (all [][]Extent) {
+			p.Read([]Extent{{0, 4096}, {8192, 8192 + minPiece}}, func(pages []Extent) int64 { all = append(all, pages); return 0 })
 			return all
 		}
 		require.Len(t, pieces(), 1)
 		p.NoteSends()
-		began := p.beginSync() // which hangs
+		began := p.BeginSync() // which hangs
 		const cut = 8192 + minPiece - requestBytes
-		require.Equal(t, [][]extent{{{0, 4096}, {8192, cut}}, {{cut, 8192 + minPiece}}}, pieces())
+		require.Equal(t, [][]Extent{{{0, 4096}, {8192, cut}}, {{cut, 8192 + minPiece}}}, pieces())
 		require.Equal(t, 2*maxSyncWait, time.Since(began))
 		<-time.After(sendingTime)
 		require.Len(t, pieces(), 1)

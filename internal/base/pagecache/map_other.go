@@ -1,0 +1,43 @@
+//go:build !linux || portable
+
+package pagecache
+
+import "github.com/cockroachdb/pebble/v2/vfs"
+
+// Map does not exist on this system: everything is read with ReadAt.
+type Map struct{}
+
+// NewMap is not supported on this system.
+func NewMap(vfs.File, int64) (*Map, error) { return nil, nil }
+
+// Renew is not supported on this system.
+func (*Map) Renew() {}
+
+// Resident is not supported on this system.
+func (*Map) Resident(int64, int64, int64) bool { return false }
+
+// CopyRanges is not supported on this system.
+func (*Map) CopyRanges(dst []byte, _, _ int, _ func(i int) (int64, int)) ([]byte, bool) {
+	return dst, false
+}
+
+// CopyOut is not supported on this system.
+func (*Map) CopyOut(dst []byte, _ int64, _ int) ([]byte, bool) { return dst, false }
+
+// Close is not supported on this system.
+func (*Map) Close() error { return nil }
+
+// ReadAhead is not supported on this system.
+func ReadAhead(vfs.File, int64, int64) {}
+
+// Evict is not supported on this system.
+func Evict(vfs.File, int64, int64) {}
+
+// ReadAsAsked is not supported on this system.
+func ReadAsAsked(vfs.File, bool) {}
+
+// DataExtents is not supported on this system.
+func DataExtents(_ vfs.File, size int64) []Extent { return []Extent{{0, size}} }
+
+// DiskBytes is not supported on this system.
+func DiskBytes(vfs.FileInfo) int64 { return 0 }
