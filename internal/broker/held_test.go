@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/limits"
@@ -42,7 +41,7 @@ func TestSynchronousSendersAreSlowedWithoutErrors(t *testing.T) {
 			for range 32 {
 				senders.Go(func() {
 					for range 30 {
-						assert.NoError(t, sendBytes(t, b, "T", 10))
+						require.NoError(t, sendBytes(t, b, "T", 10))
 					}
 				})
 			}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
@@ -103,20 +103,20 @@ func measureBacklog(t *testing.T, g group) {
 	t.Logf("replays: %.0f MiB/s, of which %.0f from the disk; large messages: %.0f MiB/s", total, float64(fromDisk)/mib/seconds, float64(large.end())/mib/seconds)
 	for name, rate := range rates {
 		t.Logf("%s: %.0f MiB/s, %.0f %%", name, rate, 100*rate/total)
-		assert.GreaterOrEqual(t, rate, total/4, name)
+		require.GreaterOrEqual(t, rate, total/4, name)
 	}
-	assert.Greater(t, float64(fromDisk)/mib/seconds, total/2, "the backlog is read from the disk")
+	require.Greater(t, float64(fromDisk)/mib/seconds, total/2, "the backlog is read from the disk")
 
 	for i, took := range [][]time.Duration{quiet, besideReplays, besideLarge, besideAll} {
 		t.Logf("send to delivery, %s: p50 %s, p99 %s", []string{"alone", "beside replays", "beside large messages", "beside both"}[i], percentile(took, 50), percentile(took, 99))
 	}
-	assert.LessOrEqual(t, percentile(besideAll, 99), 2*percentile(quiet, 99))
+	require.LessOrEqual(t, percentile(besideAll, 99), 2*percentile(quiet, 99))
 
 	before = g.diskReads()
 	require.Len(t, g[0].read("recent"), recentBytes/backlogBody)
 	missed := g.diskReads() - before
 	t.Logf("a reader of the %d MiB that were sent just before: %.1f MiB from the disk", recentBytes/mib, float64(missed)/mib)
-	assert.Less(t, missed, int64(recentBytes/10))
+	require.Less(t, missed, int64(recentBytes/10))
 }
 
 func percentile(took []time.Duration, percent int) time.Duration {
@@ -126,9 +126,7 @@ func percentile(took []time.Duration, percent int) time.Duration {
 // writeBacklog fills the replayed topics in turns, so that each has the same part in the page cache, and then the topic "recent".
 func writeBacklog(t *testing.T, g group, c *client.Client) {
 	queues := map[string]int{"live": 1, "large": 1, "recent": 1}
-	for name, n := range replayed {
-		queues[name] = n
-	}
+	maps.Copy(queues, replayed)
 	for name, n := range queues {
 		g[0].admin(func(ctx context.Context, a *admin.Client) error {
 			err := a.PutTopic(ctx, name, admin.TopicConfig{ReadQueues: int32(n), WriteQueues: int32(n), Perm: admin.PermRead | admin.PermWrite})
@@ -152,7 +150,7 @@ func writeBacklog(t *testing.T, g group, c *client.Client) {
 					for range batch {
 						messages = append(messages, &client.Message{Topic: topic, Body: body})
 					}
-					if _, err := p.SendBatch(t.Context(), messages); !assert.NoError(t, err) {
+					if _, err := p.SendBatch(t.Context(), messages); !require.NoError(t, err) {
 						return
 					}
 				}
@@ -194,7 +192,7 @@ func startLive(t *testing.T, c *client.Client) *liveLoad {
 	return l
 }
 
-func (l *liveLoad) stop() { assert.NoError(l.t, l.consumer.Close()) }
+func (l *liveLoad) stop() { require.NoError(l.t, l.consumer.Close()) }
 
 // measure sends for one phase, without waiting for answers, and returns the times from send to delivery.
 func (l *liveLoad) measure() (took []time.Duration) {
@@ -203,7 +201,7 @@ func (l *liveLoad) measure() (took []time.Duration) {
 	sent := 0
 	for end := time.Now().Add(backlogPhase); (<-pace.C).Before(end); sent++ {
 		m := &client.Message{Topic: "live", Body: []byte(time.Since(l.began).String())}
-		l.producer.SendAsync(l.t.Context(), m, func(_ client.Sent, err error) { assert.NoError(l.t, err) })
+		l.producer.SendAsync(l.t.Context(), m, func(_ client.Sent, err error) { require.NoError(l.t, err) })
 	}
 	for timeout := time.After(limit); len(took) < sent; {
 		select {
@@ -274,10 +272,10 @@ func TestBacklogWorker(t *testing.T) {
 	}
 	next := step(t, c, topic)
 	next()
-	fmt.Println(0)
+	fmt.Fprintln(os.Stdout, 0)
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
-		fmt.Println(bytes.Load())
+		fmt.Fprintln(os.Stdout, bytes.Load())
 		syscall.Exit(0)
 	}()
 	for {
