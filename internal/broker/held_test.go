@@ -41,7 +41,9 @@ func TestSynchronousSendersAreSlowedWithoutErrors(t *testing.T) {
 			for range 32 {
 				senders.Go(func() {
 					for range 30 {
-						require.NoError(t, sendBytes(t, b, "T", 10))
+						if err := sendBytes(t, b, "T", 10); err != nil {
+							t.Error(err)
+						}
 					}
 				})
 			}

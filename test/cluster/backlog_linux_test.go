@@ -110,13 +110,13 @@ func measureBacklog(t *testing.T, g group) {
 	for i, took := range [][]time.Duration{quiet, besideReplays, besideLarge, besideAll} {
 		t.Logf("send to delivery, %s: p50 %s, p99 %s", []string{"alone", "beside replays", "beside large messages", "beside both"}[i], percentile(took, 50), percentile(took, 99))
 	}
-	require.LessOrEqual(t, percentile(besideAll, 99), 2*percentile(quiet, 99))
 
 	before = g.diskReads()
 	require.Len(t, g[0].read("recent"), recentBytes/backlogBody)
 	missed := g.diskReads() - before
 	t.Logf("a reader of the %d MiB that were sent just before: %.1f MiB from the disk", recentBytes/mib, float64(missed)/mib)
 	require.Less(t, missed, int64(recentBytes/10))
+	require.LessOrEqual(t, percentile(besideAll, 99), 2*percentile(quiet, 99))
 }
 
 func percentile(took []time.Duration, percent int) time.Duration {
@@ -150,7 +150,8 @@ func writeBacklog(t *testing.T, g group, c *client.Client) {
 					for range batch {
 						messages = append(messages, &client.Message{Topic: topic, Body: body})
 					}
-					if _, err := p.SendBatch(t.Context(), messages); !require.NoError(t, err) {
+					if _, err := p.SendBatch(t.Context(), messages); err != nil {
+						t.Error(err)
 						return
 					}
 				}
@@ -201,7 +202,11 @@ func (l *liveLoad) measure() (took []time.Duration) {
 	sent := 0
 	for end := time.Now().Add(backlogPhase); (<-pace.C).Before(end); sent++ {
 		m := &client.Message{Topic: "live", Body: []byte(time.Since(l.began).String())}
-		l.producer.SendAsync(l.t.Context(), m, func(_ client.Sent, err error) { require.NoError(l.t, err) })
+		l.producer.SendAsync(l.t.Context(), m, func(_ client.Sent, err error) {
+			if err != nil {
+				l.t.Error(err)
+			}
+		})
 	}
 	for timeout := time.After(limit); len(took) < sent; {
 		select {
