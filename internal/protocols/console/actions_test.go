@@ -99,4 +99,6 @@ func TestTheOverviewLeavesOutWhatWasDeletedSinceTheSample(t *testing.T) {
 	b.await("", "Oldest waiting billing")
 	b.act("groups/billing/delete", "confirm", "billing")
 	require.Empty(t, b.get("").links("groups/billing"))
+	b.act("topics/orders/delete", "confirm", "orders")
+	require.Empty(t, b.get("topics?show=system").links("topics/orders"))
 }

@@ -70,7 +70,7 @@ func (v *view) chosenTopics() (list []*sample.Topic, err error) {
 	if show == "system" {
 		names = nil
 		for _, s := range v.sample.Topics {
-			if _, ordinary := slices.BinarySearch(all.Topics, s.Name); !ordinary {
+			if _, ordinary := slices.BinarySearch(all.Topics, s.Name); !ordinary && v.Manage.HasTopic(s.Name) { // the sample may be older than a deletion
 				names = append(names, s.Name)
 			}
 		}
