@@ -13,10 +13,11 @@ story("broadcast groups", "alone", () => {
   const got: Record<string, number> = { east: 0, west: 0 };
   let java: ChildProcess, home: string, admin: Visitor;
   const output = new EventEmitter();
-  /** Starts or stops a member. The wait has no limit of its own, because a busy machine needs minutes to compile and start the program. */
+  /** Starts or stops a member. A busy machine needs minutes to compile and start the program. */
   async function toggle(member: string): Promise<void> {
-    java.stdin!.write(`${member}\n`);
-    await once(output, "toggled");
+    // The client's start fails if the name server that it picks at random is down.
+    java.stdin!.write(`${member} ${world.cluster.live().join(";")}\n`);
+    await once(output, "toggled", { signal: AbortSignal.timeout(300_000) });
   }
   // An election may repeat messages, so exact numbers are asserted on the dry runs.
   const receives = (member: string, n: number) => eventually(async () => assert.ok(got[member] >= n, JSON.stringify(got)));
@@ -30,7 +31,7 @@ story("broadcast groups", "alone", () => {
     await send(12);
     home = mkdtempSync(join(tmpdir(), "metaq-broadcast-"));
     java = run("broadcaster", "java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", `-Duser.home=${home}`, "-Drocketmq.client.rebalance.waitInterval=1000",
-      "-cp", process.env.JAVA_CLASSPATH!, "Broadcaster.java", world.cluster.nodes.join(";"), "price-caches", "price-changes");
+      "-cp", process.env.JAVA_CLASSPATH!, "Broadcaster.java", "price-caches", "price-changes");
     createInterface(java.stdout!).on("line", (line) => (line.startsWith("got ") ? got[line.slice(4)]++ : line === "toggled" && output.emit(line)));
     java.once("exit", () => output.listenerCount("toggled") && output.emit("error", new Error("the Java client has ended: see out/broadcaster.log")));
     await toggle("east");

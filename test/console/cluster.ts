@@ -73,6 +73,11 @@ export class Cluster {
     return new Cluster(await eventually(freeAddresses), folder);
   }
 
+  /** The nodes that run. */
+  live(): string[] {
+    return [...this.running.keys()];
+  }
+
   dataFolder(node: string): string {
     return `${this.folder}/data-${this.nodes.indexOf(node) + 1}`;
   }
