@@ -79,8 +79,8 @@ func (n *Server) registerImported(ctx context.Context, shard string, addressOf f
 	defer func() { stop() }()
 	for running := false; ; {
 		changed := importing.Imports.Changed(n.broker.Records)
-		n.followImports()
 		i, _ := n.importOf(shard)
+		n.followImports() // second, so that a shard that serves does not register with the permissions of an earlier phase
 		switch serves := i.Phase.Serves(); {
 		case serves && !running:
 			var err error

@@ -29,11 +29,15 @@ func (n *Server) openRegistrationTLS() (err error) {
 // registrarOptions are those of a shard for the other name servers. While a shard is imported, its import decides where it registers.
 func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local netip.AddrPort) string) nameserver.RegistrarOptions {
 	s := n.opts.Settings
-	return nameserver.RegistrarOptions{
+	o := nameserver.RegistrarOptions{
 		Nameservers: s.Nameservers, Broker: shard, AddressOf: addressOf, Log: n.log,
 		TLS: n.registrationTLS, Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
 		Paused: func() bool { _, imported := n.importOf(shard.Name); return imported },
 	}
+	if n.cluster != nil {
+		o.Handovers = &n.handovers
+	}
+	return o
 }
 
 // controlAddress is the address that the control shard registers.

@@ -93,7 +93,7 @@ func register(ctx context.Context, r *nameserver.Registrar) error {
 	if r == nil {
 		return nil
 	}
-	for _, d := range []time.Duration{time.Second, 5 * time.Second} { // the last leader may unregister late, and take our id with it
+	for _, d := range []time.Duration{time.Second, 5 * time.Second} { // the last leader may register late, and displace this one
 		defer time.AfterFunc(d, r.Changed).Stop()
 	}
 	return r.Run(ctx)

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -97,6 +98,7 @@ type Server struct {
 	remote      *remoting.Server
 	names       *nameserver.Server
 	registrar   *nameserver.Registrar // nil without other name servers
+	handovers   sync.WaitGroup        // registrations that wait for those of the next leaders
 	http        *httpserver.Door
 	grpc        *grpcapi.Server
 	router      *leader.Router
@@ -377,6 +379,7 @@ func (n *Server) run(ctx context.Context) error {
 		g.Add("readiness", n.attend)
 	}
 	err := g.Run(ctx)
+	n.handovers.Wait()
 	if cause := context.Cause(ctx); err == nil && n.broker.Shard().Failure() != nil {
 		err = cause
 	}

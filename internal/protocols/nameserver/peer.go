@@ -16,6 +16,7 @@ const (
 	dialTimeout       = 3 * time.Second
 	registerTimeout   = 24 * time.Second // as RocketMQ's broker
 	unregisterTimeout = 3 * time.Second
+	handoverPause     = 50 * time.Millisecond // between two looks for the successor
 	// A failed attempt is repeated after backoffMin, then twice that, up to backoffMax, each time a fifth more or less.
 	backoffMin = time.Second
 	backoffMax = 30 * time.Second
@@ -192,12 +193,38 @@ func (p *peer) leave() {
 	if p.client == nil {
 		return
 	}
+	if handovers := p.r.opts.Handovers; handovers != nil && p.told != "" {
+		last := &peer{r: p.r, addr: p.addr, client: p.client, told: p.told}
+		p.client = nil
+		handovers.Go(last.handOver)
+		return
+	}
 	if p.told != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), unregisterTimeout)
 		defer cancel()
 		p.unregister(ctx, p.told)
 	}
 	p.disconnect()
+}
+
+// handOver closes the connection when the name server has another address for the broker, or after unregisterTimeout. That ends only a registration
+// by this connection, whereas a request to unregister would also end the successor's on a 4.x name server.
+func (p *peer) handOver() {
+	defer p.disconnect()
+	ctx, cancel := context.WithTimeout(context.Background(), unregisterTimeout)
+	defer cancel()
+	for b := &p.r.opts.Broker; ctx.Err() == nil; p.sleep(ctx, handoverPause) {
+		request := &protocol.Command{Code: protocol.ReqGetBrokerClusterInfo, Version: protocol.ServerVersion}
+		p.r.opts.Credentials.Sign(request)
+		answer, err := p.client.Call(ctx, request)
+		if err != nil {
+			return
+		}
+		var info protocol.ClusterInfo
+		if answer.Code == protocol.RespSuccess && protocol.ParseJSON(answer.Body, &info) == nil && info.BrokerAddrTable[b.Name].BrokerAddrs[b.BrokerID] != p.told {
+			return
+		}
+	}
 }
 
 func (p *peer) unregister(ctx context.Context, addr string) {

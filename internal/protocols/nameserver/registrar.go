@@ -54,6 +54,9 @@ type RegistrarOptions struct {
 	Ordered func(nameserver string, order map[string]string)
 	// Paused, when set, says that the broker must not register now.
 	Paused func() bool
+	// Handovers is set for a broker that another process takes over. Run then returns at once, and goroutines of this group stay registered until
+	// the successor is. A route without the broker would have producers give its order keys to the queues of other brokers.
+	Handovers *sync.WaitGroup
 	// Log gets what an operator should know. Default: nothing is logged.
 	Log *slog.Logger
 }
@@ -99,8 +102,8 @@ func (r *Registrar) Changed() {
 	}
 }
 
-// Run registers with every name server, each by its own connection and in its own time, until ctx ends. Then it unregisters, which takes
-// 3 s at most, and returns nil.
+// Run registers with every name server, each by its own connection and in its own time, until ctx ends. Then it unregisters or hands over,
+// which takes 3 s at most, and returns nil.
 func (r *Registrar) Run(ctx context.Context) error {
 	var all sync.WaitGroup
 	for _, p := range r.peers {

@@ -147,6 +147,32 @@ func TestTwoNameserversOneRegistrar(t *testing.T) {
 	}
 }
 
+func TestABrokerStaysInTheRouteUntilItsSuccessorHasRegistered(t *testing.T) {
+	ln := listen(t, "127.0.0.1:0")
+	s, _ := serve(t, ln)
+	h := &here{}
+	h.set(topicWith("T", 6, 4), topicWith("TBW102", 7, 8))
+	lead := func(address string, handovers *sync.WaitGroup) (end func()) {
+		r := registrar(t, h, RegistrarOptions{
+			Nameservers: []string{ln.Addr().String()}, Handovers: handovers, AddressOf: func(netip.AddrPort) string { return address },
+		})
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		go func() { done <- r.Run(ctx) }()
+		await(t, s, protocol.ReqRegisterBroker)
+		return func() { cancel(); require.NoError(t, <-done) }
+	}
+	masters := func() map[int64]string { return routeOf(t, s.Server, connAt("127.0.0.1"), "T").BrokerDatas[0].BrokerAddrs }
+
+	var handovers sync.WaitGroup
+	lead("127.0.0.1:1", &handovers)()
+	await(t, s, protocol.ReqGetBrokerClusterInfo)
+	require.Equal(t, map[int64]string{0: "127.0.0.1:1"}, masters())
+	defer lead("127.0.0.1:2", nil)()
+	handovers.Wait()
+	require.Equal(t, map[int64]string{0: "127.0.0.1:2"}, masters())
+}
+
 func TestRegistrarSkipsItsOwnProcess(t *testing.T) {
 	ln := listen(t, "127.0.0.1:0")
 	s, _ := serve(t, ln)
