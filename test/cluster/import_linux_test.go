@@ -18,26 +18,33 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-func TestImportFromApache5(t *testing.T) { moveIn(t, apache5, sourceLock{}) }
+func TestImportFromApache5(t *testing.T) { moveIn(t, apache5, sourceLock{}, mishaps{}) }
 
-func TestImportFromApache4(t *testing.T) { moveIn(t, apache4, sourceLock{}) }
+func TestImportFromApache4(t *testing.T) { moveIn(t, apache4, sourceLock{}, mishaps{planned: true}) }
+
+var nodeSettings = []string{
+	"--set=message-delay-levels=" + delayLevels, "--set=transaction-timeout=2s", "--set=transaction-check-interval=1s", "--set=transaction-check-max=1000",
+}
 
 // move is an import into a cluster.
 type move struct {
 	t      *testing.T
 	source *source
+	nodes  group
 	via    *node // a follower
-	api    *apiClient
-	begun  time.Time
+	mishaps
+	api   *apiClient
+	begun time.Time
 }
 
 // moveIn takes over two brokers: broker-a becomes the cluster's empty shard, and broker-b is added. No client is restarted.
-func moveIn(t *testing.T, r release, lock sourceLock) {
-	m := &move{t: t, api: newAPIClient(t, ""), begun: time.Now()}
+func moveIn(t *testing.T, r release, lock sourceLock, mishaps mishaps) {
 	g := newGroup(t)
-	leader := g.start("--set=message-delay-levels="+delayLevels, "--set=transaction-timeout=2s", "--set=transaction-check-interval=1s", "--set=transaction-check-max=1000")
+	m := &move{t: t, nodes: g, mishaps: mishaps, api: newAPIClient(t, ""), begun: time.Now()}
+	leader := g.start(nodeSettings...)
 	m.via, m.source = g.without(leader)[0], startSource(t, r, lock, brokerA, brokerB)
 	m.source.createTopics(2, "plain", "ordered", "delayed", "transactions", "failing", "small")
+	m.pinQueues()
 	m.sendSmall("first")
 	m.note("the source serves")
 	c := startClients(m.source)
@@ -46,6 +53,8 @@ func moveIn(t *testing.T, r release, lock sourceLock) {
 	c.tell("park")
 	m.note("the source has a history")
 
+	endWatch := m.watchRoute()
+	m.startAssigned(c)
 	m.run(0, "check")
 	follow := m.start("follow")
 	m.awaitCopy(follow, 1)
@@ -53,23 +62,32 @@ func moveIn(t *testing.T, r release, lock sourceLock) {
 	m.plantDifference()
 	follow = m.start("follow")
 	m.awaitCopy(follow, 2)
+	m.killLeader(follow, brokerB, "following")
+	m.killLeader(follow, brokerA, "following")
 	m.note("the copy follows")
 
 	c.tell("park")
 	interrupted := m.startSwitch(brokerA)
+	m.killLeader(interrupted, brokerA, "switching")
 	m.awaitPhase(interrupted, brokerA, "sweeping", "moved")
 	interrupted.kill()
 	c.awaitSends("plain")
 	m.requireEnd(m.startSwitch(brokerA), 0)
+	m.loseMajority(c, brokerA)
 	c.awaitSends(steadyKinds...)
 	c.tell("park")
-	m.requireEnd(m.startSwitch(brokerB), 0)
+	last := m.startSwitch(brokerB)
+	m.killLeader(last, brokerB, "sweeping")
+	m.requireEnd(last, 0)
+	m.restartAssigned(c, last)
 	m.requireEnd(follow, 0)
 	c.tell("decide")
 	require.Empty(t, m.verify(0))
 
+	m.changeLeaders(c)
 	m.source.stopBrokers()
 	m.note("Apache's brokers have stopped")
+	endWatch()
 	c.awaitSends(steadyKinds...)
 	c.tell("end")
 	c.judge(m.via)
@@ -85,7 +103,11 @@ func (m *move) note(what string) {
 }
 
 func (m *move) arguments(step ...string) []string {
-	return slices.Concat([]string{"import", "rocketmq"}, step, []string{"--from", apacheNames, "--server", m.via.address}, m.source.lock.importerOption)
+	servers := m.via.address
+	if m.kills {
+		servers = m.nodes.addresses()
+	}
+	return slices.Concat([]string{"import", "rocketmq"}, step, []string{"--from", apacheNames, "--server", servers}, m.source.lock.importerOption)
 }
 
 func (m *move) start(step ...string) *process {

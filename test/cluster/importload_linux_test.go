@@ -35,11 +35,15 @@ type clients struct {
 	in     io.Writer
 	done   chan struct{}
 
+	assigning []string // further groups that consume plain messages
+
 	mu       sync.Mutex // guards the following
 	fates    map[string]*fate
 	acked    map[string]int      // by kind
 	failed   map[string][]string // by kind
 	newest   map[string]int      // the highest number consumed, by kind of ordered messages
+	homes    map[string]string   // the broker that got the last one, likewise
+	moves    []string            // of order keys to another broker
 	disorder []string
 	found    []string
 }
@@ -48,7 +52,7 @@ func startClients(s *source) *clients {
 	p, in, out := s.startClients()
 	c := &clients{
 		process: p, source: s, in: in, done: make(chan struct{}, 1),
-		fates: map[string]*fate{}, acked: map[string]int{}, failed: map[string][]string{}, newest: map[string]int{},
+		fates: map[string]*fate{}, acked: map[string]int{}, failed: map[string][]string{}, newest: map[string]int{}, homes: map[string]string{},
 	}
 	go func() {
 		defer out.Close()
@@ -80,6 +84,12 @@ func (c *clients) hear(line string) {
 	case "sent":
 		c.fates[body], f.id, f.due, f.broker = f, word, at, broker
 		c.acked[kind]++
+		if strings.HasPrefix(kind, "ordered-") {
+			if last := c.homes[kind]; last != "" && last != broker {
+				c.moves = append(c.moves, fmt.Sprintf("%s went to %s at %s, its predecessor to %s", body, broker, clock(at), last))
+			}
+			c.homes[kind] = broker
+		}
 	case "refused":
 		c.fates[body] = f
 		f.refused++
@@ -125,9 +135,9 @@ func (c *clients) await(f func() error) {
 func (c *clients) groupsOf(kind string) []string {
 	switch {
 	case kind == "plain" && c.source.timers:
-		return []string{"push", "broadcast", "pop"}
+		return append([]string{"push", "broadcast", "pop"}, c.assigning...)
 	case kind == "plain":
-		return []string{"push", "broadcast"}
+		return append([]string{"push", "broadcast"}, c.assigning...)
 	case kind == "retried":
 		return []string{"retrying"}
 	case strings.HasPrefix(kind, "ordered-"):
@@ -155,6 +165,25 @@ func (c *clients) awaitSends(kinds ...string) {
 			if errs := c.failed[kind]; c.acked[kind] < before[kind]+4 {
 				return fmt.Errorf("sends of kind %s get no further than %d: %q", kind, c.acked[kind], errs[max(len(errs)-1, 0):])
 			}
+		}
+		return nil
+	})
+}
+
+// awaitOrderedAttempts waits until n more sends of ordered messages have succeeded or failed. The sender pauses 100 ms after a failure.
+func (c *clients) awaitOrderedAttempts(n int) {
+	c.t.Helper()
+	want := -1
+	c.await(func() error {
+		has := 0
+		for kind := range c.homes {
+			has += c.acked[kind] + len(c.failed[kind])
+		}
+		if want < 0 {
+			want = has + n
+		}
+		if has < want {
+			return fmt.Errorf("%d of %d attempts to send ordered messages", has, want)
 		}
 		return nil
 	})
@@ -271,6 +300,7 @@ func (c *clients) judge(n *node) {
 		t.Logf("%d sends of kind %s have failed, the first: %.300s", len(errs), kind, errs[0])
 	}
 	require.Empty(t, faults)
+	require.Empty(t, c.moves)
 	require.Empty(t, c.disorder)
 	require.Empty(t, slices.Concat(c.failed["plain"], c.failed["retried"], c.failed["dead"]), "unordered producers see no error")
 	require.Positive(t, c.acked["undecided"])

@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -24,7 +25,9 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-func TestImportFromApacheWithKeysAndTLS(t *testing.T) { moveIn(t, apache5, newSourceLock(t)) }
+func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
+	moveIn(t, apache5, newSourceLock(t), mishaps{planned: true})
+}
 
 func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
 	s, n := startSource(t, apache5, newSourceLock(t), brokerA), newNode(t)
@@ -87,15 +90,24 @@ func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
 // administer sends the first broker a request with the administrator's key.
 func (s *source) administer(code int32, field, value, body string) {
 	s.t.Helper()
-	conn, err := remoting.Dial(s.t.Context(), "127.0.0.1:10911", remoting.ClientOptions{})
-	require.NoError(s.t, err)
-	defer conn.Close()
-	request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: []byte(body)}
-	request.Ext.Set(field, value)
-	(&protocol.Credentials{AccessKey: s.lock.key, SecretKey: s.lock.secret}).Sign(request)
-	answer, err := conn.Call(s.t.Context(), request)
+	answer, err := s.call(10911, code, body, field, value)
 	require.NoError(s.t, err)
 	require.Zero(s.t, answer.Code, "%s", answer.Remark)
+}
+
+// call sends the broker at a port a request with names and values of fields.
+func (s *source) call(port int, code int32, body string, fields ...string) (*protocol.Command, error) {
+	conn, err := remoting.Dial(s.t.Context(), fmt.Sprint("127.0.0.1:", port), remoting.ClientOptions{Timeout: limit / 2})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: []byte(body)}
+	for pair := range slices.Chunk(fields, 2) {
+		request.Ext.Set(pair[0], pair[1])
+	}
+	(&protocol.Credentials{AccessKey: s.lock.key, SecretKey: s.lock.secret}).Sign(request)
+	return conn.Call(s.t.Context(), request)
 }
 
 // restartBrokers stops them in order, and starts them with the same data.

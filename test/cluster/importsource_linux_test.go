@@ -134,24 +134,10 @@ func startSource(t *testing.T, r release, lock sourceLock, brokers ...string) *s
 	s := &source{release: r, t: t, lock: lock}
 	s.launch(nameServer, t.TempDir(), "namesrv.NamesrvStartup", "listenPort=9876")
 	for i, name := range brokers {
-		home := t.TempDir()
-		s.brokers = append(s.brokers, s.launch(name, home, "broker.BrokerStartup", append([]string{
-			"brokerName=" + name, fmt.Sprint("listenPort=", 10911+10*i), "brokerIP1=127.0.0.1", "namesrvAddr=" + apacheNames,
-			"storePathRootDir=" + home + "/store", "authConfigPath=" + home + "/auth", "messageDelayLevel=" + delayLevels, "recallMessageEnable=true",
-			"transactionTimeOut=2000", "transactionCheckInterval=2000", "transactionCheckMax=1000",
-			"timerFlushIntervalMs=4000", // each flush compares the whole wheel
-			// Small files, a disk that may be nearly full, and no refusals on a busy machine.
-			"mappedFileSizeCommitLog=67108864", "mappedFileSizeConsumeQueue=200000", "mappedFileSizeTimerLog=8388608", "maxIndexNum=500000",
-			"maxHashSlotNum=100000", "diskMaxUsedSpaceRatio=95", "brokerFastFailureEnable=false", "osPageCacheBusyTimeOutMills=600000",
-		}, lock.settings...)...))
+		s.brokers = append(s.brokers, s.launchBroker(name, 10911+10*i, t.TempDir()))
 	}
 	for _, b := range s.brokers {
-		eventually(t, func() error {
-			if b.requireRunning(); !strings.Contains(b.said(), "boot success") {
-				return fmt.Errorf("%s does not start", b.name)
-			}
-			return nil
-		})
+		b.awaitBoot()
 	}
 	s.admin(func(ctx context.Context, a *admin.Client) error {
 		known, err := a.Brokers(ctx)
@@ -163,11 +149,33 @@ func startSource(t *testing.T, r release, lock sourceLock, brokers ...string) *s
 	return s
 }
 
+func (s *source) launchBroker(name string, port int, home string, settings ...string) *process {
+	return s.launch(name, home, "broker.BrokerStartup", slices.Concat([]string{
+		"brokerName=" + name, fmt.Sprint("listenPort=", port), "brokerIP1=127.0.0.1", "brokerIP2=127.0.0.1", "namesrvAddr=" + apacheNames,
+		"storePathRootDir=" + home + "/store", "authConfigPath=" + home + "/auth", "messageDelayLevel=" + delayLevels, "recallMessageEnable=true",
+		"transactionTimeOut=2000", "transactionCheckInterval=2000", "transactionCheckMax=1000",
+		"timerFlushIntervalMs=4000", // each flush compares the whole wheel
+		// Small files, a disk that may be nearly full, and no refusals on a busy machine.
+		"mappedFileSizeCommitLog=67108864", "mappedFileSizeConsumeQueue=200000", "mappedFileSizeTimerLog=8388608", "maxIndexNum=500000",
+		"maxHashSlotNum=100000", "diskMaxUsedSpaceRatio=95", "brokerFastFailureEnable=false", "osPageCacheBusyTimeOutMills=600000",
+	}, s.lock.settings, settings)...)
+}
+
+func (p *process) awaitBoot() {
+	p.t.Helper()
+	eventually(p.t, func() error {
+		if p.requireRunning(); !strings.Contains(p.said(), "boot success") {
+			return fmt.Errorf("%s does not start", p.name)
+		}
+		return nil
+	})
+}
+
 func (s *source) launch(name, home, class string, settings ...string) *process {
 	t := s.t
 	require.NoError(t, os.WriteFile(filepath.Join(home, "settings"), []byte("bindAddress=127.0.0.1\n"+strings.Join(settings, "\n")), 0o600))
 	// 4.9 does not start without these files.
-	require.NoError(t, os.Mkdir(filepath.Join(home, "conf"), 0o700))
+	require.NoError(t, os.MkdirAll(filepath.Join(home, "conf"), 0o700))
 	for _, file := range []string{"logback_namesrv.xml", "logback_broker.xml"} {
 		require.NoError(t, os.WriteFile(filepath.Join(home, "conf", file), []byte("<configuration/>"), 0o600))
 	}

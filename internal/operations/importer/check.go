@@ -46,6 +46,11 @@ type BrokerPlan struct {
 
 	settings map[string]string
 	set      definitions.Set
+	slaves   []string
+}
+
+func (p *BrokerPlan) readsSlaves() bool {
+	return len(p.slaves) > 0 && p.settings["slaveReadEnable"] == "true"
 }
 
 // Findings are what an operator has to mend, and what to know.
@@ -86,7 +91,7 @@ func (im *Importer) Check(ctx context.Context) (*Plan, error) {
 	}
 	plan := &Plan{}
 	for _, b := range brokers {
-		p := BrokerPlan{Source: importing.Source{Shard: b.Name, Nameservers: im.Source.Nameservers, Cluster: b.Cluster, Address: b.Address, Without: im.Without}}
+		p := BrokerPlan{Source: importing.Source{Shard: b.Name, Nameservers: im.Source.Nameservers, Cluster: b.Cluster, Address: b.Address, Without: im.Without}, slaves: b.Slaves}
 		if i := slices.IndexFunc(begun, func(i importing.Import) bool { return i.Shard == b.Name }); i >= 0 {
 			p.Phase, p.Without = begun[i].Phase, slices.Compact(slices.Sorted(slices.Values(slices.Concat(begun[i].Without, im.Without))))
 		}
@@ -101,10 +106,25 @@ func (im *Importer) Check(ctx context.Context) (*Plan, error) {
 		}
 		plan.Brokers = append(plan.Brokers, p)
 	}
+	plan.checkNames()
 	if err := im.checkDefinitions(ctx, plan); err != nil {
 		return nil, err
 	}
 	return plan, im.checkTarget(ctx, plan)
+}
+
+// checkNames finds the names that collide only when all brokers are shards of one cluster.
+func (plan *Plan) checkNames() {
+	for i, b := range plan.Brokers {
+		for k, other := range plan.Brokers {
+			if k > i && strings.EqualFold(b.Shard, other.Shard) {
+				plan.block("the brokers %s and %s differ only in case, which the names of shards must not: drain one of them first", b.Shard, other.Shard)
+			}
+			if slices.ContainsFunc(b.set.Topics, func(t definitions.Topic) bool { return t.Name == other.Shard }) {
+				plan.block("topic %s of %s has the name of a broker, which its shard needs: leave it behind with --without", other.Shard, b.Shard)
+			}
+		}
+	}
 }
 
 // refusalOf is the text of a refusal by MetaQ, or else the error.
@@ -202,15 +222,12 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 	if environment.Mode == "controlled" {
 		plan.block("MetaQ's environment is controlled, so it would refuse the clients: set it to open, and back after the import")
 	}
-	added, needed := 0, int64(0)
+	var needed int64
 	for _, b := range plan.Brokers {
 		for _, name := range compared {
 			if theirs, ours := b.settings[name], settings[name]; theirs != "" && ours != "" && theirs != ours {
 				plan.note("%s is %s on the source, and %s on MetaQ", name, theirs, ours)
 			}
-		}
-		if b.NewShard {
-			added++
 		}
 		rest := int64(float64(b.Bytes) * float64(b.Lag) / float64(max(b.Messages, 1)))
 		took := time.Duration(b.Lag) * time.Second / usualRate
@@ -219,10 +236,10 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 		}
 		plan.Bytes, plan.Seconds, needed = plan.Bytes+b.Bytes, max(plan.Seconds, int64(took.Seconds())+1), needed+rest
 	}
-	return im.checkShards(ctx, plan, added, needed, settings["diskMaxUsedSpaceRatio"])
+	return im.checkShards(ctx, plan, needed, settings["diskSpaceCleanForciblyRatio"])
 }
 
-func (im *Importer) checkShards(ctx context.Context, plan *Plan, added int, needed int64, maxUse string) error {
+func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, maxUse string) error {
 	shards, err := apiclient.All[manage.ShardInfo](ctx, im.Target, "/shards", 0)
 	var status cluster.Status
 	if err == nil {
@@ -230,6 +247,12 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, added int, need
 	}
 	if err != nil {
 		return err
+	}
+	added := 0
+	for _, b := range plan.Brokers {
+		if !slices.ContainsFunc(shards, func(s manage.ShardInfo) bool { return s.Name == b.Shard }) {
+			added++
+		}
 	}
 	if len(shards)+added > placement.MaxShards {
 		plan.block("the source needs %d more shards, MetaQ has %d, and the limit is %d: drain some brokers first", added, len(shards), placement.MaxShards)

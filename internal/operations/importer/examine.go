@@ -2,9 +2,11 @@ package importer
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/operations/importer/source"
 	"github.com/metaqio/metaq/message"
 )
@@ -53,6 +55,12 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 			f.note("topic %s stays behind, and its clients fail from the switch on", name)
 		}
 	}
+	if _, has := j.catalog.Topics.TopicConfigTable[message.TopicUndelivered]; has && !slices.Contains(p.Without, message.TopicUndelivered) {
+		f.block("topic %s has the name of one of MetaQ's own: leave it behind with --without", message.TopicUndelivered)
+	}
+	if err := j.examineConsumers(ctx, p, f); err != nil {
+		return err
+	}
 	if err := j.examineNameservers(ctx, f); err != nil {
 		return err
 	}
@@ -60,6 +68,18 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 		return err
 	}
 	return j.examineQueues(ctx, p, f)
+}
+
+// examineConsumers names those that would not follow the switch.
+func (j *job) examineConsumers(ctx context.Context, p *BrokerPlan, f *Findings) error {
+	if p.readsSlaves() {
+		f.note("%s has slaveReadEnable=true, which blocks its switch: consumers that read from a slave would stay there", p.Shard)
+	}
+	assigning, err := j.broker.AssigningGroups(ctx, j.groupNames())
+	if len(assigning) > 0 {
+		f.note("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, some(assigning))
+	}
+	return err
 }
 
 func (j *job) examineNameservers(ctx context.Context, f *Findings) error {
@@ -75,7 +95,7 @@ func (j *job) examineNameservers(ctx context.Context, f *Findings) error {
 }
 
 func (j *job) examineSystemTopics(ctx context.Context, f *Findings) error {
-	ranges, err := j.broker.Bounds(ctx, message.TopicTrace, message.TopicTransactionStale)
+	ranges, err := j.broker.Bounds(ctx, message.TopicTrace, message.TopicTransactionStale, message.TopicBenchmark, j.broker.Name, j.broker.Cluster)
 	for _, r := range ranges {
 		if r.End > r.Next {
 			f.note("%s: the messages in %s do not move", j.state.Shard, r.Topic)
@@ -86,21 +106,27 @@ func (j *job) examineSystemTopics(ctx context.Context, f *Findings) error {
 
 // examineQueues counts the messages, and tries to read one.
 func (j *job) examineQueues(ctx context.Context, p *BrokerPlan, f *Findings) error {
-	copied := map[source.Queue]int64{}
+	var copied map[source.Queue]importing.Queue
 	if p.Phase != "" {
-		queues, _, _ := j.contents(ctx) // an importer may have died before it added the shard
-		for q, has := range queues {
-			copied[q] = has.End
-		}
+		copied, _, _ = j.contents(ctx) // an importer may have died before it added the shard
 	}
 	ranges, err := j.bounds(ctx)
 	if err != nil {
 		return err
 	}
+	if err := j.checkNoneLost(ctx, ranges, copied); errors.As(err, new(finalError)) {
+		f.block("%s: %v", p.Shard, err)
+	} else if err != nil {
+		return err
+	}
 	ranges = slices.DeleteFunc(ranges, func(r *source.Range) bool { return r.Next == r.End })
 	var first []*source.Range
+	var deleted int64
 	for _, r := range ranges {
-		p.Messages, p.Lag = p.Messages+r.End-r.Next, p.Lag+max(r.End-max(r.Next, copied[r.Queue]), 0)
+		p.Messages, p.Lag = p.Messages+r.End-r.Next, p.Lag+max(r.End-max(r.Next, copied[r.Queue].End), 0)
+		if !r.Sparse {
+			deleted += max(copied[r.Queue].Min-r.Next, 0)
+		}
 		switch t := j.topics[r.Topic]; {
 		case t.Perm&config.PermRead == 0:
 			f.block("%s: topic %s has messages and is not readable: give it the permission 6, or leave it behind with --without", p.Shard, r.Topic)
@@ -109,6 +135,9 @@ func (j *job) examineQueues(ctx context.Context, p *BrokerPlan, f *Findings) err
 		case first == nil:
 			first = []*source.Range{{Queue: r.Queue, Next: r.End - 1, End: r.End, Sparse: true}}
 		}
+	}
+	if deleted > 0 {
+		f.note("%s: MetaQ has deleted the copies of %d messages that the source still has: see retention-time and disk-max-use", p.Shard, deleted)
 	}
 	return j.broker.Read(ctx, first, source.Visitor{Message: func(*message.Record, []byte) error { return nil }})
 }

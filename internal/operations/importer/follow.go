@@ -103,39 +103,18 @@ func (j *job) readSource(ctx context.Context, users *[]source.User) (offsets map
 	if j.state.Phase != importing.Following {
 		return nil, errNotFollowing
 	}
-	brokers, err := j.Source.Brokers(ctx) // before the state is read again: from the switch on, the master is MetaQ
-	if err == nil {
-		offsets, err = j.broker.Offsets(ctx)
+	if err = j.followMaster(ctx); err == nil && j.state.Phase == importing.Following {
+		if offsets, err = j.broker.Offsets(ctx); err == nil {
+			err = j.copyCatalog(ctx)
+		}
 	}
-	if err == nil {
-		err = j.copyCatalog(ctx)
-	}
-	switch moved := j.followMaster(ctx, brokers); {
-	case moved != nil:
-		return nil, moved
-	case err != nil:
-		return nil, err
+	switch {
 	case j.state.Phase != importing.Following:
 		return nil, errNotFollowing
+	case err != nil:
+		return nil, err
 	}
 	return offsets, j.copyUsers(ctx, users)
-}
-
-// followMaster notes the address of a new master. Its error has the job begin anew.
-func (j *job) followMaster(ctx context.Context, brokers []*source.Broker) error {
-	i := slices.IndexFunc(brokers, func(b *source.Broker) bool { return b.Name == j.state.Shard })
-	if i < 0 || brokers[i].Address == "" || brokers[i].Address == j.state.Address {
-		return nil
-	}
-	next := j.state.Source
-	next.Address = brokers[i].Address
-	if err := j.Target.Do(ctx, http.MethodPost, "/imports", manage.NewImport{Source: next}, &j.state); err != nil { // it changes only what is following
-		return err
-	}
-	if j.state.Phase != importing.Following {
-		return errNotFollowing
-	}
-	return fmt.Errorf("the master is now %s", next.Address)
 }
 
 // copyMessages copies what the queues have now. limit may be nil.
@@ -195,15 +174,17 @@ func compactedEnds(ranges []*source.Range) (ends []importing.Place) {
 	return ends
 }
 
-// resume has each range begin where the shard's queue ends, and the queue skip what the broker no longer has. Once after each start of the broker
-// a range begins one message earlier, which the shard compares with its copy.
+// resume has each range begin where the shard's queue ends, and the queue skip what the broker no longer has. With new messages, and once after each
+// start of the broker, a range begins one message earlier, which the shard compares with its copy.
 func (j *job) resume(ctx context.Context, ranges []*source.Range, queues map[source.Queue]importing.Queue) error {
+	if err := j.checkNoneLost(ctx, ranges, queues); err != nil {
+		return err
+	}
 	var skips []importing.Place
 	var messages, lag int64
-	ends := map[source.Queue]int64{}
 	for _, r := range ranges {
 		has := queues[r.Queue].End
-		messages, ends[r.Queue] = messages+r.End-r.Next, r.End
+		messages += r.End - r.Next
 		switch {
 		case r.Sparse:
 			r.Next = has
@@ -212,21 +193,50 @@ func (j *job) resume(ctx context.Context, ranges []*source.Range, queues map[sou
 			if has > 0 {
 				j.noteExpired(r.Queue, has, r.Next)
 			}
-		case has > r.Next && !j.verified[r.Queue]:
+		case has > r.Next && (has < r.End || !j.verified[r.Queue]):
 			r.Next = has - 1
 		default:
 			r.Next = has
 		}
 		lag += max(r.End-max(r.Next, has), 0)
 	}
-	for q, has := range queues {
-		if t, moves := j.topics[q.Topic]; moves && q.ID < max(t.ReadQueueNums, t.WriteQueueNums) && has.End > ends[q] {
-			return finalf("queue %d of topic %s ends at %d, but was copied up to %d: the source has lost messages, or the topic was made anew. "+
-				"Delete the topic on this shard, so that it is copied again", q.ID, q.Topic, ends[q], has.End)
-		}
-	}
 	j.report.update(func(p *importing.Progress) { p.Messages, p.Lag = messages, lag })
 	return j.skip(ctx, skips)
+}
+
+// checkNoneLost has a final error if a queue of the source is shorter than its copy.
+func (j *job) checkNoneLost(ctx context.Context, ranges []*source.Range, queues map[source.Queue]importing.Queue) error {
+	ends := make(map[source.Queue]int64, len(ranges))
+	for _, r := range ranges {
+		ends[r.Queue] = r.End
+	}
+	shorter := func() (list []source.Queue) {
+		for q, has := range queues {
+			if t, moves := j.topics[q.Topic]; moves && q.ID < max(t.ReadQueueNums, t.WriteQueueNums) && has.End > ends[q] {
+				list = append(list, q)
+			}
+		}
+		return list
+	}
+	if shorter() == nil {
+		return nil
+	}
+	if err := j.readCatalog(ctx); err != nil { // a topic may have been deleted just now
+		return err
+	}
+	list := shorter()
+	if list == nil {
+		return nil
+	}
+	slices.SortFunc(list, source.Queue.Compare)
+	var topics []string
+	for _, q := range list {
+		topics = append(topics, q.Topic)
+	}
+	q := list[0]
+	return finalf("queue %d of topic %s ends at %d, but was copied up to %d: the source has lost messages, or the topic was made anew. "+
+		"To copy them again, delete these topics with `metaq topic delete NAME --broker %s`: %s",
+		q.ID, q.Topic, ends[q], queues[q].End, j.state.Shard, some(slices.Compact(topics)))
 }
 
 func (j *job) skip(ctx context.Context, places []importing.Place) error {

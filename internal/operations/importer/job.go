@@ -2,6 +2,7 @@ package importer
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"net/http"
 	"reflect"
@@ -51,6 +52,29 @@ func (j *job) change(ctx context.Context, ch manage.ImportChange) error {
 	return err
 }
 
+// registered is what the name servers say of a broker. It has no address if they know no master.
+func (im *Importer) registered(ctx context.Context, name string) (*source.Broker, error) {
+	brokers, err := im.Source.Brokers(ctx)
+	if i := slices.IndexFunc(brokers, func(b *source.Broker) bool { return b.Name == name }); i >= 0 {
+		return brokers[i], err
+	}
+	return &source.Broker{Name: name}, err
+}
+
+// followMaster notes the address of a new master. Its error has the job begin anew. MetaQ takes no address from the switch on, when it is the master itself.
+func (j *job) followMaster(ctx context.Context) error {
+	now, err := j.registered(ctx, j.state.Shard)
+	if err != nil || now.Address == "" || now.Address == j.state.Address {
+		return err
+	}
+	next := j.state.Source
+	next.Address = now.Address
+	if err := j.Target.Do(ctx, http.MethodPost, "/imports", manage.NewImport{Source: next}, &j.state); err != nil || j.state.Phase.Serves() {
+		return err
+	}
+	return fmt.Errorf("the master is now %s", next.Address)
+}
+
 // readRuntime notices a restart of the broker, after which it may have other messages at the same offsets.
 func (j *job) readRuntime(ctx context.Context) (err error) {
 	before := j.runtime.Boot
@@ -84,6 +108,13 @@ func (j *job) groups() (list []protocol.SubscriptionGroupConfig) {
 		}
 	}
 	return list
+}
+
+func (j *job) groupNames() (names []string) {
+	for _, g := range j.groups() {
+		names = append(names, g.GroupName)
+	}
+	return names
 }
 
 // definitions describes the catalog for the shard.

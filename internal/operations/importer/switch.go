@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -24,6 +25,7 @@ type Switch struct {
 	Ordered []string // the topics whose sends must keep their order
 	Lag     int64    // messages that are still to be copied
 	Slaves  []string
+	Notes   []string
 
 	// Settle is how long the offsets must stay the same after the consumers are stopped. Quiet is how long nothing new may reach the old broker.
 	Settle, Quiet time.Duration
@@ -38,23 +40,25 @@ func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []stri
 	if err != nil {
 		return nil, err
 	}
-	s, j := &Switch{State: found[0], Ordered: found[0].Held}, im.newJob(found[0], nil)
-	if s.State.Phase.Serves() {
-		return s, nil
-	}
-	brokers, err := im.Source.Brokers(ctx)
+	s := &Switch{State: found[0], Ordered: found[0].Held}
+	now, err := im.registered(ctx, shard)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(brokers, func(b *source.Broker) bool { return b.Name == shard })
-	if i < 0 || brokers[i].Address != s.State.Address {
-		return nil, fmt.Errorf("the name servers do not have %s as the master of %s: run `metaq import rocketmq follow` first", s.State.Address, shard)
+	if s.Slaves = slavesOf(now, &s.State); s.State.Phase.Serves() {
+		return s, nil
 	}
-	s.Slaves = brokers[i].Slaves
-	p := BrokerPlan{Source: s.State.Source, Phase: s.State.Phase}
+	if now.Address == "" {
+		return nil, fmt.Errorf("the name servers know no master of %s: start it, or make a slave the master", shard)
+	}
+	s.State.Address, s.Slaves = now.Address, now.Slaves
+	j, p := im.newJob(s.State, nil), BrokerPlan{Source: s.State.Source, Phase: s.State.Phase, slaves: s.Slaves}
 	var findings Findings
 	if err := j.examine(ctx, &p, &findings); err != nil {
 		return nil, err
+	}
+	if p.readsSlaves() {
+		findings.block("consumers may read from the slaves of %s, and would stay there: set slaveReadEnable=false on the master and its slaves", shard)
 	}
 	if err := findings.Err(); err != nil {
 		return nil, err
@@ -62,13 +66,18 @@ func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []stri
 	if i := slices.IndexFunc(ordered, func(topic string) bool { return !j.moves(topic) }); i >= 0 {
 		return nil, fmt.Errorf("--ordered: %s has no topic %s", shard, ordered[i])
 	}
-	s.Lag = p.Lag
-	s.Ordered, err = j.orderedTopics(ctx, slices.Concat(s.Ordered, ordered))
+	s.Ordered, err = j.orderedTopics(ctx, slices.Concat(s.Ordered, ordered), &findings)
+	s.Lag, s.Notes = p.Lag, findings.Notes
 	return s, err
 }
 
+// slavesOf leaves out the old master, which a 4.x name server lists as a slave after the switch.
+func slavesOf(b *source.Broker, state *importing.Import) []string {
+	return slices.DeleteFunc(slices.Clone(b.Slaves), func(address string) bool { return address == state.Address })
+}
+
 // orderedTopics adds to some topics those that are declared or consumed as ordered.
-func (j *job) orderedTopics(ctx context.Context, topics []string) ([]string, error) {
+func (j *job) orderedTopics(ctx context.Context, topics []string, f *Findings) ([]string, error) {
 	offsets, err := j.broker.Offsets(ctx)
 	if err != nil {
 		return nil, err
@@ -83,11 +92,10 @@ func (j *job) orderedTopics(ctx context.Context, topics []string) ([]string, err
 			topics = append(topics, name)
 		}
 	}
-	var groups []string
-	for _, g := range j.groups() {
-		groups = append(groups, g.GroupName)
+	consumed, silent, err := j.broker.OrderlyTopics(ctx, j.groupNames())
+	if len(silent) > 0 {
+		f.note("the consumers of these groups do not say whether they are orderly, so their topics count as ordered: %s", some(silent))
 	}
-	consumed, err := j.broker.OrderlyTopics(ctx, groups)
 	topics = slices.DeleteFunc(append(topics, consumed...), func(name string) bool { return name != "*" && !j.moves(name) || message.IsRetryTopic(name) })
 	slices.Sort(topics)
 	return slices.Compact(topics), err
@@ -96,6 +104,11 @@ func (j *job) orderedTopics(ctx context.Context, topics []string) ([]string, err
 // Run switches the broker, or goes on with a switch. It returns when the old broker is not needed any more.
 func (im *Importer) Run(ctx context.Context, s *Switch) error {
 	return im.persist(ctx, s.State, func(ctx context.Context, j *job) error {
+		if !j.state.Phase.Serves() {
+			if err := j.followMaster(ctx); err != nil {
+				return err
+			}
+		}
 		if err := j.readRuntime(ctx); err != nil {
 			return err
 		}
@@ -150,6 +163,9 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 	_, sealed, err := j.contents(ctx)
 	if err == nil && !sealed {
 		_, err = j.putOffsets(ctx, offsets, false)
+	}
+	if err == nil {
+		err = j.followMaster(ctx) // a master may become a slave without a restart
 	}
 	if err != nil {
 		return err
@@ -207,6 +223,9 @@ func (j *job) retire(ctx context.Context) error {
 	if err := j.takeName(ctx); err != nil {
 		return err
 	}
+	if err := j.retireSlaves(ctx); err != nil {
+		return err
+	}
 	if err := j.readCatalog(ctx); err != nil {
 		return err
 	}
@@ -229,6 +248,16 @@ func (j *job) retire(ctx context.Context) error {
 		return err
 	}
 	return j.change(ctx, manage.ImportChange{Held: &[]string{}})
+}
+
+func (j *job) retireSlaves(ctx context.Context) error {
+	now, err := j.registered(ctx, j.state.Shard)
+	for _, address := range slavesOf(now, &j.state) {
+		if err == nil {
+			err = j.Source.Broker(j.state.Shard, j.state.Cluster, address).RefuseReads(ctx)
+		}
+	}
+	return err
 }
 
 // takeName returns when the old broker cannot get its name back. A 4.x broker does with each change of a topic. If it became a slave then, the name
@@ -270,6 +299,11 @@ func (j *job) awaitRoutes(ctx context.Context) error {
 // Abandon ends an import that is not switched. If a switch has stopped the broker's consumers, it lets them go on.
 func (im *Importer) Abandon(ctx context.Context, state importing.Import) error {
 	if state.Phase == importing.Switching {
+		now, err := im.registered(ctx, state.Shard)
+		if err != nil {
+			return err
+		}
+		state.Address = cmp.Or(now.Address, state.Address)
 		j := im.newJob(state, nil)
 		var copied definitions.Set
 		if err := j.readCatalog(ctx); err != nil {

@@ -56,7 +56,7 @@ var (
 	reservedNames = []string{"lock", "node", "nameserver"}
 )
 
-// BeginImport gives a broker a shard that takes nothing else: a new one, or an empty one of its name. For an import that has begun it updates the source.
+// BeginImport gives a broker a shard that takes nothing else: a new one, or an empty one of its name. For an import that does not serve yet it updates the source.
 func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport) (importing.Import, error) {
 	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return importing.Import{}, err
@@ -70,7 +70,7 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 		return next, err
 	case begun && next.Cluster != r.Cluster:
 		return next, refusal.New(refusal.Conflict, "%s is being imported from the cluster %s, not from %s: abandon that import first", r.Shard, next.Cluster, r.Cluster)
-	case begun && next.Phase != importing.Following:
+	case begun && next.Phase.Serves():
 		return next, nil
 	case !begun:
 		now := m.catalog.Records.Now()

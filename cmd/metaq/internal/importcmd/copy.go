@@ -40,7 +40,7 @@ func newCheck() *cobra.Command {
 			if err := cli.Print(cmd, *output, plan, g); err != nil {
 				return err
 			}
-			printNotes(cmd, plan)
+			printNotes(cmd, plan.Notes)
 			cli.Done(cmd, "a replica of all takes up to %s; the copy takes about %v", importer.Size(plan.Bytes), time.Duration(plan.Seconds)*time.Second)
 			return plan.Err()
 		})
@@ -48,8 +48,8 @@ func newCheck() *cobra.Command {
 	return cmd
 }
 
-func printNotes(cmd *cobra.Command, plan *importer.Plan) {
-	for _, note := range plan.Notes {
+func printNotes(cmd *cobra.Command, notes []string) {
+	for _, note := range notes {
 		cli.Done(cmd, "note: %s", note)
 	}
 }
@@ -72,7 +72,7 @@ func newFollow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if printNotes(cmd, plan); plan.Err() != nil {
+			if printNotes(cmd, plan.Notes); plan.Err() != nil {
 				return plan.Err()
 			}
 			switch err := im.Follow(ctx, plan, *once); {

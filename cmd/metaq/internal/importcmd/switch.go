@@ -40,6 +40,7 @@ func newSwitch() *cobra.Command {
 			}
 			s.Settle, s.Quiet = settle, quiet
 			if s.State.Phase != importing.Moved {
+				printNotes(cmd, s.Notes)
 				if cli.PrintStatement(cmd, describe(s)); *dryRun {
 					cli.Done(cmd, "nothing was changed")
 					return nil

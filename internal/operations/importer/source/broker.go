@@ -179,11 +179,9 @@ func (q Queue) Compare(o Queue) int {
 	return int(q.ID - o.ID)
 }
 
-// OrderlyTopics lists the topics that connected members of some groups consume in order. A member that does not tell counts as orderly.
-func (b *Broker) OrderlyTopics(ctx context.Context, groups []string) ([]string, error) {
-	var mu sync.Mutex
-	topics := map[string]bool{}
-	err := each(ctx, groups, func(ctx context.Context, group string) error {
+// eachConnected calls f for those of some groups that have members, several at a time.
+func (b *Broker) eachConnected(ctx context.Context, groups []string, f func(ctx context.Context, group string, members *protocol.ConsumerConnection)) error {
+	return each(ctx, groups, func(ctx context.Context, group string) error {
 		members, err := ask[protocol.ConsumerConnection](ctx, b.c, b.Address, protocol.ReqGetConsumerConnectionList, &protocol.GetConsumerConnectionListRequest{ConsumerGroup: group})
 		if refusedWith(err, protocol.RespConsumerNotOnline) || err == nil && len(members.ConnectionSet) == 0 {
 			return nil
@@ -191,18 +189,55 @@ func (b *Broker) OrderlyTopics(ctx context.Context, groups []string) ([]string, 
 		if err != nil {
 			return err
 		}
-		h := &protocol.GetConsumerRunningInfoRequest{ConsumerGroup: group, ClientId: members.ConnectionSet[0].ClientId}
-		info, err := ask[protocol.ConsumerRunningInfo](ctx, b.c, b.Address, protocol.ReqGetConsumerRunningInfo, h)
-		if err != nil || info.Properties["PROP_CONSUMEORDERLY"] == "true" {
-			mu.Lock()
-			defer mu.Unlock()
-			for topic := range members.SubscriptionTable {
-				topics[topic] = true
-			}
-		}
+		f(ctx, group, &members)
 		return context.Cause(ctx)
 	})
-	return slices.Sorted(maps.Keys(topics)), err
+}
+
+// membersAsked bounds the wait for a group: the broker waits 10 s for each member that does not answer.
+const membersAsked = 3
+
+// OrderlyTopics lists the topics that connected members of some groups consume in order. A group that does not tell is silent, and counts as orderly:
+// a pause of its producers does less harm than a loss of order.
+func (b *Broker) OrderlyTopics(ctx context.Context, groups []string) (topics, silent []string, err error) {
+	var mu sync.Mutex
+	err = b.eachConnected(ctx, groups, func(ctx context.Context, group string, members *protocol.ConsumerConnection) {
+		if len(members.SubscriptionTable) == 0 {
+			return
+		}
+		orderly, told := true, false
+		for _, member := range members.ConnectionSet[:min(len(members.ConnectionSet), membersAsked)] {
+			h := &protocol.GetConsumerRunningInfoRequest{ConsumerGroup: group, ClientId: member.ClientId}
+			if info, err := ask[protocol.ConsumerRunningInfo](ctx, b.c, b.Address, protocol.ReqGetConsumerRunningInfo, h); err == nil {
+				orderly, told = info.Properties["PROP_CONSUMEORDERLY"] == "true", true
+				break
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if orderly {
+			topics = slices.AppendSeq(topics, maps.Keys(members.SubscriptionTable))
+		}
+		if !told {
+			silent = append(silent, group)
+		}
+	})
+	slices.Sort(silent)
+	return topics, silent, err
+}
+
+// AssigningGroups lists those of some groups whose members pull without a subscription. Java's client polls no route for such a consumer.
+func (b *Broker) AssigningGroups(ctx context.Context, groups []string) (assigning []string, err error) {
+	var mu sync.Mutex
+	err = b.eachConnected(ctx, groups, func(_ context.Context, group string, members *protocol.ConsumerConnection) {
+		if len(members.SubscriptionTable) == 0 {
+			mu.Lock()
+			defer mu.Unlock()
+			assigning = append(assigning, group)
+		}
+	})
+	slices.Sort(assigning)
+	return assigning, err
 }
 
 // User is one of RocketMQ 5.3 or later.

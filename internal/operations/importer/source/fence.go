@@ -49,6 +49,12 @@ func (b *Broker) Retire(ctx context.Context) error {
 	return b.set(ctx, map[string]string{"brokerPermission": "4", "autoCreateSubscriptionGroup": "false"})
 }
 
+// RefuseReads has a slave refuse all pulls. Consumers turn to it whenever its name has no master, and would skip the shard's messages at the
+// offsets of late arrivals.
+func (b *Broker) RefuseReads(ctx context.Context) error {
+	return b.set(ctx, map[string]string{"brokerPermission": "0"})
+}
+
 // RefuseSends has the broker refuse all sends until the year 2100. It still delivers delayed messages and ends transactions.
 func (b *Broker) RefuseSends(ctx context.Context) error {
 	return b.set(ctx, map[string]string{"startAcceptSendRequestTimeStamp": "4102444800000"})

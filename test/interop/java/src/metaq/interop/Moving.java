@@ -5,11 +5,13 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.apache.rocketmq.client.ClientConfig;
+import org.apache.rocketmq.client.consumer.DefaultLitePullConsumer;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
@@ -32,6 +34,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
  * Each line of input is a command, and is answered with "done":
  * <ul>
  *   <li>park: sends each broker what has to wait there
+ *   <li>assign GROUP INSTANCE: starts a consumer that assigns itself the queues of the topic plain, in place of the group's last one
  *   <li>decide: answers all checks of transactions from now on, and sends no more long delays
  *   <li>find TOPIC KEY FROM TO: looks a key up in a range of times
  *   <li>end: stops the senders
@@ -51,6 +54,7 @@ public class Moving {
     private final AtomicInteger numbers = new AtomicInteger();
     private final Set<String> answered = ConcurrentHashMap.newKeySet();
     private final List<Thread> senders = new ArrayList<>();
+    private final Map<String, Thread> assigned = new ConcurrentHashMap<>();
     private volatile boolean ended;
 
     interface Step {
@@ -90,6 +94,7 @@ public class Moving {
                     transact("undecided");
                 }
             }
+            case "assign" -> assign(words[1], words[2]);
             case "decide" -> decided = true;
             case "find" -> {
                 for (MessageExt m : plain.queryMessage(words[1], words[2], 8, Long.parseLong(words[3]), Long.parseLong(words[4])).getMessageList()) {
@@ -163,6 +168,27 @@ public class Moving {
             return ConsumeOrderlyStatus.SUCCESS;
         });
         orderly.start();
+    }
+
+    private void assign(String group, String instance) throws Exception {
+        Thread last = assigned.remove(group);
+        if (last != null) {
+            last.join();
+        }
+        DefaultLitePullConsumer consumer = new DefaultLitePullConsumer(group, Login.HOOK);
+        tune(consumer, instance);
+        consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
+        consumer.setPullThreadNums(4);
+        consumer.start();
+        consumer.assign(consumer.fetchMessageQueues("plain"));
+        Thread polling = new Thread(() -> {
+            while (assigned.get(group) == Thread.currentThread()) {
+                consumer.poll(200).forEach(m -> report("consumed", group, m));
+            }
+            consumer.shutdown();
+        });
+        assigned.put(group, polling);
+        polling.start();
     }
 
     /** A consumer that is not started yet. */
