@@ -105,10 +105,14 @@ func (n *Server) registerImported(ctx context.Context, shard string, addressOf f
 // time of the switch is higher than any of RocketMQ's.
 func (n *Server) startImportRegistrar(ctx context.Context, i *importing.Import, addressOf func(netip.AddrPort) string) (stop func(), _ error) {
 	l := n.localShard(i.Shard)
-	topics := l.Topics
+	topics, shard := l.Topics, i.Shard
 	l.Cluster, l.Topics = i.Cluster, func() ([]protocol.TopicConfig, protocol.DataVersion) {
 		configs, version := topics()
 		version.StateVersion = i.Switched.UnixMilli()
+		// A 4.x broker that restarts puts its read-only topics into the routes, and a name server takes the shard's again only with a new version.
+		if now, _ := n.importOf(shard); now.Phase == importing.Sweeping {
+			version.Timestamp = time.Now().UnixMilli()
+		}
 		return configs, version
 	}
 	o := n.registrarOptions(l, addressOf)

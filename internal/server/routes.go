@@ -20,8 +20,6 @@ import (
 
 // How name servers show the shards: with the topics that the control shard lists for each, at the port of its leader.
 
-const permissionBits = 3
-
 // localShard is a shard as a name server knows it.
 func (n *Server) localShard(shard string) nameserver.Local {
 	first, own := registry.OwnTopics(n.opts.Settings.Shard), registry.OwnTopics(shard)
@@ -48,7 +46,7 @@ func (n *Server) localShard(shard string) nameserver.Local {
 		Topics: func() (configs []protocol.TopicConfig, version protocol.DataVersion) {
 			list, counter, changed := n.broker.Registry.Topics()
 			// RocketMQ's name server reads the topics only if the version is new, so that has to change with the shard's permission too.
-			counter = counter<<permissionBits | int64(n.broker.Config().SettingsOf(shard).Permission)
+			changed += int64(n.broker.Config().SettingsOf(shard).Permission)
 			for _, t := range list {
 				if c := shown(t, true); c != nil {
 					configs = append(configs, *c)

@@ -152,3 +152,47 @@ func TestImportFromApacheThatFailsOverToAShorterLog(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, protocol.RespNoPermission, answer.Code)
 }
+
+// A 4.x broker that starts again takes its name back, and registers its topics as read-only.
+func TestImportFromApache4ThatRestartsAfterTheShardHasOpened(t *testing.T) {
+	s, n := startSource(t, apache4, sourceLock{}, brokerA), newNode(t)
+	n.start()
+	n.awaitReady()
+	m := &move{t: t, source: s, via: n, api: newAPIClient(t, ""), begun: time.Now()}
+	s.createTopics(1, "small")
+	m.sendSmall("first")
+	m.run(0, "follow", "--until-caught-up")
+	interrupted := m.start("switch", "--broker", brokerA, "--yes", "--settle", "1s", "--quiet", "1h")
+	eventually(t, func() error {
+		if interrupted.requireRunning(); !strings.Contains(interrupted.said(), "taking over delayed messages") {
+			return fmt.Errorf("the sweep has not begun: %s", interrupted.said())
+		}
+		return nil
+	})
+	interrupted.kill()
+	s.restartBrokers()
+	s.brokers[0].awaitBoot()
+	m.requireEnd(m.startSwitch(brokerA), 0)
+
+	a, err := admin.Connect(t.Context(), apacheNames, admin.Options{Timeout: limit})
+	require.NoError(t, err)
+	defer a.Close()
+	route, err := a.Route(t.Context(), "small")
+	require.NoError(t, err)
+	require.Len(t, route.WriteQueues(), 1, "%+v", route)
+	require.Equal(t, n.address, route.Brokers[0].Addr)
+	require.Empty(t, m.verify(0))
+
+	// The name server also learns of a change that leaves the table of topics as it is.
+	for _, perm := range []int32{admin.PermRead, admin.PermRead | admin.PermWrite, admin.PermRead, admin.PermRead | admin.PermWrite} {
+		_, err := n.ask("cluster", "config", fmt.Sprint("brokerPermission=", perm))
+		require.NoError(t, err)
+		eventually(t, func() error {
+			route, err := a.Route(t.Context(), "small")
+			if err == nil && route.Brokers[0].Perm != perm {
+				err = fmt.Errorf("the route is %+v, without the permission %d", route, perm)
+			}
+			return err
+		})
+	}
+}
