@@ -3,8 +3,11 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/metaqio/metaq/internal/base/memory"
 )
 
 // heapShare is how much of a container's memory the Go heap may take. The rest is for the page cache, which serves reads of the log,
@@ -33,9 +36,23 @@ func (s Settings) ColdCache() int64 {
 	if s.ColdCacheBytes >= 0 {
 		return s.ColdCacheBytes
 	}
-	memory, _ := memlimit.FromSystem() // 0 where it is unknown
+	total, _ := memlimit.FromSystem() // 0 where it is unknown
 	if limit, err := memlimit.FromCgroup(); err == nil {
-		memory = min(memory, limit)
+		total = min(total, limit)
 	}
-	return int64(memory / 8)
+	return int64(total / 8)
+}
+
+// RequestMemory is request-memory-bytes in bytes. Auto leaves two thirds of Go's memory limit to the rest of the server and to garbage.
+func (s Settings) RequestMemory() int64 {
+	const unlimited = 1 << 60 // sums of it do not overflow
+	switch limit := debug.SetMemoryLimit(-1); {
+	case s.RequestMemoryBytes > 0:
+		return s.RequestMemoryBytes
+	case s.RequestMemoryBytes == 0:
+		return unlimited
+	case limit < unlimited:
+		return limit / 3
+	}
+	return memory.DefaultLimit
 }

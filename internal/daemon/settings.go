@@ -114,6 +114,7 @@ type Settings struct {
 	MaxTransactions        int
 	ColdReadBytesPerSecond int64 // 0 = no limit, -1 = auto
 	ColdCacheBytes         int64 // 0 = no limit, -1 = auto
+	RequestMemoryBytes     int64 // 0 = no limit, -1 = auto
 	MaxHeldBytes           int64
 	DegradationStep        int // -1 = auto
 	DegradationWait        time.Duration

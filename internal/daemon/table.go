@@ -319,6 +319,10 @@ var Table = append([]Setting{
 		Help:    "Memory for responses that clients have not read yet, over all connections. Above it, long polls are answered one at a time.",
 		binding: size(func(s *Settings) *int64 { return &s.MaxAnswerBytes }, mib, 1<<40),
 	}, {
+		Name: "request-memory-bytes", Group: "Limits", Default: auto, Unit: "bytes, 0 = no limit", Reloadable: true,
+		Help:    "Memory of a node for large requests and their answers; further ones wait. `auto` is a third of Go's memory limit, or 1GiB without one.",
+		binding: sizeOrAuto(func(s *Settings) *int64 { return &s.RequestMemoryBytes }, 1<<40),
+	}, {
 		Name: "max-popped", Group: "Limits", Default: "100000", Reloadable: true, RocketMQ: []string{"popInflightMessageThreshold"},
 		Help:    "Maximum unacknowledged popped messages per group and queue, with those that a FIFO group has read ahead.",
 		binding: integer(func(s *Settings) *int { return &s.MaxPopped }, 1, 10_000_000),

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -17,6 +18,7 @@ import (
 type Options struct {
 	Control *broker.Broker // this node's broker of the control shard
 	Cluster *Cluster       // nil for a single server
+	Memory  *memory.Budget // of this node's requests; may be nil
 	Log     *slog.Logger   // may be nil
 }
 
@@ -48,6 +50,7 @@ type Router struct {
 // New makes a router. Operations are added with [Handle].
 func New(o Options) *Router {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	o.Memory = cmp.Or(o.Memory, memory.New(memory.DefaultLimit))
 	r := &Router{opts: o, handlers: map[string]handler{}, dials: map[uint64]*dial{}}
 	r.life, r.end = context.WithCancel(context.Background())
 	return r
@@ -67,6 +70,9 @@ func (r *Router) Clustered() bool { return r.opts.Cluster != nil }
 
 // Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
 func (r *Router) Catalog() *broker.Broker { return r.opts.Control }
+
+// Memory is the budget of this node's requests.
+func (r *Router) Memory() *memory.Budget { return r.opts.Memory }
 
 // Control names the shard whose log has what concerns the whole cluster.
 func (r *Router) Control() string { return r.opts.Control.Config().Name }

@@ -28,7 +28,7 @@ const leaderStreams = "leader"
 
 // openAPI makes the way to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
-	o, log := leader.Options{Control: n.broker, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
+	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
 	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Reach: n.reachNameservers}
 	if n.cluster != nil {
 		admin.Operator = n.cluster.Operator

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/budget"
@@ -89,6 +90,7 @@ type Server struct {
 
 	certificate *certificate.Source // nil: clients cannot use TLS
 	addresses   *addresses
+	memory      *memory.Budget // of requests
 	budget      *budget.Budget // of disk reads, for all shards
 	cache       commitlog.Cache
 	throttle    *throttle.Node
@@ -150,6 +152,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
+	n.memory = memory.New(o.Settings.RequestMemory())
 	n.budget, n.pacer = budget.New(budget.Options{}), pagecache.NewPacer()
 	n.throttle = throttle.NewNode(throttle.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
 	n.closers = append(n.closers, func() error { n.throttle.Close(); return nil })

@@ -34,6 +34,7 @@ func (n *Server) followSettings() {
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
 		n.pacer.Enable(s.ColdReadBytesPerSecond == budget.Auto)
+		n.memory.SetLimit(s.RequestMemory())
 		n.cache.SetLimit(s.ColdCache())
 		n.throttle.Configure(throttle.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
 		n.http.Configure(httpConfig(s.Settings))

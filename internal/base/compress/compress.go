@@ -104,3 +104,14 @@ func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 	}
 	return plain, nil
 }
+
+// Name names the compression of a record's sysFlag.
+func Name(sysFlag int32) string {
+	switch sysFlag & message.FlagCompressionMask {
+	case message.FlagCompressionLZ4:
+		return "lz4"
+	case message.FlagCompressionZSTD:
+		return "zstd"
+	}
+	return "zlib"
+}

@@ -23,63 +23,73 @@ func Normalize(v any) any {
 	if v == nil {
 		return nil
 	}
-	return normalized(reflect.ValueOf(v)).Elem().Interface()
+	return normalizer{}.normalized(reflect.ValueOf(v)).Elem().Interface()
+}
+
+// normalizer makes normalized copies.
+type normalizer struct {
+	long *longValues // takes long values out of the copy; may be nil
+}
+
+// changes reports whether values of a type may differ in the copy.
+func (n normalizer) changes(t reflect.Type) bool {
+	return composite(t) || n.long != nil && t.Kind() == reflect.String
 }
 
 // normalized returns a pointer to a normalized copy of v.
-func normalized(v reflect.Value) reflect.Value {
+func (n normalizer) normalized(v reflect.Value) reflect.Value {
 	p := reflect.New(v.Type())
 	p.Elem().Set(v)
-	normalize(p.Elem())
+	n.normalize(p.Elem())
 	return p
 }
 
 // normalize changes an addressable copy. Memory that the copy shares with the original is replaced, not written.
-func normalize(v reflect.Value) {
+func (n normalizer) normalize(v reflect.Value) {
 	t := v.Type()
-	if !composite(t) || encodesItself(t) {
+	if n.long != nil && n.long.take(v) || !composite(t) || encodesItself(t) {
 		return
 	}
 	switch kind := t.Kind(); {
 	case kind == reflect.Struct:
-		normalizeFields(v)
+		n.normalizeFields(v)
 	case !v.CanSet():
 	case kind == reflect.Array:
-		normalizeElements(v)
+		n.normalizeElements(v)
 	case kind == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
 		v.Set(reflect.AppendSlice(reflect.MakeSlice(t, 0, v.Len()), v))
-		normalizeElements(v)
+		n.normalizeElements(v)
 	case kind == reflect.Map:
 		m := reflect.MakeMapWithSize(t, v.Len())
 		for key, value := range v.Seq2() {
-			m.SetMapIndex(key, normalized(value).Elem())
+			m.SetMapIndex(key, n.normalized(value).Elem())
 		}
 		v.Set(m)
 	case kind == reflect.Pointer && !v.IsNil():
-		v.Set(normalized(v.Elem()))
+		v.Set(n.normalized(v.Elem()))
 	case kind == reflect.Interface && !v.IsNil():
-		v.Set(normalized(v.Elem()).Elem())
+		v.Set(n.normalized(v.Elem()).Elem())
 	}
 }
 
-func normalizeElements(v reflect.Value) {
-	if composite(v.Type().Elem()) {
+func (n normalizer) normalizeElements(v reflect.Value) {
+	if n.changes(v.Type().Elem()) {
 		for i := range v.Len() {
-			normalize(v.Index(i))
+			n.normalize(v.Index(i))
 		}
 	}
 }
 
-func normalizeFields(v reflect.Value) {
+func (n normalizer) normalizeFields(v reflect.Value) {
 	for i := range v.NumField() {
-		if !composite(v.Field(i).Type()) {
+		if !n.changes(v.Field(i).Type()) {
 			continue
 		}
 		field := v.Type().Field(i)
 		tag := field.Tag.Get("json")
 		omitted := tag == "-" || !field.IsExported() && !field.Anonymous || strings.Contains(tag, ",omitzero") && v.Field(i).IsZero()
 		if !omitted {
-			normalize(v.Field(i))
+			n.normalize(v.Field(i))
 		}
 	}
 }

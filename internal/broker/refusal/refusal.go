@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -132,6 +133,8 @@ func Of(err error) *Error {
 	switch {
 	case errors.Is(err, shard.ErrBusy):
 		return &Error{Reason: Busy, Text: "[PC_SYNCHRONIZED]broker busy: " + err.Error()}
+	case errors.Is(err, memory.ErrExhausted):
+		return &Error{Reason: Busy, Text: err.Error()}
 	case errors.Is(err, shard.ErrFull) && errors.Is(err, syscall.EROFS):
 		return &Error{Reason: Unavailable, Text: "the disk of the broker is read-only: nothing was stored; sends resume when it is mounted for writing"}
 	case errors.Is(err, shard.ErrFull):

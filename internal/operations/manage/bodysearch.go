@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/gbk"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/message"
 )
@@ -35,6 +36,7 @@ type BodyMatches struct {
 type bodyFilter struct {
 	text     []byte
 	unpacked int // bytes
+	meter    *memory.Meter
 }
 
 func (f *bodyFilter) matches(r *message.Record) bool {
@@ -43,7 +45,7 @@ func (f *bodyFilter) matches(r *message.Record) bool {
 	}
 	body := r.Body
 	if r.SysFlag&message.FlagCompressed != 0 {
-		var d reader
+		d := reader{meter: f.meter}
 		body, _ = d.unpack(r)
 		f.unpacked += len(body) + d.size
 	}
@@ -54,7 +56,7 @@ func (f *bodyFilter) matches(r *message.Record) bool {
 }
 
 // spent reports whether a scan has decompressed as much as it may.
-func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked }
+func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
 
 // searchBodiesOp is scanOp under a name that older releases refuse: they would ignore the text.
 var searchBodiesOp = Define("search-bodies", scanShard)

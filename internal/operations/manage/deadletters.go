@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -360,11 +361,12 @@ func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *scan, sel 
 func (m *Service) walk(ctx context.Context, c *broker.Caller, s *scan, each func(part[Message]) error) error {
 	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
 		for more := true; more; {
-			p, err := scanOp.On(ctx, m, c, name, s)
+			step, release := memory.Part(ctx)
+			p, err := scanOp.On(step, m, c, name, s)
 			if err == nil {
 				err = each(p)
 			}
-			if err != nil {
+			if release(); err != nil {
 				return err
 			}
 			s.At[name], more = p.Next, p.More

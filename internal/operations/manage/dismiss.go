@@ -30,7 +30,7 @@ type Dismissal struct {
 // dismissOp dismisses the next letters of a scan. The Total of its result is how many.
 var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in named[*scan]) (part[struct{}], error) {
 	var list []letters.Letter
-	res, err := in.Request.read(ctx, s, func(r *message.Record, _ letters.State) bool {
+	res, err := in.Request.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		list = append(list, letters.LetterOf(r))
 		return true
 	})

@@ -2,6 +2,7 @@ package manage
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/broker"
 )
 
@@ -25,7 +27,7 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 		return err
 	}
 	out := bufio.NewWriter(w)
-	write := func(d DeadLetter) error { return json.NewEncoder(out).Encode(d) }
+	write := func(d DeadLetter) error { return cmp.Or(jsonout.Stream(out, d, json.Marshal), out.WriteByte('\n')) }
 	switch format {
 	case "jsonl":
 	case "csv":

@@ -25,7 +25,7 @@ type FindQuery struct {
 }
 
 // findOp asks the index of keys for the newest messages in all topics.
-var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found []Message, _ error) {
+var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
 	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: q.Begin.At, Max: q.limit()}
 	switch {
 	case q.OrKey:
@@ -36,14 +36,15 @@ var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) (found [
 	if q.End.Kind == atTime {
 		query.End = max(q.End.At-1, 1)
 	}
-	d := reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
-	err := s.admin().QueryAll(ctx, &query, func(r *message.Record) bool {
-		if (q.OrKey || q.wants(s, r)) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
-			found = append(found, d.message(r))
-		}
-		return !d.full()
+	return reading(ctx, q.reader(s), func(d *reader) (found []Message, _ error) {
+		err := s.admin().QueryAll(ctx, &query, func(r *message.Record) bool {
+			if (q.OrKey || q.wants(s, r)) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
+				found = append(found, d.message(r))
+			}
+			return !d.full()
+		})
+		return found, err
 	})
-	return found, err
 })
 
 // FindMessages lists the newest messages with an ID or key, the oldest first, in all topics that the caller may read. They include retries, dead letters and

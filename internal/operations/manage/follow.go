@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -29,7 +30,8 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 	if err != nil {
 		return err
 	}
-	page, err := m.nextPage(ctx, c, s)
+	step, release := memory.Part(ctx)
+	page, err := m.nextPage(step, c, s)
 	if err := whole(page.Missing, err); err != nil {
 		return err
 	}
@@ -37,7 +39,7 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 	var readers sync.WaitGroup
 	defer readers.Wait()
 	defer stop(nil)
-	parts, followed := make(chan part[Message]), map[string]bool{}
+	parts, followed := make(chan followedPart), map[string]bool{}
 	for {
 		for _, name := range m.choose(q.Shard) {
 			if !followed[name] {
@@ -50,22 +52,33 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 		if err := each(page); err != nil {
 			return err
 		}
+		page.Items = nil
+		release()
 		select {
 		case p := <-parts:
-			page.Items, s.At[p.Shard] = p.Items, p.Next
+			page.Items, s.At[p.Shard], release = p.Items, p.Next, p.release
 		case <-time.After(followBeat):
-			page.Items = nil
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
 }
 
+// followedPart is a part with the function that releases its memory.
+type followedPart struct {
+	part[Message]
+	release func()
+}
+
 // followShard outlasts a shard's outage.
-func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- part[Message]) error {
+func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- followedPart) error {
 	for ctx.Err() == nil {
-		p, err := scanOp.On(ctx, m, c, name, s)
-		if _, exists := m.catalog.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
+		step, release := memory.Part(ctx)
+		p, err := scanOp.On(step, m, c, name, s)
+		if err != nil || len(p.Items) == 0 {
+			release()
+		}
+		if _, exists := m.catalog.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
 			period.Sleep(ctx, time.Second)
 			continue
 		}
@@ -74,7 +87,7 @@ func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string
 		}
 		if s.At[name] = p.Next; len(p.Items) > 0 {
 			select {
-			case parts <- p:
+			case parts <- followedPart{p, release}:
 			case <-ctx.Done():
 			}
 		}

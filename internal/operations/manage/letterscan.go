@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -23,7 +24,7 @@ func (q *scan) onlyState() letters.State {
 }
 
 // read calls visit with each message of a shard that the scan wants, until visit returns false. The state is empty unless the scan is for dead letters.
-func (q *scan) read(ctx context.Context, s Shard, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
+func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
 	a, err := q.at(s)
 	if err == nil && q.State != "" {
 		a.State = q.onlyState()
@@ -32,7 +33,7 @@ func (q *scan) read(ctx context.Context, s Shard, visit func(*message.Record, le
 	if err != nil {
 		return admin.Scanned{}, err
 	}
-	ended, body := false, bodyFilter{text: []byte(q.Body)}
+	ended, body := false, bodyFilter{text: []byte(q.Body), meter: meter}
 	each := func(r *message.Record) bool {
 		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
 			return !ended && !body.spent()

@@ -3,17 +3,14 @@ package manage
 import (
 	"bytes"
 	"cmp"
-	"compress/zlib"
 	"context"
-	"io"
 	"strings"
 	"time"
 	"unicode/utf8"
 
-	"github.com/klauspost/compress/zstd"
-	"github.com/pierrec/lz4/v4"
-
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/gbk"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
@@ -69,24 +66,48 @@ func MessageOf(shard string, r *message.Record, bodyLimit int) Message {
 	return (&reader{shard: shard, bodyLimit: bodyLimit}).message(r)
 }
 
-// Describer returns a function that describes the records of one answer, which together are decompressed up to a limit.
-func Describer() func(shard string, r *message.Record) Message {
-	var d reader
-	return func(shard string, r *message.Record) Message {
-		d.shard = shard
-		return d.message(r)
-	}
+// Describe describes the records of one answer, which together are decompressed up to a limit. It waits for their memory.
+func Describe(ctx context.Context, count int, record func(i int) (shard string, r *message.Record)) ([]Message, error) {
+	return reading(ctx, reader{}, func(d *reader) (list []Message, _ error) {
+		for i := range count {
+			var r *message.Record
+			d.shard, r = record(i)
+			list = append(list, d.message(r))
+		}
+		return list, nil
+	})
 }
 
 // reader describes the records of one answer.
 type reader struct {
 	shard     string
 	bodyLimit int
-	decodes   bool // GBK
-	size      int  // so far
+	decodes   bool          // GBK
+	size      int           // so far
+	meter     *memory.Meter // may be nil
 }
 
-func (d *reader) full() bool { return d.size >= maxUnpacked }
+// What a described message takes of memory.
+const (
+	bodyCopies     = 2 // one more is made while the body is converted, downloaded or passed to another node
+	propertyCopies = 4 // for the map
+)
+
+// reading runs work that describes records. If memory is short, the work runs again once there is enough for a full answer.
+func reading[T any](ctx context.Context, d reader, work func(*reader) (T, error)) (T, error) {
+	return memory.Metered(ctx, []int64{bodyCopies * maxUnpacked}, func(m *memory.Meter) (T, error) {
+		own := d
+		own.meter = m
+		return work(&own)
+	})
+}
+
+// reader is the reader of a scan's results.
+func (q *scan) reader(s Shard) reader {
+	return reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
+}
+
+func (d *reader) full() bool { return d.size >= maxUnpacked || d.meter.Short() }
 
 func (d *reader) message(r *message.Record) Message {
 	p := map[string]string{}
@@ -113,6 +134,9 @@ func (d *reader) message(r *message.Record) Message {
 		}
 		body = body[:n]
 	}
+	if !d.meter.Use(bodyCopies*len(body) + propertyCopies*len(r.Properties)) {
+		return m
+	}
 	if d.size += len(body) + len(r.Properties); utf8.Valid(body) {
 		m.Body = string(body)
 	} else {
@@ -121,31 +145,20 @@ func (d *reader) message(r *message.Record) Message {
 	if d.decodes && m.BodyBase64 != nil && m.Compression == "" {
 		text, _ := gbk.Text(body, m.Truncated)
 		m.BodyGBK, d.size = string(text), d.size+len(text)
+		d.meter.Use(bodyCopies * len(text))
 	}
 	return m
 }
 
 // unpack decompresses as much of a body as is wanted. If it cannot, it gives the stored one, and the name of its compression.
 func (d *reader) unpack(r *message.Record) (body []byte, compression string) {
-	var plain io.Reader
-	var err error
-	switch packed := bytes.NewReader(r.Body); r.SysFlag & message.FlagCompressionMask {
-	case message.FlagCompressionLZ4:
-		compression, plain = "lz4", lz4.NewReader(packed)
-	case message.FlagCompressionZSTD:
-		compression = "zstd" // with one decoder it starts no goroutine, and needs no Close
-		plain, err = zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxUnpacked))
-	default:
-		compression = "zlib"
-		plain, err = zlib.NewReader(packed)
+	if d.full() {
+		return r.Body, compress.Name(r.SysFlag)
 	}
-	if err != nil || d.full() {
-		return r.Body, compression
-	}
-	body, err = io.ReadAll(io.LimitReader(plain, int64(min(cmp.Or(max(d.bodyLimit, 0), maxUnpacked), maxUnpacked))+1))
-	if err != nil || len(body) > maxUnpacked {
-		d.size += len(body) // the work counts
-		return r.Body, compression
+	body, read, err := compress.UnpackStart(d.meter, r.Body, r.SysFlag, min(cmp.Or(max(d.bodyLimit, 0), maxUnpacked), maxUnpacked)+1, maxUnpacked)
+	if err != nil || read > maxUnpacked {
+		d.size += read // the work counts
+		return r.Body, compress.Name(r.SysFlag)
 	}
 	return body, ""
 }
@@ -161,14 +174,16 @@ func (s Shard) Record(position int64) (*message.Record, error) {
 	return r, err
 }
 
-var messageOp = Define("message", func(_ context.Context, s Shard, position int64) (Message, error) {
-	r, err := s.Record(position)
-	if err != nil {
-		return Message{}, err
-	}
-	m := (&reader{shard: s.Name, decodes: true}).message(r)
-	m.State, err = s.stateOf(r)
-	return m, err
+var messageOp = Define("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
+	return reading(ctx, reader{shard: s.Name, decodes: true}, func(d *reader) (Message, error) {
+		r, err := s.Record(position)
+		if err != nil {
+			return Message{}, err
+		}
+		m := d.message(r)
+		m.State, err = s.stateOf(r)
+		return m, err
+	})
 })
 
 // Message reads a message.

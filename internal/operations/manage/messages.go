@@ -128,19 +128,25 @@ func property(r *message.Record, name string) string {
 var scanOp = Define("scan", scanShard)
 
 func scanShard(ctx context.Context, s Shard, q *scan) (part[Message], error) {
-	p, d := part[Message]{Shard: s.Name}, reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
-	res, err := q.read(ctx, s, func(r *message.Record, state letters.State) bool {
-		m := d.message(r)
-		m.State = state
-		p.Items = append(p.Items, m)
-		return len(p.Items) < q.limit() && !d.full()
+	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) {
+		p := part[Message]{Shard: s.Name}
+		res, err := q.read(ctx, s, d.meter, func(r *message.Record, state letters.State) bool {
+			m := d.message(r)
+			m.State = state
+			p.Items = append(p.Items, m)
+			return len(p.Items) < q.limit() && !d.full()
+		})
+		p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More, res.Examined
+		return p, err
 	})
-	p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More, res.Examined
-	return p, err
 }
 
 // lookUpOp asks the index of keys for the newest messages.
-var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p part[Message], _ error) {
+var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
+	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) { return q.lookUp(ctx, s, d) })
+})
+
+func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p part[Message], _ error) {
 	if _, ok := s.Topic(q.Topic); !ok {
 		return p, noTopic(q.Topic)
 	}
@@ -156,7 +162,6 @@ var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p 
 		query.End = max(q.End.At-1, 1)
 	}
 	found, err := s.admin().Query(ctx, &query)
-	d := reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
 	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
 		var r message.Record
 		n, err = r.Parse(rest)
@@ -166,7 +171,7 @@ var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (p 
 		}
 	}
 	return p, err
-})
+}
 
 // Messages lists messages, the oldest first. Those with an id or key, and those without a place to begin at, are the newest ones, in a single page.
 func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Page[Message], error) {

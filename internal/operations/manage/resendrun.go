@@ -40,7 +40,7 @@ var resendStepOp = Define("resend-step", func(ctx context.Context, s Shard, in r
 	if step.After.Next > 0 {
 		q.At = cursor{s.Name: {int64(step.After.Next)}}
 	}
-	res, err := q.read(ctx, s, func(r *message.Record, _ letters.State) bool {
+	res, err := q.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		step.Positions, size = append(step.Positions, r.Position), size+len(r.Body)
 		return len(step.Positions) < q.limit() && size < stepBytes
 	})

@@ -43,16 +43,20 @@ func (r *Receive) Request() (*popping.Request, error) {
 }
 
 // Deliveries describes what a group has received. It fails if a limit has kept messages back.
-func Deliveries(got broker.Received, group string, conf *broker.Config) ([]Delivery, error) {
+func Deliveries(ctx context.Context, got broker.Received, group string, conf *broker.Config) ([]Delivery, error) {
 	if err := got.Limit(group, conf); err != nil {
 		return nil, err
 	}
-	list, describe := []Delivery{}, manage.Describer()
-	for _, one := range got.Messages {
+	described, err := manage.Describe(ctx, len(got.Messages), func(i int) (string, *message.Record) {
+		one := got.Messages[i]
 		one.Record.ReconsumeTimes = one.Attempts
-		list = append(list, Delivery{one.Receipt.Text(), describe(string(one.Receipt.Broker), &one.Record)})
+		return string(one.Receipt.Broker), &one.Record
+	})
+	list := make([]Delivery, len(described))
+	for i, m := range described {
+		list[i] = Delivery{got.Messages[i].Receipt.Text(), m}
 	}
-	return list, nil
+	return list, err
 }
 
 // Receive gives messages of one shard, as soon as any has some. Those that are not acknowledged in time come again.
@@ -75,5 +79,9 @@ func (s *Service) Receive(ctx context.Context, c *broker.Caller, r Receive) ([]D
 	if err != nil {
 		return nil, err
 	}
-	return Deliveries(got, r.Group, s.catalog.Config())
+	list, err := Deliveries(ctx, got, r.Group, s.catalog.Config())
+	if err != nil && len(got.Messages) > 0 {
+		_ = session.Release(ctx, got.Receipts()...) // otherwise they come again after their invisible time
+	}
+	return list, err
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/base/gbk"
+	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -121,12 +122,18 @@ func (v *view) downloadBody() (*ui.Page, error) {
 func (v *view) downloadMessage() (*ui.Page, error) {
 	m, err := v.chosenMessage()
 	if err == nil {
-		file := json.NewEncoder(v.download("message-" + digits(m.Position) + ".json"))
-		file.SetIndent("", "  ")
-		file.SetEscapeHTML(false) // stack traces have <init>, and the file is an attachment
-		_ = file.Encode(m)        // the browser notices
+		_ = jsonout.Stream(v.download("message-"+digits(m.Position)+".json"), m, encodeIndented) // the browser notices
 	}
 	return nil, err
+}
+
+func encodeIndented(value any) ([]byte, error) {
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false) // stack traces have <init>, and the file is an attachment
+	err := encoder.Encode(value)
+	return out.Bytes(), err
 }
 
 // resend gives a dead letter back to its group, and sends a copy of any other message.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -67,7 +68,6 @@ type API struct {
 	conf    atomic.Pointer[Config]
 	mux     func() *http.ServeMux
 	origins http.CrossOriginProtection
-	reading atomic.Int64 // bytes of the large requests that are being served
 	streams atomic.Int64 // that are open
 }
 
@@ -111,11 +111,14 @@ func (a *API) ServeHere(w http.ResponseWriter, r *http.Request) {
 
 // serve answers a request at this node.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // requests without an address share one part of the memory
+	held := a.hold(r.Context(), w, from.Addr())
+	defer held.memory.Release()
 	if a.HasConsole() && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
-		a.opts.Console.ServeHTTP(w, r)
+		a.opts.Console.ServeHTTP(held, r.WithContext(&held.memory))
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	a.mux().ServeHTTP(longAnswer{w}, r)
+	a.mux().ServeHTTP(held, r)
 }

@@ -7,22 +7,38 @@ import (
 	"io"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
 
 // Limits of the bodies of requests, in bytes.
 const (
-	maxBody     = 256 << 10 // unless it has messages
-	maxBulk     = 20 << 20  // of an import
-	trustedBulk = 3 << 20   // of an import, before it has arrived
-	maxReading  = 256 << 20 // of all that are larger, together
+	maxBody    = 256 << 10 // unless it has messages
+	maxBulk    = 20 << 20  // of an import
+	firstBytes = 16 << 10  // that have to arrive before a large body gets memory, so that announcing one takes nothing from others
 )
+
+// How much memory a large body takes until it is answered.
+const (
+	bytesCopies = 3   // the body, the log's batch, and the frame to another node
+	jsonCopies  = 6   // also huma's buffer, and the decoding for validation and for use
+	valueBytes  = 128 // more for each value in JSON
+)
+
+// Limits of the JSON of messages, whose decoding takes far more memory than its text. No batch of 1,000 messages needs as much.
+const (
+	maxValues     = 1 << 20
+	maxContainers = 1 << 16 // objects and arrays
+)
+
+// readTime is how long a client may take for a body that has waited for memory.
+const readTime = 30 * time.Second
 
 // messageRoom is the key in an operation's metadata that says how many times max-message-bytes its body may have.
 const messageRoom = "messageRoom"
@@ -30,44 +46,111 @@ const messageRoom = "messageRoom"
 // bulkBody is the key of the operations to which an administrator may send maxBulk bytes.
 const bulkBody = "bulkBody"
 
-// readBody reads the body of a request. held was added to a.reading, also after an error.
-func (a *API) readBody(r *http.Request, op *huma.Operation, c *broker.Caller) (body []byte, held int64, err error) {
-	limit, setting := int64(maxBody), ""
+// readBody reads the body of a request. A body above maxBody first waits for its memory.
+func (a *API) readBody(w *heldAnswer, r *http.Request, op *huma.Operation, c *broker.Caller) ([]byte, error) {
+	if r.ContentLength == 0 {
+		return nil, nil
+	}
+	limit, setting := a.bodyLimit(op, c)
+	tooLarge := func() error { return errTooLarge("bytes", limit, setting) }
+	if r.ContentLength > limit {
+		return nil, tooLarge()
+	}
+	small := min(limit, maxBody)
+	if r.ContentLength > maxBody {
+		small = firstBytes
+	}
+	buffer := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, firstBytes)+bytes.MinRead))
+	_, err := io.CopyN(buffer, r.Body, small+1)
+	if err == nil && int64(buffer.Len()) <= limit {
+		err = readLarge(w, r, op, buffer, limit)
+	}
+	switch {
+	case int64(buffer.Len()) > limit:
+		return nil, tooLarge()
+	case errors.Is(err, memory.ErrExhausted):
+		return nil, err
+	case !errors.Is(err, io.EOF):
+		return nil, problem.New(http.StatusBadRequest, "malformed-request", "read the request's body: "+err.Error(), "send it again")
+	case buffer.Len() > maxBody && takesJSON(op):
+		return buffer.Bytes(), admitValues(&w.memory, buffer.Bytes(), op)
+	}
+	return buffer.Bytes(), nil
+}
+
+// bodyLimit is the size of the largest body of an operation, with the setting that decides it.
+func (a *API) bodyLimit(op *huma.Operation, c *broker.Caller) (limit int64, setting string) {
+	limit = maxBody
 	if times, ok := op.Metadata[messageRoom].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
 	}
-	// Memory is taken as bytes arrive, so that announcing a large body takes nothing from others. Only an administrator's import is trusted.
-	atOnce := int64(16 << 10)
 	if op.Metadata[bulkBody] != nil && a.opts.Manage.Permits(c, admission.Configure, admission.Cluster.Any()) {
-		limit, atOnce = maxBulk, trustedBulk
+		limit = maxBulk
 	}
-	step := int64(maxBody)
 	if hasNoRights(c) {
-		limit, step = MaxAnonymousBody, MaxAnonymousBody+1
+		limit = MaxAnonymousBody
 	}
-	if r.ContentLength == 0 {
-		return nil, 0, nil
+	return limit, setting
+}
+
+func errTooLarge(unit string, limit int64, setting string) error {
+	p := problem.New(http.StatusRequestEntityTooLarge, "too-large", fmt.Sprintf("the request's body has more than %d %s", limit, unit), "send less at a time")
+	p.Limit, p.Setting = strconv.FormatInt(limit, 10), setting
+	return p
+}
+
+// readLarge takes the memory for a body, and reads on until an error, its end, or the first byte beyond the limit.
+func readLarge(w *heldAnswer, r *http.Request, op *huma.Operation, buffer *bytes.Buffer, limit int64) (err error) {
+	size, copies := limit, int64(bytesCopies)
+	if r.ContentLength > 0 {
+		size = r.ContentLength
 	}
-	buffer := bytes.NewBuffer(make([]byte, 0, min(r.ContentLength, atOnce)+bytes.MinRead))
-	for {
-		if max(r.ContentLength, int64(buffer.Len())) > limit {
-			p := problem.New(http.StatusRequestEntityTooLarge, "too-large", fmt.Sprintf("the request's body has more than %d bytes", limit), "send less at a time")
-			p.Limit, p.Setting = strconv.FormatInt(limit, 10), setting
-			return nil, held, p
-		}
-		if errors.Is(err, io.EOF) {
-			return buffer.Bytes(), held, nil
-		}
-		if err != nil {
-			return nil, held, problem.New(http.StatusBadRequest, "malformed-request", "read the request's body: "+err.Error(), "send it again")
-		}
-		if buffer.Len() > 0 {
-			if held += maxBody; a.reading.Add(maxBody) > maxReading {
-				return nil, held, refusal.New(refusal.Busy, "too many large requests are under way, the limit is %d bytes", maxReading)
-			}
-		}
-		_, err = io.CopyN(buffer, r.Body, step)
+	if takesJSON(op) {
+		copies = jsonCopies
 	}
+	if !w.memory.TryTake(copies * size) {
+		if err := w.memory.Take(r.Context(), copies*size); err != nil {
+			return err
+		}
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(readTime)) // the wait was not the client's fault
+	}
+	if r.ContentLength > 0 {
+		buffer.Grow(int(size) - buffer.Len() + bytes.MinRead)
+	}
+	for err == nil && int64(buffer.Len()) <= limit {
+		w.memory.Transfer(transferBytes)
+		_, err = io.CopyN(buffer, r.Body, transferBytes)
+	}
+	w.memory.Transferred()
+	w.memory.Give(copies * (size - int64(buffer.Len())))
+	return err
+}
+
+// admitValues takes the memory for the values of a large JSON body before they are decoded.
+func admitValues(held *memory.Hold, body []byte, op *huma.Operation) error {
+	var commas, containers int64
+	for i := 0; i < len(body); i++ {
+		switch body[i] {
+		case '"':
+			i = stringEnd(body, i+1)
+		case ',':
+			commas++
+		case '{', '[':
+			containers++
+		}
+	}
+	switch {
+	case op.Metadata[bulkBody] != nil:
+	case containers > maxContainers:
+		return errTooLarge("objects and arrays", maxContainers, "")
+	case commas+containers > maxValues:
+		return errTooLarge("values", maxValues, "")
+	}
+	return held.Take(held, valueBytes*(commas+containers))
+}
+
+func takesJSON(op *huma.Operation) bool {
+	return op.RequestBody != nil && op.RequestBody.Content["application/json"] != nil
 }
 
 // ofBytes says that the body of an operation is not JSON.

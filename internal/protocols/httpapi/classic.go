@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -24,7 +25,11 @@ func (a *API) ServeClassic(ctx context.Context, c *broker.Caller, request []byte
 		return nil, refusal.New(refusal.Unsupported, "%.20s %.200q is not served by the classic protocol: use HTTP", r.Method, r.URL.Path)
 	}
 	w := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
-	a.mux().ServeHTTP(w, r.WithContext(context.WithValue(ctx, classicCallerKey{}, &broker.Caller{Identity: c.Identity})))
+	ctx = context.WithValue(ctx, classicCallerKey{}, &broker.Caller{Identity: c.Identity})
+	held := a.hold(ctx, w, c.Addr.Addr())
+	defer held.memory.Release()
+	w.memory = &held.memory
+	a.mux().ServeHTTP(held, r.WithContext(ctx))
 	response := http.Response{
 		StatusCode: w.status, ProtoMajor: 1, ProtoMinor: 1, Header: w.header, ContentLength: int64(w.Len()), Body: io.NopCloser(w),
 	}
@@ -38,6 +43,13 @@ type bufferedResponse struct {
 	bytes.Buffer
 	header http.Header
 	status int
+	memory *memory.Hold
+}
+
+func (w *bufferedResponse) Write(p []byte) (int, error) {
+	const copies = 3 // the buffer grows by doubling, and is encoded once more
+	w.memory.Add(copies * int64(len(p)))
+	return w.Buffer.Write(p)
 }
 
 func (w *bufferedResponse) Header() http.Header    { return w.header }

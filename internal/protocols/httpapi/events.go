@@ -1,7 +1,9 @@
 package httpapi
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"time"
 
@@ -35,14 +37,16 @@ func Events(w http.ResponseWriter) *EventStream {
 
 // Send sends v as JSON, at once. id, unless empty, is what a client that reconnects says in Last-Event-ID. Neither it nor event has a line break.
 func (s *EventStream) Send(event, id string, v any) error {
-	data, err := jsonout.Marshal(v)
-	if err != nil {
-		return err
-	}
 	if id != "" {
 		id = "id: " + id + "\n"
 	}
-	if _, err := fmt.Fprintf(s.w, "event: %s\n%sdata: %s\n\n", event, id, data); err != nil {
+	if _, err := fmt.Fprintf(s.w, "event: %s\n%sdata: ", event, id); err != nil {
+		return err
+	}
+	if err := jsonout.Stream(s.w, v, json.Marshal); err != nil {
+		return err
+	}
+	if _, err := io.WriteString(s.w, "\n\n"); err != nil {
 		return err
 	}
 	return http.NewResponseController(s.w).Flush()

@@ -39,6 +39,8 @@ var errAborted = errors.New("the answer was broken off")
 
 // Serve has a handler answer the request, and returns the last part of the answer.
 func (f ForwardedRequest) Serve(ctx context.Context, client *leader.Callback, h http.Handler) (last AnswerPart, err error) {
+	ctx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
 	r, err := http.NewRequestWithContext(withCertificate(ctx, f.Certificate), f.Method, f.URI, http.NoBody)
 	if err != nil {
 		return last, err
@@ -56,8 +58,11 @@ func (f ForwardedRequest) Serve(ctx context.Context, client *leader.Callback, h 
 			panic(p)
 		}
 	}()
-	w := &forwardedAnswer{ctx: ctx, client: client, header: http.Header{}}
+	w := &forwardedAnswer{ctx: ctx, interrupt: interrupt, client: client, header: http.Header{}}
 	h.ServeHTTP(w, r)
+	if w.failed {
+		return last, errAborted
+	}
 	w.WriteHeader(http.StatusOK)
 	return w.part, nil
 }
@@ -85,11 +90,13 @@ func (b *forwardedBody) Read(p []byte) (n int, err error) {
 
 // forwardedAnswer implements [http.ResponseWriter]. A flush waits until the client's node has written the part.
 type forwardedAnswer struct {
-	ctx    context.Context
-	client *leader.Callback
-	header http.Header
-	begun  bool
-	part   AnswerPart
+	ctx       context.Context
+	interrupt context.CancelFunc
+	client    *leader.Callback
+	header    http.Header
+	begun     bool
+	failed    bool // a part is lost
+	part      AnswerPart
 }
 
 func (w *forwardedAnswer) Header() http.Header { return w.header }
@@ -114,5 +121,6 @@ func (w *forwardedAnswer) FlushError() error {
 	part := w.part
 	w.part = AnswerPart{}
 	_, err := leader.Ask[bodyPart](w.ctx, w.client, part)
+	w.failed = w.failed || err != nil
 	return err
 }

@@ -21,7 +21,7 @@ import (
 // normalizeJSON rewrites the JSON body of a request to the form that its schema describes: UTF-8, with plain integers in place of 3600.0,
 // "2d" and "1GiB". A body that has this form, or is not meant to be JSON, is returned as it is.
 func normalizeJSON(body []byte, op *huma.Operation, schemas huma.Registry) ([]byte, error) {
-	if len(body) == 0 || op.RequestBody == nil || op.RequestBody.Content["application/json"] == nil {
+	if len(body) == 0 || !takesJSON(op) {
 		return body, nil
 	}
 	body, err := toUTF8(body)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"path"
 	"reflect"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
-	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
@@ -26,11 +24,7 @@ const descriptionPath = "/openapi.json"
 func (a *API) build() *http.ServeMux {
 	schemas := huma.NewMapRegistry("#/components/schemas/", schemaNamer())
 	schemas.RegisterTypeAlias(reflect.TypeFor[huma.ErrorModel](), reflect.TypeFor[problem.Problem]())
-	format := huma.Format{Marshal: func(w io.Writer, v any) error {
-		data, err := jsonout.Marshal(v)
-		_, _ = w.Write(append(data, '\n')) // huma would panic because the client is gone
-		return err
-	}, Unmarshal: json.Unmarshal}
+	format := huma.Format{Marshal: writeJSON, Unmarshal: json.Unmarshal}
 	mux := http.NewServeMux()
 	api := huma.NewAPI(huma.Config{
 		OpenAPI: &huma.OpenAPI{

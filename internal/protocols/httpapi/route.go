@@ -97,8 +97,8 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		body, held, err := d.a.readBody(r, op, c)
-		defer d.a.reading.Add(-held)
+		held := w.(*heldAnswer) //nolint:forcetypeassert // the mux gets no other writer
+		body, err := d.a.readBody(held, r, op, c)
 		if err == nil {
 			body, err = normalizeJSON(body, op, d.schemas)
 		}
@@ -106,7 +106,7 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, &exchange{w, r, c, body}))
+		r = r.WithContext(context.WithValue(&held.memory, exchangeKey{}, &exchange{w, r, c, body}))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.Header.Del("Content-Type") // it is JSON, whatever curl -d says
 		serve(humago.NewContext(op, r, w))

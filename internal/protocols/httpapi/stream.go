@@ -13,6 +13,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/problem"
@@ -100,7 +101,9 @@ func watch[T any](ctx context.Context, s *stream, l Lasting, event string, look 
 	return l.run(ctx, func(ctx context.Context, begin func()) error {
 		var last T
 		for n := 0; ; n++ {
-			now, end := look(ctx)
+			step, release := memory.Part(ctx)
+			now, end := look(step)
+			release()
 			if err := cmp.Or(s.check(), end); err != nil && !errors.Is(err, io.EOF) {
 				return err
 			}

@@ -410,7 +410,7 @@ func (b *Bridge) serveCall(ctx context.Context, c *httpCall, decode leader.Decod
 			request.Only = popping.Ask
 		}
 		got, err := serve[broker.Received](ctx, b, "receive", c.Shard, c.Identity, request)
-		items, limit := messaging.Deliveries(got, r.Group, b.router.Catalog().Config())
+		items, limit := messaging.Deliveries(ctx, got, r.Group, b.router.Catalog().Config())
 		return deliveries{items, got.More}, cmp.Or(err, limit)
 	}
 	out, err := b.router.Serve(ctx, &leader.Header{Op: c.Op, Target: leader.Target{Shard: c.Shard, Identity: c.Identity}}, decode)

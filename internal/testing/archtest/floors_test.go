@@ -26,6 +26,7 @@ var floors = []room{
 	{path: "internal/base/units", floor: 0},
 	{path: "internal/transport/certificate", floor: 0},
 	{path: "internal/base/jsonout", floor: 0},
+	{path: "internal/base/memory", floor: 0},
 	{path: "internal/base/stats", floor: 0},
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/base/period", floor: 0},

@@ -1,0 +1,11 @@
+// Package memory shares a node's memory among the requests that need much of it.
+//
+// A request has a [Hold], which is also its context. The request takes bytes from the [Budget] before it allocates them, and waits if there are none.
+// These rules apply:
+//
+//   - A request that holds at most [Free] bytes is not counted and never waits.
+//   - A client, which is an IP address, gets at most half of the budget. The client that holds least goes next.
+//   - A request may exceed that half if its client has no other request running, and the budget if no request is running at all. So a request of any
+//     size is served, and requests that hold memory while they wait for more cannot deadlock.
+//   - While others wait, a request whose client has stopped sending or reading is interrupted.
+package memory

@@ -1,0 +1,260 @@
+package memory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// While others wait, a transfer may take stallTime, and a further second for each minRate bytes.
+const (
+	stallTime = 5 * time.Second
+	minRate   = 1 << 20
+)
+
+// ErrExhausted is the cause of a refusal.
+var ErrExhausted = errors.New("too many large requests are under way")
+
+// Peer is the connection of a request.
+type Peer interface {
+	// Interrupt makes the request's reads and writes fail. It must neither block nor use the budget. It is not called after [Hold.Release].
+	Interrupt()
+}
+
+// Hold is the memory of a request, or of a part of one, and a context in which [From] finds it. Any goroutine may use it. A nil Hold grants everything.
+type Hold struct {
+	context.Context
+	request *request
+	bytes   int64 // guarded by Budget.mu
+	whole   request
+}
+
+// request is what a hold shares with its parts.
+type request struct {
+	budget *Budget
+	addr   netip.Addr
+	peer   Peer
+	used   atomic.Bool  // it has asked for memory
+	over   atomic.Bool  // it was released
+	due    atomic.Int64 // of the transfer that is under way, or 0
+
+	client  *client // nil unless it is counted or waits
+	bytes   int64
+	waiters int
+	ended   bool
+}
+
+// running is 1 for a request that is counted and does not wait.
+func (r *request) running() int {
+	if r.bytes > Free && r.waiters == 0 {
+		return 1
+	}
+	return 0
+}
+
+// Begin makes the hold of a client's request. peer may be nil.
+func (b *Budget) Begin(ctx context.Context, client netip.Addr, peer Peer) *Hold {
+	h := new(Hold)
+	b.BeginIn(ctx, h, client, peer)
+	return h
+}
+
+// BeginIn is Begin without an allocation, for an unused hold that is a field of something else.
+func (b *Budget) BeginIn(ctx context.Context, h *Hold, client netip.Addr, peer Peer) {
+	h.Context, h.request = ctx, &h.whole
+	h.whole.budget, h.whole.addr, h.whole.peer = b, client.Unmap(), peer
+}
+
+type holdKey struct{}
+
+// Value implements [context.Context].
+func (h *Hold) Value(key any) any {
+	if key == (holdKey{}) {
+		return h
+	}
+	return h.Context.Value(key)
+}
+
+// From returns the hold of a context, or nil.
+func From(ctx context.Context) *Hold {
+	h, _ := ctx.Value(holdKey{}).(*Hold)
+	return h
+}
+
+// Part returns a context for one step of a long request, and the function that releases what the step has taken.
+func Part(ctx context.Context) (_ context.Context, release func()) {
+	h := From(ctx)
+	if h == nil {
+		return ctx, func() {}
+	}
+	part := &Hold{Context: ctx, request: h.request}
+	return part, part.Release
+}
+
+// lock locks the budget for a request that is about to use it.
+func (h *Hold) lock() *Budget {
+	r := h.request
+	r.used.Store(true)
+	r.budget.mu.Lock()
+	r.ended = r.over.Load()
+	return r.budget
+}
+
+// add counts bytes, unless the request has ended: a goroutine may outlive its request.
+func (h *Hold) add(bytes int64) {
+	if r := h.request; !r.ended {
+		h.bytes += bytes
+		r.budget.change(r, bytes, 0)
+	}
+}
+
+// Add counts bytes that are allocated already. It does not wait.
+func (h *Hold) Add(bytes int64) {
+	if h != nil {
+		defer h.lock().mu.Unlock()
+		h.add(bytes)
+	}
+}
+
+// TryTake takes bytes if that needs no wait.
+func (h *Hold) TryTake(bytes int64) bool {
+	if h == nil {
+		return true
+	}
+	b := h.lock()
+	defer b.mu.Unlock()
+	w := b.ask(h, bytes)
+	if w != nil {
+		b.dequeue(w)
+		b.dispatch()
+	}
+	return w == nil
+}
+
+// Ask is Take for an event loop. It takes bytes now, or returns false and calls granted once it has taken them or the hold is released.
+// granted must neither block nor use the budget.
+func (h *Hold) Ask(bytes int64, granted func()) bool {
+	b := h.lock()
+	defer b.mu.Unlock()
+	w := b.ask(h, bytes)
+	if w != nil {
+		b.wait(w, granted)
+	}
+	return w == nil
+}
+
+// Take takes bytes, and waits for them up to [MaxWait]. The error is [ErrExhausted] or that of ctx.
+func (h *Hold) Take(ctx context.Context, bytes int64) error {
+	return h.take(ctx, bytes, true)
+}
+
+// TakeAnyway waits for bytes until ctx ends, and then takes them all the same. It is for a request that cannot be refused any more.
+func (h *Hold) TakeAnyway(ctx context.Context, bytes int64) {
+	if h.take(ctx, bytes, false) != nil {
+		h.Add(bytes)
+	}
+}
+
+func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
+	if h == nil {
+		return nil
+	}
+	b := h.lock()
+	defer b.mu.Unlock()
+	w := b.ask(h, bytes)
+	if w == nil {
+		return nil
+	}
+	if !refusable || !b.crowded(w) {
+		var timeout <-chan time.Time
+		if refusable {
+			timeout = time.After(MaxWait)
+		}
+		granted := make(chan struct{})
+		b.wait(w, func() { close(granted) })
+		b.mu.Unlock()
+		select {
+		case <-granted:
+		case <-timeout:
+		case <-ctx.Done():
+		}
+		if b.mu.Lock(); w.done {
+			return nil
+		}
+	}
+	b.dequeue(w)
+	b.dispatch()
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	b.stats.Refused++
+	return fmt.Errorf("%w: the limit is %d bytes of memory, and half of that for one client (request-memory-bytes)", ErrExhausted, b.limit.Load())
+}
+
+// Give returns some of the bytes that were taken.
+func (h *Hold) Give(bytes int64) {
+	if h != nil && bytes > 0 {
+		b := h.lock()
+		defer b.mu.Unlock()
+		h.add(-min(bytes, h.bytes))
+		b.dispatch()
+	}
+}
+
+// Bytes is what the whole request holds.
+func (h *Hold) Bytes() int64 {
+	if h == nil || !h.request.used.Load() {
+		return 0
+	}
+	defer h.lock().mu.Unlock()
+	return h.request.bytes
+}
+
+// Release returns all bytes. The release of a request also releases its parts, and ends its waits. It takes no lock if nothing was taken.
+func (h *Hold) Release() {
+	if h == nil {
+		return
+	}
+	r := h.request
+	if r == &h.whole {
+		r.over.Store(true)
+	}
+	if !r.used.Load() {
+		return
+	}
+	b := h.lock()
+	defer b.mu.Unlock()
+	if r.ended {
+		b.end(r)
+	} else {
+		h.add(-h.bytes)
+	}
+	b.dispatch()
+}
+
+// end forgets a request. Its waiters go on without memory, so that none waits for ever.
+func (b *Budget) end(r *request) {
+	for r.waiters > 0 {
+		queue := r.client.queue
+		b.grant(queue[slices.IndexFunc(queue, func(w *waiter) bool { return w.hold.request == r })])
+	}
+	b.change(r, -r.bytes, 0)
+}
+
+// Transfer notes that the request now waits for its client to send or read so many bytes.
+func (h *Hold) Transfer(bytes int) {
+	if h != nil && h.request.peer != nil && h.request.used.Load() {
+		h.request.due.Store(now() + int64(stallTime) + int64(bytes)*int64(time.Second)/minRate)
+	}
+}
+
+// Transferred ends Transfer.
+func (h *Hold) Transferred() {
+	if h != nil {
+		h.request.due.Store(0)
+	}
+}
