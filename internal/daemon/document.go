@@ -39,7 +39,7 @@ func parseDocument(content string, explain func(error) error) (root *yaml.Node, 
 		case errors.Is(err, io.EOF) && root == nil:
 			return nil, errors.New("is empty")
 		case errors.Is(err, io.EOF):
-			return root, nil
+			return root, new(aliasCounter).check(root)
 		case err != nil:
 			return nil, explain(err)
 		case document.Content[0].Tag == "!!null":

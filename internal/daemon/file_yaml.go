@@ -16,12 +16,16 @@ import (
 // parseYAML reads all documents of a file. They may be parts or alternatives, so they must not contradict each other.
 func parseYAML(content string) (pairs []pair, err error) {
 	decoder, seen := yaml.NewDecoder(strings.NewReader(jsonAsYAML(content))), map[string]pair{}
+	var aliases aliasCounter
 	for {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 			return pairs, nil
 		} else if err != nil {
 			return nil, explainYAML(content, err)
+		}
+		if err := aliases.check(&document); err != nil {
+			return nil, err
 		}
 		more, err := yamlPairs(document.Content[0])
 		if err != nil {
