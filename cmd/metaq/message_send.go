@@ -115,7 +115,7 @@ func (f *sendFlags) withSource(cmd *cobra.Command, send func(*feed.Source) error
 	case f.bodyGiven:
 		return send(feed.Body([]byte(f.body), f.count))
 	case f.file != "":
-		body, err := cli.ReadFile(cmd, f.file)
+		body, err := cli.ReadFile(cmd, f.file, feed.MaxBody)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -14,7 +15,13 @@ import (
 
 const byteOrderMark = "\ufeff"
 
-var errUTF32 = errors.New("the file is UTF-32: save it as UTF-8")
+// maxLine bounds the bytes of a decoded line. It is above the size of any file that is read whole.
+const maxLine = 128 << 20
+
+var (
+	errUTF32    = errors.New("the file is UTF-32: save it as UTF-8")
+	errLongLine = fmt.Errorf("the line has more than %d bytes, which is the limit", maxLine)
+)
 
 // Reader converts a stream to UTF-8 line by line. It removes the byte order mark, and ends lines with LF. Bytes that are not UTF-8 pass unchanged,
 // and so does a CR inside a line, unless the stream has no LF at all.
@@ -50,7 +57,7 @@ func (r *Reader) next() (line []byte, err error) {
 		}
 	}
 	if r.order == nil {
-		line, err = r.source.ReadBytes('\n')
+		line, err = r.readUTF8()
 	} else {
 		line, err = r.readUTF16()
 	}
@@ -110,10 +117,25 @@ func unmarkedUTF16(text []byte, high int, lineEnd string) bool {
 	return at%2 == 0 && at+1-high == bytes.IndexByte(text, '\n') && !bytes.Contains(text[:at], []byte{0, 0})
 }
 
+// readUTF8 reads up to and including the next LF.
+func (r *Reader) readUTF8() (line []byte, err error) {
+	var pieces [][]byte
+	for size := 0; size <= maxLine; size += len(line) {
+		if line, err = r.source.ReadSlice('\n'); !errors.Is(err, bufio.ErrBufferFull) {
+			return slices.Concat(append(pieces, line)...), err
+		}
+		pieces = append(pieces, bytes.Clone(line))
+	}
+	return nil, errLongLine
+}
+
 // readUTF16 reads up to and including the next LF.
 func (r *Reader) readUTF16() (line []byte, err error) {
 	var last rune
 	for last != '\n' {
+		if len(line) > maxLine {
+			return nil, errLongLine
+		}
 		c, err := r.codeUnit()
 		// Text that a shell has appended in UTF-8 is recognized by its last line end, which lacks the zero byte.
 		if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) && r.endsWithBareLF(last) {

@@ -34,7 +34,7 @@ func newReceiverSet() *cobra.Command {
 	return remote(cmd, func(ctx context.Context, c *apiclient.Client, args []string) error {
 		r.Name, r.Channel, r.Address = args[0], args[1], args[2]
 		if cmd.Flags().Changed("secret-file") { // an empty name, as from an unset variable, must not pass for no secret
-			content, err := cli.ReadFile(cmd, *file)
+			content, err := cli.ReadFile(cmd, *file, textfile.MaxBytes)
 			if err == nil {
 				r.Secret, err = textfile.Secret(content)
 			}

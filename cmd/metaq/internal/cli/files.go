@@ -23,14 +23,21 @@ func Open(cmd *cobra.Command, name string) (io.ReadCloser, error) {
 	return io.NopCloser(in), nil
 }
 
-// ReadFile reads all bytes of a file that the command line names, or of standard input.
-func ReadFile(cmd *cobra.Command, name string) ([]byte, error) {
+// ReadFile reads a file that the command line names, or standard input. It reads no further than a limit in bytes.
+func ReadFile(cmd *cobra.Command, name string, limit int) ([]byte, error) {
 	f, err := Open(cmd, name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(f)
+	content, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	if len(content) > limit {
+		if name == Stdin {
+			name = "standard input"
+		}
+		return nil, fmt.Errorf("%s has more than %d bytes, which is the limit", name, limit)
+	}
+	return content, err
 }
 
 // ReadText is ReadFile for a text of limited size, which it decodes as [textfile.Read] does. Errors name the file.

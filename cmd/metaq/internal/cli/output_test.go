@@ -41,9 +41,9 @@ func TestAllOutputIsEscaped(t *testing.T) {
 func TestStandardInputIsReadOnce(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetIn(strings.NewReader("content"))
-	content, err := ReadFile(cmd, Stdin)
+	content, err := ReadFile(cmd, Stdin, 100)
 	require.NoError(t, err)
 	require.Equal(t, "content", string(content))
-	_, err = ReadFile(cmd, Stdin)
+	_, err = ReadFile(cmd, Stdin, 100)
 	require.ErrorContains(t, err, "needed twice")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -53,7 +54,7 @@ func readSecret(cmd *cobra.Command, file string) (string, error) {
 	if file != cli.Stdin {
 		return daemon.ReadSecret(file, os.Getenv("METAQ_CLUSTER_SECRET"))
 	}
-	given, err := cli.ReadFile(cmd, file)
+	given, err := cli.ReadFile(cmd, file, textfile.MaxBytes)
 	if err != nil {
 		return "", fmt.Errorf("--cluster-secret-file: %w", err)
 	}

@@ -5,12 +5,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
+
+// MaxBody bounds the bytes of a body or a batch that are read. It is far above what any server takes, so that the server's refusal names its own limit.
+const MaxBody = 64 << 20
 
 // Source gives the bodies to send.
 type Source struct {
@@ -105,6 +109,10 @@ func (s *Source) readBatches(ctx context.Context, size int, out chan<- batch) {
 		it, err := s.next()
 		if err == nil {
 			b.items, b.bytes = append(b.items, it), b.bytes+len(it.body)
+		}
+		if b.bytes > MaxBody {
+			emit(batch{items: b.items[:1], err: fmt.Errorf("the request has more than %d bytes, which is the limit: send shorter lines, or lower --batch", MaxBody)})
+			return
 		}
 		if len(b.items) == size || err != nil && len(b.items) > 0 {
 			if !emit(b) {

@@ -85,7 +85,7 @@ func (f *flags) sourceOptions(cmd *cobra.Command) (o source.Options, err error) 
 		}
 	}
 	if f.secretFile != "" {
-		content, err := cli.ReadFile(cmd, f.secretFile)
+		content, err := cli.ReadFile(cmd, f.secretFile, textfile.MaxBytes)
 		if err == nil {
 			o.Credentials.SecretKey, err = textfile.Secret(content)
 		}
