@@ -59,17 +59,20 @@ func (m *move) watchRoute() (end func()) {
 	}
 }
 
-// changeLeaders has each node lead all shards, and then restarts it.
+// changeLeaders restarts the leader of one shard, and then has each node lead all. The restart comes first: a producer whose route has only the
+// stopped node gets errors until its next poll, with any name server.
 func (m *move) changeLeaders(c *clients) {
 	if !m.planned {
 		return
 	}
+	restarted := m.leaderOf(brokerB)
+	require.NotSame(m.t, m.leaderOf(brokerA), restarted)
+	restarted.stop()
+	restarted.start(append([]string{m.nodes.join()}, nodeSettings...)...)
+	m.nodes.awaitWhole()
 	for _, n := range m.nodes {
 		n.lead()
-		n.stop()
-		n.start(append([]string{m.nodes.join()}, nodeSettings...)...)
-		m.nodes.awaitWhole()
 		c.awaitSends(steadyKinds...)
 	}
-	m.note("each node has led, and was restarted")
+	m.note("a leader was restarted, and each node has led")
 }

@@ -162,7 +162,9 @@ func TestABrokerStaysInTheRouteUntilItsSuccessorHasRegistered(t *testing.T) {
 		await(t, s, protocol.ReqRegisterBroker)
 		return func() { cancel(); require.NoError(t, <-done) }
 	}
-	masters := func() map[int64]string { return routeOf(t, s.Server, connAt("127.0.0.1"), "T").BrokerDatas[0].BrokerAddrs }
+	masters := func() map[int64]string {
+		return routeOf(t, s.Server, connAt("127.0.0.1"), "T").BrokerDatas[0].BrokerAddrs
+	}
 
 	var handovers sync.WaitGroup
 	lead("127.0.0.1:1", &handovers)()
