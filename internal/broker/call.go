@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -18,6 +19,10 @@ type call struct {
 	resume chan func() // a request goes on in one way at a time
 	done   chan error  // the result is complete
 	result result
+
+	memory       *memory.Hold // of the request; may be nil
+	paid, wanted int64        // bytes of memory for the answer
+	later        func()       // goes on when the wanted bytes are there
 
 	outlasts  bool // see outlastContext
 	cancelled bool // its context has ended, and it goes on
@@ -84,7 +89,7 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		c = &call{woken: make(chan struct{}, 1), resume: make(chan func(), 1), done: make(chan error, 1)}
 		c.loop = b.NewLoop(ctx, Driver{Wake: c.wake})
 	}
-	c.loop.ctx, c.outlasts, c.cancelled = ctx, false, false
+	c.loop.ctx, c.outlasts, c.cancelled, c.memory, c.paid = ctx, false, false, memory.From(ctx), 0
 	c.pass(func() {
 		switch to := (Reply{Conn: c}); {
 		case c.loop.follows(to):
@@ -95,6 +100,7 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		}
 	})
 	for stop := ctx.Done(); ; {
+		c.awaitMemory(ctx)
 		done := c.done
 		if c.loop.flying > 0 && b.replica == nil { // the caller's next request has to see what a pull has committed; a leader keeps that in memory
 			done = nil
@@ -102,7 +108,7 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		select {
 		case err := <-done:
 			a := c.result
-			if c.result, c.loop.ctx = (result{}), nil; c.loop.flying == 0 {
+			if c.result, c.loop.ctx, c.memory = (result{}), nil, nil; c.loop.flying == 0 {
 				b.calls.Put(c)
 			}
 			if err != nil && ctx.Err() != nil { // a task has ended with it
@@ -193,14 +199,37 @@ func (c *call) wake() {
 // Full implements Flow.
 func (*call) Full() bool { return false }
 
-// Room implements Flow.
-func (*call) Room(int) bool { return true }
+// answerCopies is how often the records of an answer are in memory: as they are read, and encoded for the client or another node.
+const answerCopies = 2
+
+// Room implements Flow. A call waits only once, also if it finds more afterwards.
+func (c *call) Room(bytes int) bool {
+	switch need := answerCopies * int64(bytes); {
+	case c.paid > 0:
+	case c.memory.TryTake(need):
+		c.paid = need
+	default:
+		c.wanted = need
+		return false
+	}
+	return true
+}
+
+// awaitMemory waits outside of a pass for the memory that Room has lacked. It never refuses, because a receive has taken its messages.
+func (c *call) awaitMemory(ctx context.Context) {
+	for c.later != nil {
+		f := c.later
+		c.memory.TakeAnyway(ctx, c.wanted)
+		c.paid, c.wanted, c.later = c.paid+c.wanted, 0, nil
+		c.pass(f)
+	}
+}
 
 // HalfClosed implements Flow.
 func (c *call) HalfClosed() bool { return c.cancelled }
 
 // Later implements Flow.
-func (c *call) Later(f func()) { c.resume <- f }
+func (c *call) Later(f func()) { c.later = f }
 
 // Run implements Flow.
 func (c *call) Run(f func()) bool {
@@ -235,6 +264,9 @@ func (c *call) Offset(_ Reply, at message.QueueOffset) { c.answer(result{offset:
 func (c *call) Pulled(_ Reply, got *pulling.Pulled) error {
 	records, err := parseRecords(got.AppendRecords(make([]byte, 0, got.Bytes())))
 	if err == nil {
+		if unpaid := answerCopies*int64(got.Bytes()) - c.paid; unpaid > 0 { // a read from the disk does not ask for room
+			c.memory.Add(unpaid)
+		}
 		c.answer(result{pulled: got.Result, records: records})
 	}
 	return err

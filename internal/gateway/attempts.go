@@ -22,7 +22,7 @@ const (
 	maxAttemptID       = 128     // bytes; a longer ID is ignored
 )
 
-var rereadOp = leader.Op[[]popping.Receipt, []*message.Record]{Name: "reread", Repeatable: true}
+var rereadOp = leader.Op[[]popping.Receipt, []*message.Record]{Name: "reread", Repeatable: true, Large: true}
 
 type attemptKey struct{ user, group, topic, id string }
 

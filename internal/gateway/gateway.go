@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/leader"
 )
@@ -54,6 +55,9 @@ func New(o Options) *Gateway {
 
 // Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
 func (g *Gateway) Catalog() *broker.Broker { return g.router.Catalog() }
+
+// Memory is the budget of this node's requests.
+func (g *Gateway) Memory() *memory.Budget { return g.router.Memory() }
 
 // none is the input or output of an operation that has none.
 type none = struct{}

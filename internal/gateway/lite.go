@@ -25,7 +25,7 @@ var (
 	syncLiteOp     = leader.Op[*lite.Request, none]{Name: "sync-lite", Repeatable: true}
 	consumesLiteOp = leader.Op[groupTopic, bool]{Name: "consumes-lite", Repeatable: true}
 	// Under the name of a plain receive, an older leader would deliver the messages of all lite topics.
-	receiveLiteOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-lite", Repeatable: true}
+	receiveLiteOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-lite", Repeatable: true, Large: true}
 )
 
 func (g *Gateway) handleLite() {

@@ -17,7 +17,7 @@ type pullResult struct {
 }
 
 var (
-	pullOp     = leader.Op[*pulling.Request, pullResult]{Name: "pull", Repeatable: true}
+	pullOp     = leader.Op[*pulling.Request, pullResult]{Name: "pull", Repeatable: true, Large: true}
 	commitOp   = leader.Op[*pulling.CommitRequest, pulling.Committed]{Name: "commit", Repeatable: true}
 	offsetOp   = leader.Op[*broker.OffsetRequest, message.QueueOffset]{Name: "offset", Repeatable: true}
 	sendBackOp = leader.Op[*retries.Request, none]{Name: "send-back"}

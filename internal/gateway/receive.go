@@ -21,7 +21,7 @@ const (
 	failedPause = time.Second           // before a shard that has failed ends the wait at the others
 )
 
-var receiveOp = leader.Op[*popping.Request, broker.Received]{Name: "receive", Repeatable: true}
+var receiveOp = leader.Op[*popping.Request, broker.Received]{Name: "receive", Repeatable: true, Large: true}
 
 func (g *Gateway) handleReceives() {
 	receive := func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *popping.Request) (broker.Received, error) {

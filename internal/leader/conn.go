@@ -45,6 +45,7 @@ type conn struct {
 // pending is a call that waits for its answer.
 type pending struct {
 	answer    chan frame
+	caller    context.Context
 	callback  *Callback
 	ctx       context.Context // of the questions
 	questions sync.WaitGroup
@@ -187,7 +188,7 @@ func (c *conn) call(ctx context.Context, r request, in, out any) error {
 
 // register gives a call its ID. finish forgets the call, and waits until its callback has returned.
 func (c *conn) register(ctx context.Context, callback *Callback) (id uint64, p *pending, finish func()) {
-	p, endQuestions := &pending{answer: make(chan frame, 1), callback: callback}, func() {}
+	p, endQuestions := &pending{answer: make(chan frame, 1), caller: ctx, callback: callback}, func() {}
 	if callback != nil {
 		p.ctx, endQuestions = context.WithCancel(ctx)
 	}
@@ -232,13 +233,21 @@ func (c *conn) cancel(id uint64) {
 // serve runs a call of the other side, and answers it.
 func (c *conn) serve(ctx context.Context, f frame) {
 	out, err := c.execute(ctx, f)
-	c.mu.Lock()
-	delete(c.serving, f.id)
-	c.mu.Unlock()
+	held, counted := out.(heldResult)
+	if counted {
+		defer held.memory.Release()
+		out = held.out
+	}
 	var b []byte
 	if err == nil {
 		b, err = encodeFrame(kindResult, f.id, out)
 	}
+	if counted {
+		c.announce(ctx, f.id, len(b))
+	}
+	c.mu.Lock()
+	delete(c.serving, f.id)
+	c.mu.Unlock()
 	if err != nil {
 		b, err = encodeFrame(kindRefusal, f.id, refusal.Of(err))
 	}
@@ -262,7 +271,14 @@ func (c *conn) execute(ctx context.Context, f frame) (out any, err error) {
 		r.Callback = &Callback{ask: func(ctx context.Context, question, answer any) error {
 			return c.call(ctx, request{Parent: f.id}, question, answer)
 		}}
+		if r.Reserves {
+			return c.serveHeld(ctx, &r.Header, decode)
+		}
 		return c.router.Serve(ctx, &r.Header, decode)
+	}
+	if r.Reserve > 0 {
+		c.reserve(r.Parent, r.Reserve)
+		return true, nil
 	}
 	p := c.beginQuestion(r.Parent)
 	if p == nil {

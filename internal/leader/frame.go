@@ -32,7 +32,8 @@ const (
 // request begins the payload of a call.
 type request struct {
 	Header
-	Parent uint64 `cbor:",omitempty"` // set for a question: the ID of the call whose callback answers
+	Parent  uint64 `cbor:",omitempty"` // set for a question: the ID of the call whose callback answers
+	Reserve int64  `cbor:",omitempty"` // makes the question a request for so many bytes of memory
 }
 
 type frame struct {

@@ -18,6 +18,7 @@ import (
 type Op[In, Out any] struct {
 	Name       string
 	Repeatable bool // it may run twice, so it is repeated if its outcome is unknown
+	Large      bool // its result may have messages, so both nodes count the memory
 }
 
 // Target says where an operation runs, and for whom.
@@ -41,8 +42,9 @@ type Shard struct {
 
 // Header is the part of a call that precedes its input.
 type Header struct {
-	Op   string
-	Term uint64 // in which the caller knows the leader; 0: any
+	Op       string
+	Term     uint64 // in which the caller knows the leader; 0: any
+	Reserves bool   `cbor:",omitempty" json:"-"` // the caller wants to be asked before a large result is sent
 	Target
 }
 
@@ -91,6 +93,7 @@ func (op Op[In, Out]) Call(ctx context.Context, r *Router, to Target, in In) (ou
 func (op Op[In, Out]) Attempt(ctx context.Context, r *Router, to Target, l broker.Leader, in In) (out Out, err error) {
 	h := Header{Op: op.Name, Term: l.Term, Target: to}
 	if !l.Here {
+		h.Reserves = op.Large
 		err = r.callNode(ctx, l.ID, &Call{Header: h, In: in, Out: &out})
 		return out, err
 	}

@@ -28,7 +28,7 @@ var handlers []func(*Service)
 
 // Define makes an operation. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	op := leader.Op[In, Out]{Name: name}
+	op := leader.Op[In, Out]{Name: name, Large: true}
 	handlers = append(handlers, func(m *Service) {
 		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
 			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
