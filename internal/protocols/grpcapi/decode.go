@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/md5" //nolint:gosec // the only digest that all clients spell alike
 	"encoding/hex"
+	"fmt"
 	"math"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -20,7 +22,7 @@ import (
 const propertyStillCompressed = "METAQ_STILL_COMPRESSED"
 
 // messageOf translates a stored message. The body is decompressed, because no encoding but IDENTITY is read by all clients.
-func messageOf(topic *v2.Resource, r *message.Record) *v2.Message {
+func messageOf(meter *memory.Meter, topic *v2.Resource, r *message.Record) *v2.Message {
 	s := &v2.SystemProperties{
 		BodyEncoding: v2.Encoding_IDENTITY, MessageType: v2.MessageType_NORMAL, QueueId: r.QueueID, QueueOffset: new(int64(r.QueueOffset)),
 		BornTimestamp: timestampOf(r.BornTime), StoreTimestamp: timestampOf(r.StoreTime), StoreHost: r.StoreHost.String(),
@@ -39,7 +41,7 @@ func messageOf(topic *v2.Resource, r *message.Record) *v2.Message {
 		s.DeadLetterQueue = &v2.DeadLetterQueue{Topic: validText(origin), MessageId: s.GetMessageId()}
 	}
 	if r.SysFlag&message.FlagCompressed != 0 {
-		if plain, err := compress.Unpack(r.Body, r.SysFlag); err == nil {
+		if plain, err := unpack(meter, r); err == nil {
 			m.Body = plain
 		} else {
 			setUserProperty(m, propertyStillCompressed, validText(err.Error()))
@@ -48,6 +50,15 @@ func messageOf(topic *v2.Resource, r *message.Record) *v2.Message {
 	sum := md5.Sum(m.GetBody()) //nolint:gosec // see the import
 	s.BodyDigest = &v2.Digest{Type: v2.DigestType_MD5, Checksum: strings.ToUpper(hex.EncodeToString(sum[:]))}
 	return m
+}
+
+func unpack(meter *memory.Meter, r *message.Record) ([]byte, error) {
+	plain, size, err := compress.UnpackStart(meter, r.Body, r.SysFlag, compress.MaxSize+1, compress.MaxSize)
+	if size > compress.MaxSize {
+		return nil, fmt.Errorf("unpack body: it has more than %d bytes", compress.MaxSize)
+	}
+	meter.Use(bodyCopies * len(plain))
+	return plain, err
 }
 
 // attemptOf counts from 1, whatever number of retries a classic producer has stated. Clients use it as an index.

@@ -38,7 +38,7 @@ func FuzzSentFieldsComeBack(f *testing.F) {
 			require.EqualValues(t, 4, statusOf(err).GetCode()/10000, "%v", err)
 			return
 		}
-		got := messageOf(resourceOf("T"), &message.Record{Topic: r.Topic, Body: r.Body, SysFlag: r.SysFlag, Properties: r.Properties, BornTime: r.BornTime})
+		got := messageOf(nil, resourceOf("T"), &message.Record{Topic: r.Topic, Body: r.Body, SysFlag: r.SysFlag, Properties: r.Properties, BornTime: r.BornTime})
 		in, out := sent.GetSystemProperties(), got.GetSystemProperties()
 		fields := func(s *v2.SystemProperties) []any {
 			keys := strings.FieldsFunc(strings.Join(s.GetKeys(), " "), func(c rune) bool { return c == ' ' })
@@ -64,7 +64,7 @@ func FuzzStoredMessagesAreDeliverable(f *testing.F) {
 	f.Add([]byte("\x01\x02\x02UNIQ_KEY\x01\x02TIMER_DELIVER_MS\x019223372036854775807"), []byte("no zlib"), int32(0x301), int64(-1<<63), int32(1<<31-1))
 	f.Add([]byte("_SYS_MSG_PRIORITY_\x01-1\x02__SHARDINGKEY\x01\xc0"), []byte{}, int32(-1), int64(1<<63-1), int32(-5))
 	f.Fuzz(func(t *testing.T, properties, body []byte, flags int32, born int64, retries int32) {
-		m := messageOf(resourceOf("T"), &message.Record{
+		m := messageOf(nil, resourceOf("T"), &message.Record{
 			Topic: []byte("T"), Properties: properties, Body: body, SysFlag: flags, BornTime: born, ReconsumeTimes: retries,
 			BornHost: conformance.StoreHost, StoreHost: conformance.StoreHost,
 		})

@@ -55,7 +55,7 @@ func (c *client) storedMessage(stored []byte) (*v2.Message, error) {
 	if _, err := r.Parse(stored); err != nil {
 		return nil, err
 	}
-	return messageOf(c.resource(validText(r.Topic)), &r), nil
+	return messageOf(nil, c.resource(validText(r.Topic)), &r), nil
 }
 
 // RunningInfo implements [clients.Peer]. Only the stacks are asked for; the rest is known from the settings.

@@ -44,7 +44,9 @@ func checkOffset(offset int64) error {
 
 // PullMessage streams a status, the messages of a queue from an offset, and the offset at which to go on. It commits nothing.
 func (s *Server) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingService_PullMessageServer) error {
-	ctx, cancel := s.untilStop(stream.Context())
+	w := &answerWriter{stream: stream, memory: s.hold(stream.Context())}
+	defer w.memory.Release()
+	ctx, cancel := s.untilStop(w.memory)
 	defer cancel()
 	c, err := s.begin(ctx)
 	next := r.GetOffset()
@@ -52,16 +54,16 @@ func (s *Server) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingServic
 	if err == nil {
 		records, next, err = c.pull(ctx, r)
 	}
-	frames := []*v2.PullMessageResponse{{Content: &v2.PullMessageResponse_Status{Status: c.status(err)}}}
-	for i := range records {
-		frames = append(frames, &v2.PullMessageResponse{Content: &v2.PullMessageResponse_Message{Message: messageOf(r.GetMessageQueue().GetTopic(), &records[i])}})
+	err = w.send(&v2.PullMessageResponse{Content: &v2.PullMessageResponse_Status{Status: c.status(err)}})
+	for i := 0; i < len(records) && err == nil; i++ {
+		err = w.sendMessage(r.GetMessageQueue().GetTopic(), &records[i], func(m *v2.Message) any {
+			return &v2.PullMessageResponse{Content: &v2.PullMessageResponse_Message{Message: m}}
+		})
 	}
-	for _, frame := range append(frames, &v2.PullMessageResponse{Content: &v2.PullMessageResponse_NextOffset{NextOffset: next}}) {
-		if err := stream.Send(frame); err != nil {
-			return err
-		}
+	if err != nil {
+		return err
 	}
-	return nil
+	return w.send(&v2.PullMessageResponse{Content: &v2.PullMessageResponse_NextOffset{NextOffset: next}})
 }
 
 func (c call) pull(ctx context.Context, r *v2.PullMessageRequest) (records []message.Record, next int64, err error) {

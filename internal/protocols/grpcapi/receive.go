@@ -31,7 +31,9 @@ var errNoMessage = refuse(v2.Code_MESSAGE_NOT_FOUND, "no new message")
 
 // ReceiveMessage streams a status, the messages, and the time of delivery.
 func (s *Server) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.MessagingService_ReceiveMessageServer) error {
-	ctx, cancel := s.untilStop(stream.Context())
+	w := &answerWriter{stream: stream, memory: s.hold(stream.Context())}
+	defer w.memory.Release()
+	ctx, cancel := s.untilStop(w.memory)
 	defer cancel()
 	c, err := s.begin(ctx)
 	var deliveries []broker.Delivery
@@ -45,7 +47,7 @@ func (s *Server) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.Messaging
 	case r.GetAutoRenew() && (language == languageGo || language == languageRust):
 		period.Sleep(ctx, errorPause)
 	}
-	large, err := writeAnswer(stream, c.status(err), r.GetMessageQueue().GetTopic(), deliveries)
+	large, err := writeAnswer(w, c.status(err), r.GetMessageQueue().GetTopic(), deliveries)
 	if err != nil && len(deliveries) > 0 {
 		c.giveBack(ctx, deliveries, large)
 	}
@@ -53,27 +55,29 @@ func (s *Server) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.Messaging
 }
 
 // writeAnswer streams the answer to a receive. large is the index of the first large message that it has written, or -1.
-func writeAnswer(stream v2.MessagingService_ReceiveMessageServer, status *v2.Status, topic *v2.Resource, deliveries []broker.Delivery) (large int, err error) {
+func writeAnswer(w *answerWriter, status *v2.Status, topic *v2.Resource, deliveries []broker.Delivery) (large int, err error) {
 	large = -1
-	if err := stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Status{Status: status}}); err != nil {
+	if err := w.send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Status{Status: status}}); err != nil {
 		return large, err
 	}
 	for i := range deliveries {
 		d := &deliveries[i]
-		m := messageOf(topic, &d.Record)
-		if large < 0 && len(m.GetBody()) > largeBodyBytes {
-			large = i
-		}
-		m.SystemProperties.ReceiptHandle, m.SystemProperties.DeliveryAttempt = new(d.Receipt.Text()), attemptOf(d.Attempts)
-		if d.Receipt.Lite != "" { // a classic producer names only the light queue
-			m.SystemProperties.LiteTopic = &d.Receipt.Lite
-		}
-		if err := stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Message{Message: m}}); err != nil {
+		err := w.sendMessage(topic, &d.Record, func(m *v2.Message) any {
+			if large < 0 && len(m.GetBody()) > largeBodyBytes {
+				large = i
+			}
+			m.SystemProperties.ReceiptHandle, m.SystemProperties.DeliveryAttempt = new(d.Receipt.Text()), attemptOf(d.Attempts)
+			if d.Receipt.Lite != "" { // a classic producer names only the light queue
+				m.SystemProperties.LiteTopic = &d.Receipt.Lite
+			}
+			return &v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_Message{Message: m}}
+		})
+		if err != nil {
 			return large, err
 		}
 	}
-	err = stream.Send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_DeliveryTimestamp{DeliveryTimestamp: timestamppb.Now()}})
-	return large, cmp.Or(err, stream.Context().Err())
+	err = w.send(&v2.ReceiveMessageResponse{Content: &v2.ReceiveMessageResponse_DeliveryTimestamp{DeliveryTimestamp: timestamppb.Now()}})
+	return large, cmp.Or(err, w.memory.Err())
 }
 
 // giveBack has the messages of a failed answer come again at once: clients discard such an answer as a whole. A large message may be the cause,

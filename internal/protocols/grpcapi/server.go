@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/status"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/gateway"
@@ -25,9 +26,10 @@ import (
 const (
 	maxRequestBytes = 130 << 20 // as Apache's proxy, so that an oversized body gets a status that names the limit
 	maxHeaderBytes  = 16 << 10
-	maxCalls        = 4096    // at a time on one connection
-	readBufferBytes = 2 << 10 // of each connection, also an idle one
-	windowBytes     = 1 << 20 // fixed, because estimating it costs a ping for each round trip
+	maxCalls        = 4096        // at a time on one connection
+	readBufferBytes = 2 << 10     // of each connection, also an idle one
+	windowBytes     = 1 << 20     // fixed, because estimating it costs a ping for each round trip
+	callWindowBytes = memory.Free // what a call may send before its request has memory
 
 	// A silent connection is pinged after pingTime, and closed after twice that. Clients may ping as often as they like.
 	pingTime = time.Minute
@@ -50,10 +52,11 @@ type Options struct {
 type Server struct {
 	v2.UnimplementedMessagingServiceServer
 
-	opts     Options
-	catalog  *broker.Broker
-	grpc     *grpc.Server
-	incoming *remoting.Handoff
+	opts       Options
+	catalog    *broker.Broker
+	maxRequest int64 // bytes
+	grpc       *grpc.Server
+	incoming   *remoting.Handoff
 
 	stopping context.Context // ends when the stop begins
 	stop     context.CancelFunc
@@ -74,16 +77,17 @@ func New(o Options) *Server {
 	}
 	s := &Server{opts: o, catalog: o.Gateway.Catalog(), incoming: remoting.NewHandoff("grpc"), methods: newMethodCounts()}
 	s.stopping, s.stop = context.WithCancel(context.Background())
+	s.maxRequest = int64(max(maxRequestBytes, 2*s.catalog.Config().MaxMessageBytes))
 	s.grpc = grpc.NewServer(
 		grpc.Creds(handshaker{server: s}), grpc.InTapHandle(s.beginCall), grpc.WaitForHandlers(true),
 		grpc.UnaryInterceptor(s.interceptUnary), grpc.StreamInterceptor(s.interceptStream),
-		grpc.MaxRecvMsgSize(max(maxRequestBytes, 2*s.catalog.Config().MaxMessageBytes)), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxCalls),
-		grpc.ReadBufferSize(readBufferBytes), grpc.StaticStreamWindowSize(windowBytes), grpc.StaticConnWindowSize(windowBytes),
+		grpc.MaxRecvMsgSize(int(s.maxRequest)), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxCalls),
+		grpc.ReadBufferSize(readBufferBytes), grpc.StaticStreamWindowSize(callWindowBytes), grpc.StaticConnWindowSize(windowBytes),
 		grpc.ConnectionTimeout(signInTime),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingTime, Timeout: pingTime, MaxConnectionIdle: idleTime}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Millisecond, PermitWithoutStream: true}),
 	)
-	s.grpc.RegisterService(withGrownStacks(v2.MessagingService_ServiceDesc), s)
+	s.grpc.RegisterService(s.withGrownStacks(v2.MessagingService_ServiceDesc), s)
 	return s
 }
 
@@ -126,7 +130,11 @@ func (s *Server) interceptUnary(ctx context.Context, request any, info *grpc.Una
 }
 
 func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *grpc.StreamServerInfo, serve grpc.StreamHandler) (err error) {
-	counted := &countedStream{ServerStream: stream, counts: s.methods[info.FullMethod]}
+	counted := &countedStream{ServerStream: stream, counts: s.methods[info.FullMethod], decode: stream.RecvMsg}
+	if r := s.newRequestReader(stream.Context(), info.IsClientStream); r != nil {
+		defer r.close()
+		counted.decode = r.decode
+	}
 	defer func() { counted.end(err) }()
 	defer s.recoverCall(info.FullMethod, &err)
 	return serve(service, counted)

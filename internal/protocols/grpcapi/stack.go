@@ -23,12 +23,16 @@ func growStack(index int) byte {
 	return frame[0]
 }
 
-// withGrownStacks returns a service whose unary methods begin with growStack.
-func withGrownStacks(service grpc.ServiceDesc) *grpc.ServiceDesc {
+// withGrownStacks returns a service whose unary methods begin with growStack, and read with a requestReader.
+func (s *Server) withGrownStacks(service grpc.ServiceDesc) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	for i, method := range service.Methods {
 		service.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC's signature
 			growStack(0)
+			if r := s.newRequestReader(ctx, false); r != nil {
+				defer r.close()
+				decode = r.decode
+			}
 			return method.Handler(server, ctx, decode, intercept)
 		}
 	}

@@ -63,7 +63,11 @@ type countedStream struct {
 	grpc.ServerStream
 	counts  *methodCounts
 	counted bool
+	decode  func(any) error
 }
+
+// RecvMsg implements [grpc.ServerStream].
+func (c *countedStream) RecvMsg(request any) error { return c.decode(request) }
 
 // SendMsg implements [grpc.ServerStream].
 func (c *countedStream) SendMsg(frame any) error {
