@@ -283,7 +283,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 
 // doorOptions are those that the doors of all shards have.
 func (n *Server) doorOptions(shard string) classic.Options {
-	o := classic.Options{NameServer: nameDoor{n.names}, SetOnShard: n.setOnShard, OlderDetail: legacy.Detail, Started: n.started, Log: n.log}
+	o := classic.Options{NameServer: nameDoor{n.names}, Memory: n.memory, SetOnShard: n.setOnShard, OlderDetail: legacy.Detail, Started: n.started, Log: n.log}
 	o.Access = func() *access.Service { return n.access } // the door is made first
 	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
@@ -297,8 +297,8 @@ func (n *Server) connectionOptions() remoting.Options {
 	return remoting.Options{
 		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.grpc.ServeConn, Peer: n.peers(),
 		MaxConns: s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
-		SignInRequired: n.broker.RequiresAuthentication,
-		ShareThreads:   n.cluster != nil, TLS: n.certificate.Config(), VerifyClient: n.certificate.VerifyClient, RequireTLS: n.requiresTLS(),
+		SignInRequired: n.broker.RequiresAuthentication, Memory: n.memory,
+		ShareThreads: n.cluster != nil, TLS: n.certificate.Config(), VerifyClient: n.certificate.VerifyClient, RequireTLS: n.requiresTLS(),
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -32,7 +33,8 @@ type NameServer interface {
 // Options say what a door serves.
 type Options struct {
 	Broker     *broker.Broker
-	NameServer NameServer // may be nil
+	NameServer NameServer     // may be nil
+	Memory     *memory.Budget // of the node's requests; may be nil
 	// StoreHost is the broker's address as the client of a connection can reach it.
 	StoreHost func(s *remoting.Session) netip.AddrPort
 	// Settings are the broker's settings by their RocketMQ names (GET_BROKER_CONFIG).
@@ -98,7 +100,7 @@ func New(o Options) *Door {
 		if o.Leader == nil {
 			d.opts.Leader = o.Broker.Leader
 		}
-		d.replica = &replica{hold: cmp.Or(o.Hold, defaultHold), proxies: map[*proxy]struct{}{}}
+		d.replica = &replica{hold: cmp.Or(o.Hold, defaultHold), memory: cmp.Or(o.Memory, memory.New(memory.DefaultLimit)), proxies: map[*proxy]struct{}{}}
 		d.replica.running.Go(d.follow)
 		d.replica.running.Go(func() { d.keepMark(o.Leader == nil) })
 	}

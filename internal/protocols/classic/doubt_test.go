@@ -174,7 +174,7 @@ func TestSendsInDoubtAreStoredOnceAndInOrder(t *testing.T) {
 					c.requireTrue(f.r, append(answers, f.land()...))
 					c.requireTrue(idle.r, idle.land())
 					synctest.Wait()
-					require.Zero(t, via.door.replica.bytes.Load())
+					require.Zero(t, via.door.replica.memory.Stats().Held)
 				})
 			})
 		}

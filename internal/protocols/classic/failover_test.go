@@ -276,7 +276,7 @@ func TestSendsInFlightAreStoredOnceAndInOrder(t *testing.T) {
 				require.Len(t, c.bodies("New"), 1)
 				synctest.Wait()
 				for _, n := range c.nodes {
-					require.Zero(t, n.door.replica.bytes.Load())
+					require.Zero(t, n.door.replica.memory.Stats().Held)
 				}
 			})
 		})
@@ -315,7 +315,8 @@ func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		n := c.follower()
-		n.door.replica.bytes.Add(maxAllKept)
+		maxAllKept := n.door.replica.memory.RoomForCopies()
+		n.door.replica.memory.CountCopies(maxAllKept)
 		r := c.raw(n)
 		n.cut(true)
 		var answers []<-chan *protocol.Command
@@ -323,7 +324,7 @@ func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 			answers = append(answers, r.later(sendOf("T", strings.Repeat("x", 2000))))
 		}
 		synctest.Wait()
-		require.InDelta(t, maxAllKept+minKept, n.door.replica.bytes.Load(), 10_000)
+		require.InDelta(t, maxAllKept+minKept, n.door.replica.memory.Stats().Held, 10_000)
 		n.cut(false)
 		for _, a := range answers {
 			r.succeeds(a)

@@ -63,8 +63,8 @@ type pending struct {
 func (r *pending) size() int { return cap(r.frame) + 128 }
 
 const (
-	// A connection is not read while it has more than maxKept bytes of requests, or minKept when all together have more than maxAllKept.
-	maxKept, minKept, maxAllKept = 32 << 20, 64 << 10, 256 << 20
+	// A connection is not read while it has more than maxKept bytes of requests, or minKept when those of the whole node have no room.
+	maxKept, minKept = 32 << 20, 64 << 10
 	// pipelineBytes of requests show that a client does not wait for each answer.
 	pipelineBytes = 16 << 10
 	// maxBounces is how often a request is passed on again.
@@ -118,7 +118,7 @@ func (p *proxy) serve(c *protocol.Command) {
 }
 
 func (p *proxy) full() bool {
-	return p.bytes > minKept && (p.bytes > maxKept || p.s.Anonymous() || p.w.d.replica.bytes.Load()+int64(p.w.kept) > maxAllKept)
+	return p.bytes > minKept && (p.bytes > maxKept || p.s.Anonymous() || int64(p.w.kept) > p.w.d.replica.memory.RoomForCopies())
 }
 
 // keep copies the request that is being served.

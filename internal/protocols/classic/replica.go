@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -19,7 +20,7 @@ const defaultHold = 2 * time.Second
 // replica is what the door of one of several nodes has besides.
 type replica struct {
 	hold    time.Duration
-	bytes   atomic.Int64 // of the requests that all proxies keep
+	memory  *memory.Budget // counts the requests that all proxies keep
 	running sync.WaitGroup
 
 	mark    atomic.Int64  // the newest
@@ -123,7 +124,7 @@ func (w *replicaWorker) Flush() {
 
 func (w *replicaWorker) countKept() {
 	if w.kept != 0 {
-		w.d.replica.bytes.Add(int64(w.kept))
+		w.d.replica.memory.CountCopies(int64(w.kept))
 		w.kept = 0
 	}
 }

@@ -23,7 +23,7 @@ func (c *core) room(s *Session) (b []byte, kept int) {
 	kept = len(s.in)
 	if kept < min(ownRead, len(c.buf)/2) {
 		n := len(c.buf)
-		if c.srv.pausing.Load() { // who brings much is to be paused before that is in memory
+		if c.srv.pausing.Load() || c.opts.Memory != nil && c.opts.Memory.Scarce() { // who brings much is to be paused before that is in memory
 			n = min(n, 2*muchUnread)
 		}
 		return c.buf[:n], copy(c.buf, s.in)
@@ -73,6 +73,7 @@ func (c *core) keep(s *Session, rest []byte, moved bool) {
 	}
 	if moved || s.in == nil {
 		s.mark, s.markAt = 0, c.now
+		c.releaseFrame(s)
 	}
 	switch {
 	case s.in != nil && &rest[0] == &s.in[:1][0]:
@@ -91,10 +92,13 @@ func (c *core) keep(s *Session, rest []byte, moved bool) {
 	if len(rest) > muchUnread && !s.paused && c.srv.pausing.Load() {
 		c.pause(s, false)
 	}
-	if len(rest) > ownRead && !s.paused && c.srv.partial.Load() > c.opts.MaxPartial {
+	if len(rest) > ownRead && !s.paused && s.large == nil && c.srv.partial.Load()-c.srv.reserved.Load() > c.opts.MaxPartial {
 		c.warn(&c.srv.throttles.buffered, "closing connection: too many bytes of unfinished frames", s, ErrTooBuffered)
 		c.end(s, ErrTooBuffered, false)
 		c.release(s)
+	}
+	if len(s.in) > ownRead && c.opts.Memory != nil {
+		c.reserveFrame(s)
 	}
 }
 
@@ -103,6 +107,7 @@ func (c *core) release(s *Session) {
 	if s.in == nil {
 		return
 	}
+	c.releaseFrame(s)
 	c.partial(-cap(s.in))
 	c.bufs.put(s.in)
 	if s.in = nil; s.Anonymous() {

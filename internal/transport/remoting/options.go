@@ -7,6 +7,8 @@ import (
 	"net"
 	"runtime"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/memory"
 )
 
 // Options are the settings of a Server. Zero values take the defaults that are named here.
@@ -53,7 +55,9 @@ type Options struct {
 	PartialTime time.Duration
 	// MinRate is the slowest speed at which a frame may arrive, in bytes a second: default 1,024.
 	MinRate int
-	// MaxPartial bounds the bytes of unfinished frames buffered for all connections together: default 256 MiB. Who has
+	// Memory, when set, has a connection wait with a large frame until there is memory for all of the frame.
+	Memory *memory.Budget
+	// MaxPartial bounds the bytes of other unfinished frames buffered for all connections together: default 256 MiB. Who has
 	// more than 8 KiB of one when it is exceeded is closed; shorter ones are in nobody's way.
 	MaxPartial int64
 	// MaxOut is how many bytes of answers may wait for a peer before nothing more is read from it: default 4 MiB. At

@@ -25,6 +25,7 @@ type Server struct {
 	counters  *counters
 	throttles throttles
 	partial   atomic.Int64  // bytes of buffers of unfinished frames
+	reserved  atomic.Int64  // sizes of the frames that have their memory from Options.Memory
 	out       atomic.Int64  // bytes of answers that peers have not taken
 	open      *atomic.Int64 // connections
 	next      atomic.Uint32

@@ -33,6 +33,8 @@ type Session struct {
 
 	counted int // what of the pending bytes the server's total contains
 
+	large *largeFrame // nil unless in begins with one
+
 	later []func() // what Later was given
 
 	waiting int32 // requests served that want an answer and have none yet
