@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -40,6 +41,8 @@ type Options struct {
 	Links func() (encrypted, plain int)
 	// CertificateExpires is when the certificate for clients ends; zero without one from a file.
 	CertificateExpires func() time.Time
+	// Memory is the budget of the node's requests. It may be nil.
+	Memory *memory.Budget
 	// History reports the size of the files with the history of the charts, and the errors of the disk. It may be nil.
 	History func() (diskBytes, errors int64)
 	// Version and Started describe the process.
