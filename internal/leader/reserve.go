@@ -29,7 +29,7 @@ func (c *conn) serveHeld(ctx context.Context, h *Header, decode Decoder) (any, e
 
 // announce waits until the caller has memory for a large result. The reader of a connection cannot wait, for it serves all calls.
 func (c *conn) announce(ctx context.Context, id uint64, size int) {
-	if need := resultCopies * int64(size); need > memory.Free/2 {
+	if need := resultCopies * int64(size); need > memory.Free {
 		_ = c.call(ctx, request{Parent: id, Reserve: need}, nil, new(bool)) // a cancelled call may still need its result
 	}
 }
