@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 )
 
 var shells = []string{"bash", "zsh", "fish", "powershell"}
@@ -121,13 +122,15 @@ func placeholderValues(placeholder string) cli.Lister {
 		return cli.Keywords("earliest", "latest")
 	case "MODE":
 		return cli.Keywords(string(approval.Open), string(approval.Trial), string(approval.Controlled))
+	case "STEP":
+		return cli.Keywords(limiting.Steps()...)
 	case "SHELL":
 		return cli.Keywords(shells...)
 	}
 	return cli.Keywords()
 }
 
-// listKinds lists the kinds of alarms for `metaq alarm`, and otherwise those of applications.
+// listKinds lists the kinds of alarms for `metaq alarm`, those of `metaq limit` and `metaq audit`, and otherwise those of applications.
 func listKinds(cmd *cobra.Command, _ string) (kinds []string) {
 	switch strings.Fields(cmd.CommandPath())[1] {
 	case "alarm":
@@ -135,6 +138,8 @@ func listKinds(cmd *cobra.Command, _ string) (kinds []string) {
 			kinds = append(kinds, string(k.Kind))
 		}
 		return kinds
+	case "limit":
+		return slices.Clone(limiting.Kinds)
 	case "audit":
 		return strings.Fields("topic group setting user key rule token application environment node")
 	}

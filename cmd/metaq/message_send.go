@@ -27,6 +27,7 @@ type sendFlags struct {
 	body, file, lines    string
 	keys, properties     []string
 	count, batch         int
+	inFlight             int
 	delay                time.Duration
 	only                 *cli.Queues
 	quiet                bool
@@ -61,6 +62,7 @@ func newMessageSend() *cobra.Command {
 	flags.StringVar(&f.lines, "lines", "", "text `FILE` with a body in each line; - is standard input")
 	flags.IntVarP(&f.count, "count", "c", 1, "how often each message is sent")
 	flags.IntVar(&f.batch, "batch", 1, "messages that are sent together")
+	flags.IntVar(&f.inFlight, "in-flight", feed.MaxInFlight, "requests that are under way at once; under a rate limit, give less than a second's worth")
 	flags.BoolVar(&f.quiet, "quiet", false, "do not print where each message went, only how many were sent")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f.bodyGiven = flags.Changed("body")
@@ -91,6 +93,8 @@ func (f *sendFlags) check(cmd *cobra.Command) error {
 		return cli.Usagef("--batch must be 1 to %d", message.MaxBatch)
 	case f.delay != 0 && f.delay < time.Millisecond:
 		return cli.Usagef("--delay must be at least 1ms")
+	case f.inFlight < 1 || f.inFlight > feed.MaxInFlight:
+		return cli.Usagef("--in-flight must be 1 to %d", feed.MaxInFlight)
 	case f.delay != 0 && f.batch > 1:
 		return cli.Usagef("--delay and --batch exclude each other: a server cannot delay a batch")
 	}
@@ -160,7 +164,7 @@ func (f *sendFlags) message() admin.Outgoing {
 
 // send sends all bodies, and prints where they went. What was stored before an error is printed too.
 func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Client, source *feed.Source, output cli.Format) (err error) {
-	o := feed.Options{Message: f.message(), Batch: f.batch}
+	o := feed.Options{Message: f.message(), Batch: f.batch, InFlight: f.inFlight}
 	if o.Queues, err = f.queues(ctx, c, o.Message.Keys); err != nil {
 		return err
 	}

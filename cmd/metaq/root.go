@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/definitionscmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/importcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/limitcmd"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -57,6 +58,8 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		approvalcmd.NewEnvironment(),
 		newGroup(),
 		importcmd.New(),
+		limitcmd.New(),
+		limitcmd.NewBreaker(),
 		newLog(),
 		accesscmd.NewLogin(),
 		accesscmd.NewLogout(),

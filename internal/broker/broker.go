@@ -114,6 +114,7 @@ type Broker struct {
 	Records  *records.Store
 	Audit    *audit.Trail
 	Importer *importing.Service
+	Breakers *breaker.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -205,20 +206,22 @@ func (b *Broker) assemble(o *Options) {
 		now = time.Now
 	}
 	b.windows.SetAge(st.Ages.InWindow)
-	st.Gates.Add(breaker.Manual{})
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
 	b.Records = records.New(st)
 	b.Audit = audit.New(st, b.Records)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
+	b.Breakers = breaker.New(st, b.Records)
+	st.Gates.Add(b.Breakers)
 	b.throttle = throttle.New(st, b.node)
 	st.Gates.Add(b.throttle)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
+	b.sending.Held = b.Breakers.Holds
 	b.letters = letters.NewLedger(st, b.Records)
-	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters)
+	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters, b.Breakers)
 	b.replies = replies.New(st, b.Clients, b.sending, m)
-	b.popping = popping.New(st, reg, b.Clients, b.sending, b.retries, m, b.pops)
+	b.popping = popping.New(st, reg, b.Clients, b.sending, b.retries, b.Breakers, m, b.pops)
 	b.lite = lite.New(lite.Sources{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Sending: b.sending, Retries: b.retries, Popping: b.popping, Pops: b.pops, Closed: b.closed,
 	})
@@ -229,7 +232,7 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.scheduled, Throttle: b.throttle, Node: b.node,
+		Letters: b.letters, Scheduled: b.scheduled, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
@@ -255,6 +258,8 @@ func (b *Broker) applied(commands []entry.Command) {
 			topics = append(topics, c.Topic.Name)
 		case *entry.DeleteTopic:
 			topics = append(topics, c.Name)
+		case *entry.DeleteGroup:
+			b.Breakers.Forget(c.Name)
 		}
 	}
 	if f := b.onTopics.Load(); f != nil && topics != nil {
@@ -315,7 +320,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.lite.Run, b.letters.Run}
+	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run}
 }
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.
@@ -334,6 +339,7 @@ func (b *Broker) tidy(ctx context.Context) error {
 		b.Clients.Locks.Tidy()
 		b.popping.Tidy()
 		b.throttle.Tidy()
+		b.Breakers.Tidy()
 		b.lite.Tidy(time.Now().Add(-b.Config().ClientExpiry))
 		b.lite.Rescan()
 	}

@@ -32,10 +32,10 @@ func (g *timedGate) Allow(gate.Reader) gate.Grant {
 	return gate.Grant{Max: 2, Wait: time.Until(g.until)}
 }
 
-func (g *timedGate) Delivered(r gate.Reader, messages, bytes int) {
+func (g *timedGate) Delivered(r gate.Reader, d gate.Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reader, g.messages, g.bytes = r, g.messages+messages, g.bytes+bytes
+	g.reader, g.messages, g.bytes = r, g.messages+d.Messages, g.bytes+d.Bytes
 }
 
 func (g *timedGate) holdFor(d time.Duration) {

@@ -168,6 +168,7 @@ func (b *Broker) takeOver(ctx context.Context) error {
 	b.Clients.TakeOver()
 	b.senders.TakeOver()
 	b.lite.Reset()
+	b.Breakers.TakeOver()
 	b.pulling.TakeOver(ctx)
 	if err := b.Registry.EnsureSystem(ctx); err != nil {
 		return fmt.Errorf("make system topics: %w", err)

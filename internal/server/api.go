@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
@@ -48,9 +49,10 @@ func (n *Server) openAPI() {
 	n.grpc = grpcapi.New(grpcapi.Options{Gateway: gate, Advertise: n.advertisedGRPC(), RequireTLS: n.requiresTLS(), Log: log})
 	n.closers = append(n.closers, n.grpc.Close)
 	messages := messaging.New(gate, n.manage)
-	pages, past := n.openConsole(messages)
+	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
+	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
-		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms,
+		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,

@@ -8,17 +8,18 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console"
 )
 
 // openConsole makes the console, and returns it with the history that its charts show.
-func (n *Server) openConsole(messages *messaging.Service) (http.Handler, *history.History) {
+func (n *Server) openConsole(messages *messaging.Service, limits *limiting.Service) (http.Handler, *history.History) {
 	n.openHistory()
 	past := &n.history.History
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
-		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Samples: &n.samples, History: past,
+		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Limits: limits, Samples: &n.samples, History: past,
 		Cluster: n.broker.Config().Cluster, Version: n.opts.Version, Now: n.opts.Now, Log: daemon.Throttle(n.log, refusedEvery),
 		SignOn: n.signOn, ExternalURL: strings.TrimRight(n.opts.Settings.ExternalURL, "/"),
 	}

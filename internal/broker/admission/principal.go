@@ -17,7 +17,7 @@ const (
 // GrantKey names the right that an approved application gives its owner. The application is topic/NAME, group/NAME or subscription/GROUP/TOPIC.
 func GrantKey(owner, application string) string { return owner + "/" + application }
 
-// Principal is what every shard knows of a user who has keys, rules or an owner.
+// Principal is what every shard knows of a user who has keys, rules, an owner or a limit.
 type Principal struct {
 	Role     Role   `json:"role"`
 	Disabled bool   `json:"disabled,omitempty"`
@@ -82,7 +82,10 @@ func (s *State) LimitOf(user string) limits.Rate { return s.principal([]byte(use
 
 // accepts reports whether a key, by its ID, still authenticates the user.
 func (p *principal) accepts(key string) bool {
-	return p != &noPrincipal && !p.Disabled && (key == CertificateKey || slices.ContainsFunc(p.Keys, func(k Key) bool { return k.ID == key }))
+	if key == CertificateKey { // a person's record may hold only a limit, which must not open a way in
+		return !p.Disabled && (p.Role == Service || len(p.Keys)+len(p.Rules) > 0)
+	}
+	return !p.Disabled && slices.ContainsFunc(p.Keys, func(k Key) bool { return k.ID == key })
 }
 
 // maxUserName is more than a user's name can have.

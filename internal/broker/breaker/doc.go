@@ -1,2 +1,3 @@
-// Package breaker holds the delivery to a group whose breaker is open. Its messages wait in their queues, retries included.
+// Package breaker notices that most first deliveries to a group fail. If the group asks for it, delivery is then held and probed with growing
+// pauses, so messages wait in their queues and keep their attempts. Each shard decides by itself.
 package breaker

@@ -21,10 +21,19 @@ type Reader struct {
 	Broadcast bool
 }
 
+// Delivery is what a read has taken.
+type Delivery struct {
+	Messages, Bytes int
+	First           int  // of the messages, those that are no retries
+	Leased          bool // the reader acknowledges each message
+}
+
 // Grant is a gate's answer. The zero value allows everything.
 type Grant struct {
 	Max  int           // messages at most; 0: no bound
 	Wait time.Duration // if positive, the reader gets nothing, and asks again after this time
+	// NoRetries has a pop pass over messages that come again, and ask again within a second.
+	NoRetries bool
 }
 
 // Gate is a reason to hold readers. Its methods are called from any goroutine, mostly under the shard's state lock. They must neither block nor allocate.
@@ -32,7 +41,7 @@ type Gate interface {
 	// Allow is asked only when a queue has messages to look at. It must reserve nothing, because the read may still bring nothing.
 	Allow(r Reader) Grant
 	// Delivered reports what a read has taken.
-	Delivered(r Reader, messages, bytes int)
+	Delivered(r Reader, d Delivery)
 }
 
 // Set is the gates of a shard. The zero value has none.
@@ -44,24 +53,26 @@ type Set struct {
 // Add adds a gate. REQUIRES: the set is not in use yet.
 func (s *Set) Add(g Gate) { s.gates = append(s.gates, g) }
 
-// Allow returns how many of the wanted messages a reader may take. If that is none, wait says when to ask again.
-func (s *Set) Allow(r Reader, wanted int) (allowed int, wait time.Duration) {
+// Allow combines the answers of all gates. Max is at most wanted, and 0 if the reader has to wait.
+func (s *Set) Allow(r Reader, wanted int) Grant {
+	all := Grant{Max: wanted}
 	for _, g := range s.gates {
 		grant := g.Allow(r)
 		if grant.Wait > 0 {
-			return 0, min(grant.Wait, maxWait)
+			return Grant{Wait: min(grant.Wait, maxWait)}
 		}
 		if grant.Max > 0 {
-			wanted = min(wanted, grant.Max)
+			all.Max = min(all.Max, grant.Max)
 		}
+		all.NoRetries = all.NoRetries || grant.NoRetries
 	}
-	return wanted, 0
+	return all
 }
 
 // Delivered tells all gates what a read has taken.
-func (s *Set) Delivered(r Reader, messages, bytes int) {
+func (s *Set) Delivered(r Reader, d Delivery) {
 	for _, g := range s.gates {
-		g.Delivered(r, messages, bytes)
+		g.Delivered(r, d)
 	}
 }
 

@@ -97,3 +97,11 @@ var StepTexts = [...]string{
 	StepLow:        "topics of low importance are paced",
 	StepNormal:     "all topics but those of high importance are paced",
 }
+
+// StepText says what a step does. It is empty for a step of a later release.
+func StepText(step int) string {
+	if step < 0 || step >= len(StepTexts) {
+		return ""
+	}
+	return StepTexts[step]
+}

@@ -65,6 +65,7 @@ func (p *Pass) Ack(r *Receipt) (a Acked, put bool, err error) {
 		return a, false, err
 	}
 	p.acknowledge(&a)
+	p.breakers.Acknowledged(g)
 	p.gets.Acked(a.Topic, a.Group, a.Queue, a.Base, a.Bits)
 	return a, true, err
 }

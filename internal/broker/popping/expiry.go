@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -149,6 +150,7 @@ type returned struct {
 
 	early   bool // its lease may still run, and ends in the same entry
 	givenUp bool // its receiver has asked for a dead letter
+	failed  bool // its lease has ended without an acknowledgement, or a release
 }
 
 // A failureHandler decides what happens when one message cannot be returned: nil lets the others go on.
@@ -206,7 +208,11 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, 
 		return err
 	}
 	for i := range list {
-		switch r := &list[i]; {
+		r := &list[i]
+		if r.failed {
+			s.breakers.Failed(r.Group, breaker.Failure{First: r.Attempts == 0 && !message.IsRetryTopic(r.Topic), Delivered: r.Popped})
+		}
+		switch {
 		case r.stays:
 			s.meters.Stats.PopRetries.Add(1)
 		case r.send == nil:
@@ -214,7 +220,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, 
 			s.meters.Stats.PopDead.Add(1)
 			s.meters.Stats.DeadLetters.Add(1)
 		default:
-			if r.Uncounted {
+			if !r.failed {
 				s.meters.Stats.PopReleased.Add(1)
 			} else {
 				s.meters.Stats.PopRetries.Add(1)
@@ -303,6 +309,11 @@ func (s *Service) comeBack(ctx context.Context, r returned) (returned, error) {
 	}
 	if message.IsDLQTopic(e.Topic) {
 		rec.ReconsumeTimes = 0 // those were the attempts of the group that gave it up
+	}
+	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Holds(&g) {
+		spared := *e
+		spared.Uncounted = true
+		e, r.Ended = &spared, &spared
 	}
 	rec.ReconsumeTimes += e.Attempts
 	spent := rec.ReconsumeTimes >= g.RetryMaxTimes && !e.Uncounted

@@ -158,7 +158,9 @@ func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 		return
 	}
 	var s selection
-	p.selectReady(q, in.lists, &s)
+	if !q.noRetries {
+		p.selectReady(q, in.lists, &s)
+	}
 	c := entry.PopFIFO{From: at, Next: at}
 	if q.ByMessageGroup && (len(s.entries) == 0 || !q.Renew && s.attempts == 0 && p.fits(q, &s, 0)) {
 		p.readAhead(q, in, &c)

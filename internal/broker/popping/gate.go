@@ -14,13 +14,26 @@ func (p *Pass) passes(q *attempt) bool {
 		return !q.got.Held
 	}
 	q.asked = true
-	allowed, wait := p.store.Gates.Allow(p.asReader(q), q.max)
-	if q.got.Held = wait > 0; q.got.Held {
-		q.until(q.got.Time + int64(wait/time.Millisecond))
+	grant := p.store.Gates.Allow(p.asReader(q), q.max)
+	if q.got.Held = grant.Wait > 0; q.got.Held {
+		q.until(q.got.Time + grant.Wait.Milliseconds())
 		return false
 	}
-	q.max = q.got.count + min(allowed, q.max-q.got.count)
+	if q.noRetries = grant.NoRetries; q.noRetries {
+		q.until(q.got.Time + time.Second.Milliseconds())
+	}
+	q.max = q.got.count + min(grant.Max, q.max-q.got.count)
 	return true
+}
+
+func (g *Popped) asDelivery() gate.Delivery {
+	d := gate.Delivery{Messages: g.count, Bytes: g.bytes, Leased: true}
+	for i := range g.Parts {
+		if part := &g.Parts[i]; part.Kind == PopTopic && part.Count == 0 {
+			d.First += part.end - part.at
+		}
+	}
+	return d
 }
 
 func (p *Pass) asReader(q *attempt) gate.Reader {

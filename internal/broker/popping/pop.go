@@ -71,8 +71,9 @@ type attempt struct {
 	got    *Popped
 	cold   error // why a queue could not be looked at
 
-	max   int  // messages that the answer may have
-	asked bool // the gates have been
+	max       int  // messages that the answer may have
+	asked     bool // the gates have been
+	noRetries bool // they allow none
 
 	ranked     bool // see priority.go
 	unfinished bool // a queue may have more for it than it took
@@ -193,7 +194,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 func (p *Pass) counted(q *attempt) *Popped {
 	if q.got.count > 0 && q.Only == Take {
 		q.got.probe = p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
-		p.store.Gates.Delivered(p.asReader(q), q.got.count, q.got.bytes)
+		p.store.Gates.Delivered(p.asReader(q), q.got.asDelivery())
 	}
 	return q.got
 }
@@ -267,7 +268,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, true
 		return
 	}
-	if start >= from.End() || !p.passes(q) {
+	if start >= from.End() || !p.passes(q) || q.noRetries && kind != PopTopic {
 		p.beginEmpty(q, kind, id, at, start)
 		return
 	}

@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/match"
@@ -27,6 +28,7 @@ type Service struct {
 	clients  *clients.Table
 	sending  *sending.Service
 	retries  *retries.Service
+	breakers *breaker.Service
 	meters   *metrics.Meters
 	pops     *pop.View
 
@@ -41,9 +43,11 @@ type Service struct {
 }
 
 // New makes the service.
-func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, retry *retries.Service, m *metrics.Meters, pops *pop.View) *Service {
+func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, retry *retries.Service, b *breaker.Service, m *metrics.Meters,
+	pops *pop.View,
+) *Service {
 	return &Service{
-		store: st, registry: reg, clients: t, sending: send, retries: retry, meters: m, pops: pops,
+		store: st, registry: reg, clients: t, sending: send, retries: retry, breakers: b, meters: m, pops: pops,
 		Due: make(clock.Trigger), returning: semaphore.NewWeighted(1), returns: store.Backoff{}, wake: make(chan struct{}, 1),
 		orderedChange: func(string, string) {},
 	}

@@ -238,7 +238,8 @@ func (q *pull) within(res *Result) bool {
 
 // passes asks the gates. A pull that they hold is answered like one at the end of its queue.
 func (q *pull) passes(res *Result) bool {
-	if q.Max, q.wait = q.gates.Allow(q.asReader(), q.wanted); q.wait > 0 {
+	grant := q.gates.Allow(q.asReader(), q.wanted)
+	if q.Max, q.wait = grant.Max, grant.Wait; q.wait > 0 {
 		res.Status = OffsetOverflowOne
 	}
 	return q.wait == 0

@@ -3,6 +3,7 @@ package pulling
 import (
 	"encoding/binary"
 
+	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -98,7 +99,11 @@ func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
 		number(dst[start:], p.picker.Entries)
 	}
 	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start).Pulled(dst[start:])
-	p.store.Gates.Delivered(a.pull.asReader(), a.Count, len(dst)-start)
+	delivery := gate.Delivery{Messages: a.Count, Bytes: len(dst) - start}
+	if !message.IsRetryTopic(a.pull.dest.Config.Name) {
+		delivery.First = a.Count
+	}
+	p.store.Gates.Delivered(a.pull.asReader(), delivery)
 	p.meters.Stats.Pulled.Add(int64(a.Count))
 	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
 	return dst, nil

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/letters"
@@ -16,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -27,11 +29,12 @@ type Service struct {
 	sending  *sending.Service
 	meters   *metrics.Meters
 	letters  *letters.Ledger
+	breakers *breaker.Service
 }
 
 // New makes the service.
-func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, m *metrics.Meters, l *letters.Ledger) *Service {
-	return &Service{store: st, registry: reg, clients: t, sending: send, meters: m, letters: l}
+func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sending.Service, m *metrics.Meters, l *letters.Ledger, b *breaker.Service) *Service {
+	return &Service{store: st, registry: reg, clients: t, sending: send, meters: m, letters: l, breakers: b}
 }
 
 // Request says that a group could not consume a message.
@@ -90,35 +93,40 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 		return refusal.New(refusal.Internal, "look message by offset failed, %d: the message there is not %.64q, which the log may have lost; "+
 			"send a copy to %s instead", r.Position, r.MessageID, retry.Name)
 	}
+	if r.DelayLevel < 0 {
+		return s.sendToDLQ(ctx, r, &rec, sending.GivenUp)
+	}
+	return s.retry(ctx, r, &g, &retry, &rec)
+}
+
+// retry stores the next attempt of a message that has failed, or a dead letter after the last one. A group that is held spends no attempt.
+func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *entry.Topic, rec *message.Record) error {
+	s.breakers.Failed(r.Group, breaker.Failure{First: !message.IsRetryTopic(string(rec.Topic))})
 	limit := g.RetryMaxTimes
 	if r.MaxReconsume >= 0 {
 		limit = r.MaxReconsume
 	}
-	switch {
-	case r.DelayLevel < 0:
-		return s.sendToDLQ(ctx, r, &rec, sending.GivenUp)
-	case rec.ReconsumeTimes >= limit:
-		return s.sendToDLQ(ctx, r, &rec, sending.MaxAttempts)
-	}
-	level := r.DelayLevel
-	if level == 0 {
-		level = 3 + rec.ReconsumeTimes
+	counted := *rec
+	if s.breakers.Holds(g) {
+		counted.ReconsumeTimes-- // the copy has one more
+	} else if rec.ReconsumeTimes >= limit {
+		return s.sendToDLQ(ctx, r, rec, sending.MaxAttempts)
 	}
 	last := ""
-	if rec.ReconsumeTimes+1 >= limit {
+	if counted.ReconsumeTimes+1 >= limit {
 		last = "true"
 	}
 	s.meters.CountSendBack(string(rec.Topic), r.Group, len(rec.Body))
-	send := sending.NextAttempt(&rec, message.RetryTopic(r.Group))
+	send := sending.NextAttempt(&counted, retry.Name)
 	send.QueueID = rand.Int32N(max(min(g.RetryQueues, retry.ReadQueues, retry.WriteQueues), 1)) // one that is consumed (C067)
-	send.Properties = retryProperties(&rec, level)
+	send.Properties = retryProperties(rec, cmp.Or(r.DelayLevel, 3+rec.ReconsumeTimes))
 	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
-	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, s.clients.RetryMember(&g, r.Client))
+	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, s.clients.RetryMember(g, r.Client))
 	if _, err := s.sending.Send(ctx, send); !errors.Is(err, sending.ErrNoRoom) {
 		return err
 	}
 	s.store.Log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
-	return s.sendToDLQ(ctx, r, &rec, sending.NoRoom)
+	return s.sendToDLQ(ctx, r, rec, sending.NoRoom)
 }
 
 // names says whether the request's ID fits a record. After a loss, another message may lie at the position. Clients give the unique key, or the

@@ -1,12 +1,15 @@
 package sampling
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/stats"
+	"github.com/metaqio/metaq/internal/broker/breaker"
+	diskbudget "github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/letters"
@@ -37,6 +40,7 @@ type Sources struct {
 	Pops      *pop.View
 	Lite      LiteSubscriptions
 	Letters   *letters.Ledger
+	Breakers  *breaker.Service
 	Throttle  *throttle.Service
 	Node      *throttle.Node
 	Scheduled func(*sample.Replica) // fills in timers and transactions
@@ -107,6 +111,7 @@ func (s *Sampler) Health() sample.Replica {
 		r.DiskFull = why.Text
 	}
 	s.src.Scheduled(&r)
+	s.readFloods(&r)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,9 +155,8 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
 	if s.leads() {
 		next.size, next.Producers, next.ProducerGroups = c.take(next.Reading), s.producerUsers(), s.producerGroups()
-		next.Slowed = s.src.Throttle.Slowed()
 	}
-	next.Degradation, next.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes()
+	s.readFloods(&next.Replica)
 	if periodic && c.base != nil && c.base.term == next.term {
 		next.SetRates(c.base.Reading)
 	}
@@ -161,6 +165,27 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	}
 	s.latest.Store(next)
 	return next.Reading
+}
+
+// readFloods fills in who is slowed or held.
+func (s *Sampler) readFloods(r *sample.Replica) {
+	if r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes(); s.leads() {
+		r.Slowed, r.Breakers, r.DiskDelays = s.src.Throttle.Slowed(), s.src.Breakers.Tripped(), s.diskDelays()
+	}
+}
+
+// diskDelays lists the groups that have lately waited for the node's budget of disk reads.
+func (s *Sampler) diskDelays() (list []sample.Slowed) {
+	disk := s.src.Store.Budget.Snapshot()
+	for _, u := range disk.Groups {
+		if d := u.Delays; u.Group != diskbudget.Server && time.Since(d.Last) <= sample.Recent {
+			list = append(list, sample.Slowed{
+				Kind: "group", Name: u.Group, Limit: sample.DiskLimit, Reads: true, Share: int64(cmp.Or(u.Limit, disk.Limit)),
+				Since: d.Since, Last: d.Last, Delayed: d.Count, Waited: d.Held,
+			})
+		}
+	}
+	return list
 }
 
 // edits grows when a topic or group is changed or deleted. A new one can wait for the next reading.

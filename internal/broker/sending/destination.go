@@ -199,7 +199,7 @@ func (s *Service) isDead(r *Request, g *entry.Group) string {
 		limit = r.MaxReconsume
 	}
 	switch {
-	case r.Reconsumed > limit:
+	case r.Reconsumed > limit && (s.Held == nil || !s.Held(g)):
 		return MaxAttempts
 	case s.locks.Held(g.Name):
 		return GivenUp

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -22,6 +23,9 @@ import (
 
 // Service stores messages.
 type Service struct {
+	// Held reports whether a breaker holds a group, whose failures then make no dead letter. It may be nil.
+	Held func(*entry.Group) bool
+
 	store    *store.Store
 	registry *registry.Registry
 	locks    *clients.Locks

@@ -63,13 +63,13 @@ func (l *limiter) allow(g *gate.Grant, now time.Duration, shards int64) {
 }
 
 // Delivered implements gate.Gate.
-func (s *Service) Delivered(r gate.Reader, messages, bytes int) {
+func (s *Service) Delivered(r gate.Reader, d gate.Delivery) {
 	if s.readers.Load() == 0 {
 		return
 	}
-	s.charge(subject{groupKind, r.Group.Name, true}, messages, bytes)
+	s.charge(subject{groupKind, r.Group.Name, true}, d.Messages, d.Bytes)
 	if r.User != "" {
-		s.charge(subject{userKind, r.User, true}, messages, bytes)
+		s.charge(subject{userKind, r.User, true}, d.Messages, d.Bytes)
 	}
 }
 

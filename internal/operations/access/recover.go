@@ -45,7 +45,7 @@ func (s *Service) Recover(ctx context.Context, c *broker.Caller, name, proof str
 	return password, s.upsert(ctx, c, u.Name, func(a *account) (*audit.Change, error) {
 		change := &audit.Change{Action: "recover"}
 		if a.Name != "" {
-			change.Before, u.Email, u.Created = a.summary(), a.Email, a.Created
+			change.Before, u.Email, u.Created, u.Limit = a.summary(), a.Email, a.Created, a.Limit
 		}
 		*a, change.After = account{User: u, Password: hash, rules: a.rules}, u.audited()
 		s.guesses.forget(u.Name)

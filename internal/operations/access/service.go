@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -144,8 +145,8 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 
 // principalChange returns the write, if any, that makes a stored principal agree with its account. It raises the data format first.
 func (s *Service) principalChange(ctx context.Context, stored *records.Row[admission.Principal], a *account) ([]records.Change, error) {
-	p := admission.Principal{Role: a.Role, Disabled: a.Disabled, Owner: a.Owner, Keys: a.keys, Rules: a.rules}
-	switch needed := a.IsService() || len(a.keys)+len(a.rules) > 0; {
+	p := admission.Principal{Role: a.Role, Disabled: a.Disabled, Owner: a.Owner, Keys: a.keys, Rules: a.rules, Limit: a.Limit}
+	switch needed := a.IsService() || len(a.keys)+len(a.rules) > 0 || a.Limit != (limits.Rate{}); {
 	case !needed && stored.Version == 0, needed && reflect.DeepEqual(p, stored.Value):
 		return nil, nil
 	case !needed:

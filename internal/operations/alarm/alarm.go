@@ -28,7 +28,7 @@ const (
 type Alarm struct {
 	ID          string `json:"id" doc:"The same whenever this subject has this kind of alarm"`
 	Kind        Kind   `json:"kind"`
-	SubjectKind string `json:"subject_kind" enum:"group,shard,node,application,receiver"`
+	SubjectKind string `json:"subject_kind" enum:"group,shard,node,application,receiver,limit"`
 	Subject     string `json:"subject"`
 	Topic       string `json:"topic,omitempty" doc:"The topic that is most affected"`
 	Owner       string `json:"owner,omitempty"`

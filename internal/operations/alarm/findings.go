@@ -61,13 +61,16 @@ const certificateNotice = 30 * 24 * time.Hour
 func (fs *findings) examine(s *sample.Sample) {
 	for i := range s.Groups {
 		if g := &s.Groups[i]; !message.IsSystemGroup(g.Name) && !message.IsPredefinedGroup(g.Name) {
-			fs.group(g)
+			fs.group(g, s.BreakersOf(g.Name))
 		}
 	}
 	for i := range s.Replicas {
 		if fs.node(&s.Replicas[i]); s.Replicas[i].Leads {
 			fs.shard(&s.Replicas[i])
 		}
+	}
+	for i := range s.Slowed {
+		fs.slowed(&s.Slowed[i])
 	}
 	for node, why := range s.Down {
 		fs.check(NodeDown, node, 1).say("Node %s does not answer: %s", node, why)
@@ -114,7 +117,7 @@ func (fs *findings) topicOwner(g *sample.Group, topic string) (owner string) {
 	return owner
 }
 
-func (fs *findings) group(g *sample.Group) {
+func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 	check := func(kind Kind, topic string, value float64) *finding {
 		f := fs.check(kind, g.Name, value)
 		if f != nil {
@@ -138,6 +141,13 @@ func (fs *findings) group(g *sample.Group) {
 	if f := check(RetryRate, "", g.RetryRate); f != nil {
 		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", g.Name, g.RetryRate, g.OutRate)
 	}
+	for _, b := range breakers {
+		if f := check(Breaker, "", 1); b.State == sample.BreakerFailing {
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery goes on", b.Delivered, g.Name, b.Shard, b.Failed)
+		} else {
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery is held (%d failed probes)", b.Delivered, g.Name, b.Shard, b.Failed, b.Probes)
+		}
+	}
 	if len(g.Conflicts) > 0 {
 		check(UnequalSubscriptions, "", 1).say("In group %s, %s", g.Name, strings.Join(g.Conflicts, "; "))
 	}
@@ -150,6 +160,18 @@ func (fs *findings) group(g *sample.Group) {
 			f.say("Group %s has dead letters (%d recent, %d new in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
 				g.DeadLetters, orUnknown(d.Reason), orUnknown(d.Topic), orUnknown(d.Attempts), orUnknown(d.Client))
 		}
+	}
+}
+
+// slowed leaves out waits for the disk, which any large replay has.
+func (fs *findings) slowed(x *sample.Slowing) {
+	if !x.Ongoing || x.Limit == sample.DiskLimit {
+		return
+	}
+	lasts := x.Last.Sub(x.Since)
+	if f := fs.check(Slowed, x.Kind+"/"+x.Name, lasts.Seconds()); f != nil {
+		f.owner = fs.owner(x.Kind, x.Name)
+		f.say("%s has slowed %s/%s on shard %s for %v, and refuses %.1f sends a second", x.Limit, x.Kind, x.Name, x.Shard, lasts.Round(time.Second), x.RefusedRate)
 	}
 }
 
@@ -177,6 +199,8 @@ func (fs *findings) node(r *sample.Replica) {
 	} else {
 		f.say("On node %s, 1 %% of the syncs take %v or longer", r.Node, r.Sync.Round(time.Millisecond))
 	}
+	fs.check(Degraded, r.Node, float64(r.Degradation.Step)).
+		say("Node %s is at step %d of degradation, and sends wait %v", r.Node, r.Degradation.Step, r.Degradation.Wait.Round(100*time.Microsecond))
 	fs.check(Damage, r.Node, oneIf(r.DamagedBytes+r.Unreadable > 0)).
 		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
 	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)

@@ -19,6 +19,8 @@ const (
 	NoConsumer           Kind = "no-consumer"
 	UnequalSubscriptions Kind = "unequal-subscriptions"
 	OffsetJump           Kind = "offset-jump"
+	Breaker              Kind = "breaker"
+	Slowed               Kind = "slowed"
 	LateTimers           Kind = "late-timers"
 	OldTransactions      Kind = "old-transactions"
 	RefusedSends         Kind = "refused-sends"
@@ -27,6 +29,7 @@ const (
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
 	SlowSync             Kind = "slow-sync"
+	Degraded             Kind = "degraded"
 	Damage               Kind = "damage"
 	ClockStep            Kind = "clock-step"
 	NodeDown             Kind = "node-down"
@@ -49,6 +52,7 @@ const (
 	ofShard       = "shard"
 	ofNode        = "node"
 	ofApplication = "application"
+	ofLimit       = "limit"
 	ofReceiver    = "receiver"
 )
 
@@ -80,6 +84,10 @@ var kinds = []KindInfo{
 		"Compare them with `metaq group members GROUP`, and give each application its own group.", 0, 600, Warning},
 	{OffsetJump, ofGroup, "messages", "The group skips or repeats messages, although no administrator has reset it.",
 		"If skipped messages are still stored, go back with `metaq offset reset`; if not, raise the retention.", 0, 0, Warning},
+	{Breaker, ofGroup, "", "Most first deliveries to the group fail, probably because a service that its consumers need is down.",
+		"Mend that service. With the attribute `breaker.mode=hold`, or after `metaq breaker open GROUP`, messages wait and keep their attempts.", 0, 30, Critical},
+	{Slowed, ofLimit, "seconds", "A rate limit or degradation has slowed a topic, group or user for a long time.",
+		"See `metaq limit slowed`; lower the load, or raise the limit with `metaq limit set`.", 300, 0, Warning},
 	{LateTimers, ofShard, "seconds", "Delayed messages are delivered after their time.",
 		"Check the disk, and see with `metaq timer list` whether very many are due at once.", 10, 60, Warning},
 	{OldTransactions, ofShard, "seconds", "A producer has neither committed nor rolled back a transaction.",
@@ -98,6 +106,8 @@ var kinds = []KindInfo{
 		"Free or add space, but delete nothing in the data folder; the node resumes by itself.", 0, 0, Critical},
 	{SlowSync, ofNode, "seconds", "The disk is slow to sync, which holds up sends.",
 		"Look at `iostat -x 1` and `dmesg` on the node, and move other work off that disk.", 0.1, 120, Warning},
+	{Degraded, ofNode, "steps", "Sends wait long for their commit, so the node has reduced its other work.",
+		"See `metaq limit degradation` and the busiest topics; limit those, or add shards and nodes.", 0, 120, Warning},
 	{Damage, ofNode, "", "Stored data is corrupt, and the messages in it cannot be read on this node.",
 		"Run `metaq doctor` on the node, and replace the disk.", 0, 0, Critical},
 	{ClockStep, ofNode, "seconds", "The clock has jumped, so delayed messages may come early or late.",
@@ -118,7 +128,7 @@ var kinds = []KindInfo{
 		"Read it in the console or with `metaq approve KIND NAME`, and approve or reject it.", 0, 0, Warning},
 	{ApplicationDecided, ofApplication, "", "A reviewer has approved or rejected an application. This is sent once.",
 		"Read it with `metaq application show KIND NAME`; if it is rejected, change it and apply again.", 0, 0, Warning},
-	{DeclarationExceeded, ofApplication, "percent", "The measured rate, message size or number of members is above what was approved. Nothing is throttled.",
+	{DeclarationExceeded, ofApplication, "percent", "The measured rate, message size or number of members is above what was approved.",
 		"Compare them with `metaq application show KIND NAME`; lower the load, or ask for more with `metaq apply KIND NAME`.", 100, 300, Warning},
 	{SharedProducerGroup, ofApplication, "", "Clients of different users share a producer group, so one may be asked about the transactions of another.",
 		"Give each application a producer group of its own.", 0, 300, Warning},

@@ -157,7 +157,7 @@ func (w *watch) judge(s *sample.Sample) {
 // hidden says that a sample cannot tell whether an alarm is over.
 func hidden(s *sample.Sample, a *Alarm) bool {
 	switch a.SubjectKind {
-	case ofGroup:
+	case ofGroup, ofLimit:
 		return len(s.Missing) > 0
 	case ofShard:
 		return slices.Contains(s.Missing, a.Subject)

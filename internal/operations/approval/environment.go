@@ -20,6 +20,7 @@ const (
 	environmentKey = "environment" // in both
 
 	maxDays         = 3660
+	maxLimitPercent = 10_000
 	maxProducerName = 255 // bytes
 )
 
@@ -32,13 +33,14 @@ const (
 
 // Environment says how topics and groups come to be.
 type Environment struct {
-	Name      string `json:"name,omitempty" doc:"Like production; default: the mode."`
-	Mode      string `json:"mode" enum:"open,trial,controlled"`
-	URL       string `json:"url,omitempty" doc:"At which people reach this server, for the link in a refusal; default: the setting external-url, or the broker's address."`
-	TrialDays int    `json:"trial_days,omitempty" doc:"How long a trial keeps what nobody adopts; default 30."`
-	WarnDays  int    `json:"warn_days,omitempty" doc:"How long before an expiry the alarm fires; default 7, or half of a shorter time."`
-	TermDays  int    `json:"term_days,omitempty" doc:"How long an approval lasts unless it is renewed; default: for ever."`
-	Rules     []Rule `json:"rules,omitzero" doc:"If absent, the default rules."`
+	Name         string `json:"name,omitempty" doc:"Like production; default: the mode."`
+	Mode         string `json:"mode" enum:"open,trial,controlled"`
+	URL          string `json:"url,omitempty" doc:"At which people reach this server, for the link in a refusal; default: the setting external-url, or the broker's address."`
+	TrialDays    int    `json:"trial_days,omitempty" doc:"How long a trial keeps what nobody adopts; default 30."`
+	WarnDays     int    `json:"warn_days,omitempty" doc:"How long before an expiry the alarm fires; default 7, or half of a shorter time."`
+	TermDays     int    `json:"term_days,omitempty" doc:"How long an approval lasts unless it is renewed; default: for ever."`
+	LimitPercent int    `json:"limit_percent,omitempty" doc:"An approval limits a topic's messages a second to this percentage of its declared rate, from 100; default: no limit."`
+	Rules        []Rule `json:"rules,omitzero" doc:"If absent, the default rules."`
 
 	Production *bool `json:"production,omitempty" doc:"Whether the console shows it in the colour of production; default: if it is controlled, or its name begins with prod."`
 }
@@ -68,6 +70,11 @@ func (e Environment) Checked() (Environment, error) {
 		checkNumber("the number of rules", len(e.Rules), 0, maxRules),
 	); err != nil {
 		return e, err
+	}
+	if e.LimitPercent != 0 {
+		if err := checkNumber("limit_percent", e.LimitPercent, 100, maxLimitPercent); err != nil {
+			return e, err
+		}
 	}
 	e.URL = strings.TrimSuffix(strings.TrimRight(e.URL, "/"), "/console")
 	if u, err := url.Parse(e.URL); e.URL != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(e.URL, "@?# ")) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -177,10 +179,18 @@ func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Top
 	} else if exists {
 		return nil
 	}
-	if t.Attributes = nil; r.RetentionHours > 0 {
-		t.Attributes = map[string]string{"+" + retentionAttribute: fmt.Sprintf("%dh", r.RetentionHours)}
+	if t.Attributes = map[string]string{}; r.RetentionHours > 0 {
+		t.Attributes["+"+retentionAttribute] = fmt.Sprintf("%dh", r.RetentionHours)
+	}
+	if limit := s.limitOf(r); limit > 0 {
+		t.Attributes["+"+limits.Messages] = strconv.FormatInt(limit, 10)
 	}
 	return &t
+}
+
+// limitOf is the messages a second that the environment allows an approved topic; 0: it sets no limit.
+func (s *Service) limitOf(r *Request) int64 {
+	return (r.Rate*int64(s.Environment().LimitPercent) + 99) / 100
 }
 
 // reconfigures says whether provide would change something that exists.
@@ -191,7 +201,8 @@ func (s *Service) reconfigures(r *Request) bool {
 		t = t.Any()
 		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
 		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
-		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own)
+		limit := s.limitOf(r)
+		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && limit != limits.RateOf(t.Attributes).Messages)
 	case Group:
 		g, ok := s.b.Group(r.Name)
 		return ok && g.BroadcastEnable != r.Broadcast

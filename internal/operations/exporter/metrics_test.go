@@ -88,9 +88,10 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{})))
 	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
 	text := ask(e).Body.String()
+	all := text + scrapeOfAFlood(t)
 	for _, f := range families {
-		require.Contains(t, text, "# HELP "+f.name+" ")
-		require.Contains(t, text, "# TYPE "+f.name+" "+f.kind.String())
+		require.Contains(t, all, "# HELP "+f.name+" ")
+		require.Contains(t, all, "# TYPE "+f.name+" "+f.kind.String())
 	}
 	for _, shard := range []string{"broker-a", "broker-b"} {
 		for _, series := range []string{

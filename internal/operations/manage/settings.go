@@ -38,3 +38,12 @@ func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values m
 	_, err := settingsOp.admitted(ctx, m, c, admission.Configure, admission.Cluster.Any(), m.Control(), values)
 	return err
 }
+
+// DegradationStep is the setting that pins a step of degradation.
+const DegradationStep = "degradation-step"
+
+// PinDegradation changes the one setting that operators may change too.
+func (m *Service) PinDegradation(ctx context.Context, c *broker.Caller, step string) error {
+	_, err := settingsOp.admitted(ctx, m, c, admission.Operate, admission.Cluster.Any(), m.Control(), map[string]string{DegradationStep: step})
+	return err
+}

@@ -51,6 +51,8 @@ type Replica struct {
 	Denial                                   string  // the latest client of a user that was refused within the last minute, with the reason
 
 	Slowed      []Slowed    // by kind, name, Reads and limit; only of a leader
+	Breakers    []Breaker   // those that have tripped, by group; only of a leader
+	DiskDelays  []Slowed    // of the node, by group
 	Degradation Degradation // of the node
 	HeldBytes   int64       // of the sends that wait for a limit, on the node
 }

@@ -20,6 +20,8 @@ type Sample struct {
 	Producers    map[string][]string  // the authenticated users of each producer group, sorted
 
 	ProducerGroups []ProducerGroup
+	Slowed         []Slowing // in all shards
+	Breakers       []Breaker // that have tripped, by group
 }
 
 // Totals are sums over all shards.
@@ -85,6 +87,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 	if deleted := func(g Group) bool { return g.Deleted }; slices.ContainsFunc(s.Groups, deleted) {
 		s.Groups = slices.DeleteFunc(slices.Clone(s.Groups), deleted)
 	}
+	s.setSlowed(before)
 	for i := range s.Groups {
 		s.Totals.Lag += s.Groups[i].Lag
 		s.Totals.DeadLetters += s.Groups[i].DeadLetters

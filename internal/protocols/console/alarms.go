@@ -19,6 +19,7 @@ var (
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
+		"breaker": "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",
 	}
 	alarmStates = map[string]phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
 	severities  = map[string]phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}

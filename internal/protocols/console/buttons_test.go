@@ -119,7 +119,7 @@ func (p *presser) explore(first ...string) (buttons []button) {
 func (p *presser) fill(page answer, form string) url.Values {
 	p.names++
 	input := map[string]string{
-		"name": fmt.Sprint("new-", p.names), "topic": "own", "to": "earliest", "group": "failing", "user": "shop", "resource": "Topic:own", "actions": "pub",
+		"name": fmt.Sprint("new-", p.names), "topic": "own", "subject": "own", "to": "earliest", "group": "failing", "user": "shop", "resource": "Topic:own", "actions": "pub",
 		"owner": cmp.Or(p.user, "root"), "old": p.password, "new": p.password, "address": p.hook,
 	}
 	if m := actionSubject.FindStringSubmatch(page.html); m != nil {
@@ -175,6 +175,7 @@ func (b *browser) furnishOddities(owner string) {
 	b.act("groups/own-group/reset?topic=own&to=earliest")
 	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "own-group", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "kind", "lag", "subject", "own-group", "hours", "1")
+	b.act("groups/own-group/hold")
 	b.act("topics/read-only/edit", "writable", "false")
 	b.act("applications/adopt", "kind", "topic", "name", "ended", "owner", owner, "purpose", "x", "rate", "1")
 	b.act("applications/topic/ended/end")

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -42,6 +43,7 @@ type Options struct {
 	Access    *access.Service
 	Approval  *approval.Service
 	Alarms    *alarm.Service
+	Limits    *limiting.Service
 	Samples   *sample.Feed
 	History   *history.History
 	Cluster   string

@@ -42,6 +42,9 @@ func (v *view) environment() (*ui.Page, error) {
 	if e.TermDays > 0 {
 		facts[4].Value = days(e.TermDays)
 	}
+	if e.LimitPercent > 0 {
+		facts = append(facts, v.fact("Limit, in percent of the declared rate", number(e.LimitPercent)))
+	}
 	if e.Mode == approval.Trial {
 		facts = append(facts, v.fact("A trial lasts", days(e.TrialDays)))
 	}
@@ -77,6 +80,7 @@ func (v *view) editEnvironment() (*action, error) {
 	if v.r.Method == http.MethodPost {
 		e.Name, e.Mode, e.URL, e.Production = v.param("name"), v.param("mode"), v.param("url"), v.flag("production")
 		e.TrialDays, e.TermDays, e.WarnDays = int(v.whole("trial")), int(v.whole("term")), int(v.whole("warn"))
+		e.LimitPercent = int(v.whole("limit"))
 	}
 	if e.Name == old.Mode && old.Name == old.Mode { // the default name follows the mode
 		e.Name = ""
@@ -98,6 +102,7 @@ func (v *view) editEnvironment() (*action, error) {
 			v.field("Address in refusals", "url", old.URL).Hinting(v.T("Empty stands for the server's own address.")),
 			v.numberField("Days that an approval lasts", "term", int64(old.TermDays)).Hinting(v.T("0 stands for no end.")),
 			v.numberField("Days that a trial lasts", "trial", int64(old.TrialDays)), v.numberField("Days of warning before an end", "warn", int64(old.WarnDays)),
+			v.numberField("Limit, in percent of the declared rate", "limit", int64(old.LimitPercent)).Hinting(v.T("For topics that are approved from now on. 0 stands for no limit.")),
 			v.field("Confirmation", "confirm", "").Hinting(v.T("To change the mode, type the present name of the environment: %s", old.Name)),
 		},
 		do: func() error { return errorOf(v.Approval.SetEnvironment(v.ctx, v.caller, e)) },

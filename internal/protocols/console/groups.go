@@ -86,8 +86,9 @@ func (v *view) group() (*ui.Page, error) {
 		v.fact("Owner", v.owner(approval.Group, g.Name)), v.fact("May consume", v.yesNo(g.Config.Consume)),
 		v.fact("May broadcast", v.yesNo(g.Config.Broadcast)), v.fact("Ordered", v.yesNo(g.Config.Orderly)), v.fact("Retry limit", number(g.Config.RetryMax)),
 	}, v.properties(g.Config.Attributes)...)
-	return p.Add(v.missing(g.Missing), v.obstacle(&g), v.groupTiles(&g), v.hanging(&g, ""), v.broadcastCard(&g),
-		v.card("Queues", v.groupQueues(&g)), v.card("Members", v.members(&g)), v.configuration("group", g.Name, config)), nil
+	notice, breaker := v.breaker(g.Name)
+	return p.Add(v.missing(g.Missing), notice, v.obstacle(&g), v.groupTiles(&g), v.hanging(&g, ""), v.broadcastCard(&g),
+		v.card("Queues", v.groupQueues(&g)), v.card("Members", v.members(&g)), breaker, v.configuration("group", g.Name, config)), nil
 }
 
 func (v *view) members(g *manage.Group) *ui.Table {

@@ -41,6 +41,8 @@ func subjectAt(kind, name string) string {
 		return at(kind+"s", name)
 	case "node", "shard":
 		return at("nodes")
+	case "limit":
+		return at("limits")
 	case "receiver":
 		return at("alarms", "receivers")
 	case "application":

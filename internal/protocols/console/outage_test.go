@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -54,7 +55,7 @@ func startWithout(t *testing.T, down string) *browser {
 	api = httpapi.New(httpapi.Options{Router: router, Manage: m, Console: console.New(console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) }, Manage: m,
 		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m), Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
-		Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		Limits: &limiting.Service{Catalog: b, Manage: m}, Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 	})})
 	server := httptest.NewServer(api)
 	t.Cleanup(func() {

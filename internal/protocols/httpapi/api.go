@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/problem"
@@ -35,6 +36,7 @@ type Options struct {
 	Access    *access.Service   // may be nil
 	Approval  *approval.Service // may be nil
 	Alarms    *alarm.Service    // may be nil
+	Limits    *limiting.Service // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

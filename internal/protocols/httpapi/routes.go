@@ -18,6 +18,7 @@ func (a *API) register(r routes) {
 	a.accessRoutes(r)
 	a.approvalRoutes(r)
 	a.alarmRoutes(r)
+	a.limitRoutes(r)
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
 	a.definitionRoutes(r)

@@ -146,6 +146,18 @@ var routeRules = map[string]routeRule{
 	"POST /receivers":             {action: admission.ChangeReceivers, resource: admission.Alarm},
 	"DELETE /receivers/{name}":    {action: admission.ChangeReceivers, resource: admission.Alarm},
 
+	// Limits, breakers and degradation. A change is admitted for the topic, group or user that the path names.
+	"GET /limits":                        {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /limits/slowed":                 {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /degradation":                   {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"PATCH /limits/{kind}/{name}":        {action: admission.Change, resource: admission.Topic},
+	"DELETE /limits/{kind}/{name}":       {action: admission.Change, resource: admission.Topic},
+	"GET /breakers":                      {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /groups/{group}/breaker":        {action: admission.View, resource: admission.Group, repeatable: true},
+	"POST /groups/{group}/breaker/open":  {action: admission.Change, resource: admission.Group},
+	"POST /groups/{group}/breaker/close": {action: admission.Change, resource: admission.Group},
+	"PUT /degradation":                   {action: admission.Operate, resource: admission.Cluster},
+
 	// Definitions and imports.
 	"GET /definitions":              {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /definitions":             {action: admission.Configure, resource: admission.Cluster},

@@ -17,6 +17,8 @@ import (
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/limiting"
+	"github.com/metaqio/metaq/internal/operations/sample"
 )
 
 // validBodies pass the validation that precedes a use case. Other routes take an empty object.
@@ -42,6 +44,7 @@ var validBodies = map[string]string{
 	"POST /alarm-rules":                             `{"kind":"lag-age","threshold":1,"for_seconds":1}`,
 	"POST /silences":                                `{"until":"2100-01-01T00:00:00Z"}`,
 	"POST /receivers":                               `{"name":"r","channel":"webhook","address":"no URL"}`,
+	"PUT /degradation":                              `{"step":"auto"}`,
 	"PUT /environment":                              `{"mode":"open"}`,
 	"POST /imports":                                 `{"shard":"x","nameservers":["x"],"cluster":"x","address":"x"}`,
 	"POST /imports/{shard}/skip":                    `{"queues":[]}`,
@@ -74,6 +77,7 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	o := &r.api.opts // the routes are built at the first request
 	o.Access = access.New(r.b, access.Options{})
 	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
+	o.Limits = &limiting.Service{Catalog: r.b, Manage: o.Manage, Access: o.Access, Samples: new(sample.Feed)}
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
 		for method := range methods {

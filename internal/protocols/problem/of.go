@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net/http"
 	"regexp"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -57,7 +58,7 @@ func Of(err error) *Problem {
 		kind.status, kind.next, code = http.StatusConflict, "delete what is not needed, or raise "+setting, "limit-reached"
 	}
 	p := New(cmp.Or(kind.status, http.StatusUnprocessableEntity), code, why.Text, cmp.Or(why.Next, kind.next, "correct the request"))
-	p.Limit, p.Setting = limit, setting
+	p.Limit, p.Setting, p.RetryAfterMillis = limit, setting, (why.RetryAfter + time.Millisecond - 1).Milliseconds()
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
 )
 
@@ -19,6 +20,8 @@ type Problem struct {
 	Limit   string `json:"limit,omitempty" doc:"The limit that was hit."`
 	Setting string `json:"setting,omitempty" doc:"The setting that changes the outcome."`
 	Next    string `json:"next,omitempty" doc:"What to do."`
+
+	RetryAfterMillis int64 `json:"retry_after_ms,omitempty" doc:"When a rate limit will let the request pass. The header Retry-After has it in whole seconds."`
 }
 
 // maxCause bounds the characters of a cause, which may quote what a client has sent.
@@ -49,7 +52,7 @@ func (p *Problem) SetHeaders(h http.Header) {
 	case http.StatusUnauthorized:
 		h.Set("WWW-Authenticate", "Bearer")
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		h.Set("Retry-After", "1")
+		h.Set("Retry-After", strconv.FormatInt(max((p.RetryAfterMillis+999)/1000, 1), 10))
 	}
 }
 

@@ -106,6 +106,9 @@ func printEnvironment(c cli.Call, e approval.Environment) error {
 		if e.TermDays > 0 {
 			term = fmt.Sprintf("last %d days", e.TermDays)
 		}
+		if e.LimitPercent > 0 {
+			term += fmt.Sprintf(", and limit a topic to %d %% of its declared rate", e.LimitPercent)
+		}
 		fmt.Fprintf(c.Cmd.OutOrStdout(), "%s (%s): %s.\nApprovals %s. Warnings come %d days ahead.\n\n", cli.Escape(e.Name), e.Mode, consequence(e), term, e.WarnDays)
 	}
 	g := cli.Grid{Header: []any{"RULE", "CHECK", "KIND", "PASSES", "OTHERWISE"}}

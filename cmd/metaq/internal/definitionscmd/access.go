@@ -9,11 +9,14 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/operations/limiting"
 )
 
 // account is a service or a person, with all access rules.
@@ -22,9 +25,38 @@ type account struct {
 	Person  string        `json:"person,omitempty"`
 	Owner   string        `json:"owner,omitempty"`
 	Rules   []access.Rule `json:"rules,omitempty"`
+	Limit   rate          `json:"limit,omitzero"`
 }
 
-// exportAccess lists all services, and the people who have rules.
+// rate is a user's limit. A zero is refused, and so differs from a missing value.
+type rate struct {
+	Messages *int64 `json:"messages,omitempty"`
+	Bytes    *int64 `json:"bytes,omitempty"`
+}
+
+func rateOf(limit limits.Rate) (r rate) {
+	if limit.Messages > 0 {
+		r.Messages = &limit.Messages
+	}
+	if limit.Bytes > 0 {
+		r.Bytes = &limit.Bytes
+	}
+	return r
+}
+
+// request returns the body that sets exactly this limit.
+func (r rate) request() (map[string]string, error) {
+	text := func(n *int64) string {
+		if n == nil {
+			return ""
+		}
+		return strconv.FormatInt(*n, 10)
+	}
+	_, err := limiting.Change{limits.Messages: text(r.Messages), limits.Bytes: text(r.Bytes)}.Checked(limiting.User)
+	return map[string]string{"messages": text(r.Messages), "bytes": text(r.Bytes)}, err
+}
+
+// exportAccess lists all services, and the people who have rules or a limit.
 func (s *state) exportAccess() (accounts []account) {
 	for _, name := range slices.Sorted(maps.Keys(s.users)) {
 		var rules []access.Rule
@@ -33,9 +65,9 @@ func (s *state) exportAccess() (accounts []account) {
 			rules = append(rules, r)
 		}
 		if u := s.users[name]; u.IsService() {
-			accounts = append(accounts, account{Service: name, Owner: u.Owner, Rules: rules})
-		} else if len(rules) > 0 {
-			accounts = append(accounts, account{Person: name, Rules: rules})
+			accounts = append(accounts, account{Service: name, Owner: u.Owner, Rules: rules, Limit: rateOf(u.Limit)})
+		} else if len(rules) > 0 || u.Limit != (limits.Rate{}) {
+			accounts = append(accounts, account{Person: name, Rules: rules, Limit: rateOf(u.Limit)})
 		}
 	}
 	return accounts
@@ -55,7 +87,8 @@ func (p *plan) planAccount(a account) {
 		kind = "person"
 	}
 	rules, err := normalized(a.Rules)
-	if !p.accept(kind, name, cmp.Or(p.checkAccount(a, name), err)) {
+	limit, badLimit := a.Limit.request()
+	if !p.accept(kind, name, cmp.Or(p.checkAccount(a, name), err, badLimit)) {
 		return
 	}
 	old, exists := p.users[name]
@@ -68,6 +101,12 @@ func (p *plan) planAccount(a account) {
 		differences = definitions.Differences(account{Owner: old.Owner}, account{Owner: a.Owner})
 		requests = append(requests, func(ctx context.Context) error {
 			return p.api.Do(ctx, http.MethodPatch, path, access.UserChange{Owner: &a.Owner}, nil)
+		})
+	}
+	if changed := definitions.Differences(account{Limit: rateOf(old.Limit)}, account{Limit: a.Limit}); len(changed) > 0 {
+		differences = append(differences, changed...)
+		requests = append(requests, func(ctx context.Context) error {
+			return p.api.Do(ctx, http.MethodPatch, "/limits/user/"+url.PathEscape(name), limit, nil)
 		})
 	}
 	if added := without(rules, p.rules[name], sameRule); len(added) > 0 {

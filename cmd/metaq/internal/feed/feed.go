@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -10,17 +11,18 @@ import (
 
 // The window bounds the pending requests. It is also the most that a failure leaves in doubt.
 const (
-	windowRequests = 256
-	windowBytes    = 1 << 20
+	MaxInFlight = 256 // requests
+	windowBytes = 1 << 20
 )
 
 const progressPeriod = 200 * time.Millisecond
 
 // Options say what is sent, and where.
 type Options struct {
-	Queues  []admin.Queue  // get the requests in turn
-	Message admin.Outgoing // all but the body
-	Batch   int            // messages in a request
+	Queues   []admin.Queue  // get the requests in turn
+	Message  admin.Outgoing // all but the body
+	Batch    int            // messages in a request
+	InFlight int            // pending requests; 0: MaxInFlight
 
 	Stored   func([]admin.Sent)                // gets the result of each request, in order; may be nil
 	Progress func(messages int, share float64) // share is of the input, and negative if unknown; may be nil
@@ -63,7 +65,7 @@ func Send(ctx context.Context, c *admin.Client, source *Source, o Options) (int,
 			oldest = s.pending[0].send.Done()
 		}
 		input := batches
-		if s.probing || len(s.pending) >= windowRequests || s.pendingBytes >= windowBytes {
+		if s.probing || len(s.pending) >= cmp.Or(o.InFlight, MaxInFlight) || s.pendingBytes >= windowBytes {
 			input = nil
 		}
 		select {

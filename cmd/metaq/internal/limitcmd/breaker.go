@@ -1,0 +1,85 @@
+package limitcmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/limiting"
+	"github.com/metaqio/metaq/internal/operations/sample"
+)
+
+// NewBreaker makes `metaq breaker`.
+func NewBreaker() *cobra.Command {
+	cmd := cli.Parent(&cobra.Command{
+		Use: "breaker", Short: "See whose deliveries fail, and hold or resume the delivery to a group", GroupID: cli.GroupAdmin,
+		Example: "  metaq group update billing --attribute breaker.mode=hold\n  metaq breaker list",
+	})
+	list := &cobra.Command{Use: "list", Short: "List the breakers that are not closed", Example: "  metaq breaker list"}
+	cmd.AddCommand(
+		cli.Calling(list, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+			return cli.PrintList(ctx, c, "/breakers", 0, breakerHeader, breakerRow)
+		}),
+		newBreakerView("show", "Show the state of a group's breaker in each shard", breakerStates),
+		newBreakerView("history", "Show when a group's breaker has tripped, recovered, and was opened or closed", breakerHistory),
+		newBreakerOrder("open", "Hold the delivery to a group until its breaker is closed", "the delivery to group %s is held"),
+		newBreakerOrder("close", "Resume the delivery to a group", "the breaker of group %s is closed"))
+	return cmd
+}
+
+var breakerHeader = []any{"GROUP", "SHARD", "STATE", "SINCE", "FAILED", "FAILED PROBES", "NEXT PROBE"}
+
+func breakerRow(b sample.Breaker) []any {
+	if b.State == sample.BreakerOpen && b.Since.IsZero() {
+		b.State = "kept open"
+	}
+	return []any{b.Group, cli.OrDash(b.Shard), b.State, moment(b.Since), share(b.Failed, b.Delivered), b.Probes, moment(b.NextProbe)}
+}
+
+func share(failed, delivered int64) string {
+	if delivered == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d of %d", failed, delivered)
+}
+
+func breakerStates(b *limiting.GroupBreaker) cli.Grid {
+	g := cli.Grid{Header: append([]any{"MODE"}, breakerHeader[1:]...)}
+	for _, shard := range b.Shards {
+		g.Add(append([]any{b.Mode}, breakerRow(shard)[1:]...)...)
+	}
+	return g
+}
+
+func breakerHistory(b *limiting.GroupBreaker) cli.Grid {
+	g := cli.Grid{Header: []any{"TIME", "SHARD", "EVENT", "USER", "FAILED"}}
+	for _, e := range b.History {
+		g.Add(moment(e.At), e.Shard, e.What, cli.OrDash(e.User), share(e.Failed, e.Delivered))
+	}
+	return g
+}
+
+func newBreakerView(verb, short string, grid func(*limiting.GroupBreaker) cli.Grid) *cobra.Command {
+	cmd := &cobra.Command{Use: verb + " GROUP", Short: short, Example: "  metaq breaker " + verb + " billing"}
+	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+		var b limiting.GroupBreaker
+		if err := c.Do(ctx, http.MethodGet, cli.Path("groups", c.Args[0], "breaker"), nil, &b); err != nil {
+			return err
+		}
+		if len(b.Missing) > 0 {
+			cmd.PrintErrln("no answer from " + strings.Join(b.Missing, ", "))
+		}
+		return cli.Print(cmd, c.Format, b, grid(&b))
+	})
+}
+
+func newBreakerOrder(verb, short, done string) *cobra.Command {
+	cmd := &cobra.Command{Use: verb + " GROUP", Short: short, Example: "  metaq breaker " + verb + " billing"}
+	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+		return c.Change(ctx, http.MethodPost, cli.Path("groups", c.Args[0], "breaker", verb), nil, fmt.Sprintf(done, c.Args[0]))
+	})
+}

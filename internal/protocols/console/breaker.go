@@ -1,0 +1,93 @@
+package console
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/breaker"
+	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+var breakerEvents = map[string]phrase{breaker.Tripped: "Tripped", breaker.Recovered: "Recovered", breaker.Opened: "Opened", breaker.Closed: "Closed"}
+
+func (v *view) breakerState(b *sample.Breaker) ui.Cell {
+	switch {
+	case b.State == sample.BreakerClosed:
+		return v.badge(ui.Good, "Closed")
+	case b.State == sample.BreakerFailing:
+		return v.badge(ui.Warn, "Failing").Noting(v.T("Delivery goes on"))
+	case b.State == sample.BreakerProbing:
+		return v.badge(ui.Warn, "Probing").Noting(v.T("A few messages pass"))
+	case b.Since.IsZero():
+		return v.badge(ui.Bad, "Delivery held").Noting(v.T("By an operator"))
+	}
+	return v.badge(ui.Bad, "Delivery held").Noting(v.T("Next probe: %s", v.relative(b.NextProbe)))
+}
+
+func (v *view) failedShare(failed, delivered int64) ui.Cell {
+	if delivered == 0 {
+		return figure("")
+	}
+	return figure(count(failed) + " / " + count(delivered))
+}
+
+func (v *view) breakerTable(list []sample.Breaker) *ui.Table {
+	t := v.table("Group", "Shard", "State", "Since", "Failed first deliveries", "Failed probes")
+	for _, b := range paged(v, t, "breakers", cardRows, list) {
+		since := text("")
+		if !b.Since.IsZero() {
+			since = v.when(b.Since)
+		}
+		t.Add(groupLink(b.Group), text(b.Shard), v.breakerState(&b), since, v.failedShare(b.Failed, b.Delivered), number(b.Probes))
+	}
+	return t
+}
+
+// breaker is the card of a group's breaker, and a notice unless that is closed.
+func (v *view) breaker(group string) (notice, card ui.Block) {
+	b, err := v.Limits.Breaker(v.ctx, v.caller, group)
+	if err != nil {
+		return nil, v.trouble(err)
+	}
+	hold := v.buttonIf(v.may(admission.Change) && !b.KeptOpen, "", "Hold delivery", at("groups", group, "hold"))
+	c := v.card("Breaker", v.note("When most first deliveries fail, an alarm is raised. With the attribute breaker.mode=hold, delivery is also held."))
+	if b.Mode == breaker.Hold {
+		c.Blocks[0] = v.note("When most first deliveries fail, an alarm is raised, and delivery is held until a probe succeeds.")
+	}
+	tripped := slices.DeleteFunc(b.Shards, func(s sample.Breaker) bool { return s.State == sample.BreakerClosed })
+	if len(tripped) > 0 {
+		n := ui.Notice{Tone: ui.Warn, Title: v.T("Most deliveries fail"), Text: v.T("Delivery goes on, so messages may become dead letters."), Actions: []ui.Link{hold}}
+		if tripped[0].State != sample.BreakerFailing {
+			n.Title, n.Text = v.T("Delivery held"), v.T("The breaker is open. Messages wait in their queues, and keep their attempts.")
+			n.Actions = []ui.Link{v.button(admission.Change, "", "Resume delivery", at("groups", group, "resume"))}
+		}
+		notice, c.Blocks = n, append(c.Blocks, v.breakerTable(tripped))
+	}
+	if len(b.History) > 0 {
+		t := v.table("Time", "Shard", "Event", "User", "Failed first deliveries")
+		for _, e := range paged(v, t, "events", cardRows, b.History) {
+			t.Add(v.when(e.At), text(e.Shard), text(v.named(breakerEvents, e.What)), text(e.User), v.failedShare(e.Failed, e.Delivered))
+		}
+		c.Blocks = append(c.Blocks, t)
+	}
+	return notice, c.With(hold)
+}
+
+func (v *view) openBreaker() (*action, error) {
+	return &action{
+		title: v.T("Hold delivery"), subject: v.name(), back: at("groups", v.name()), danger: true,
+		effect: v.T("Opens the breaker: the group gets no messages until you resume delivery. Messages wait in their queues, and keep their attempts."),
+		undo:   v.T("Resume delivery"),
+		do:     func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), true) },
+	}, errorOf(v.Limits.Breaker(v.ctx, v.caller, v.name()))
+}
+
+func (v *view) closeBreaker() (*action, error) {
+	return &action{
+		title: v.T("Resume delivery"), subject: v.name(), back: at("groups", v.name()),
+		effect: v.T("Closes the breaker in all shards. It trips again if most first deliveries still fail."),
+		undo:   v.T("Hold delivery"),
+		do:     func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), false) },
+	}, errorOf(v.Limits.Breaker(v.ctx, v.caller, v.name()))
+}
