@@ -33,8 +33,8 @@ type producer struct {
 }
 
 var producers = []producer{
-	{"java-4.9", javaDriver("java4"), "CODE: 14", true},
-	{"java-5.5", javaDriver("java5"), "CODE: 14", true},
+	{"java-4.9", driver(javaDriver("java4")...), "CODE: 14", true},
+	{"java-5.5", driver(javaDriver("java5")...), "CODE: 14", true},
 	{"apache-go", driver(built("apache-sender")), "CODE: 14", true},
 	{"grpc-java", driver(built("grpc/java/driver")), "TooManyRequestsException", true},
 	{"http", startHTTPSender, "429 Too Many Requests", false},
@@ -42,54 +42,63 @@ var producers = []producer{
 	{"metaq-go-e55e5b8", driver(built("previous/sender")), "ErrBusy", true},
 }
 
-func javaDriver(module string) func(*testing.T, group, string) sendFunc {
+func javaDriver(module string) []string {
 	dir := filepath.Join(os.Getenv("METAQ_INTEROP"), module, "target")
-	return driver("java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir+"/classes:"+dir+"/lib/*", "metaq.interop.SendDriver")
+	return []string{"java", "-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir + "/classes:" + dir + "/lib/*", "metaq.interop.SendDriver"}
 }
 
-// driver runs a program that executes the commands of test/interop/grpc.
-func driver(program string, args ...string) func(*testing.T, group, string) sendFunc {
-	return func(t *testing.T, g group, topic string) sendFunc {
-		cmd, home := command(t.Context(), program, args...), t.TempDir()
-		cmd.Env = append(cmd.Env, "NAMESRV_ADDR="+g.addresses(), "HOME="+home, "JAVA_TOOL_OPTIONS=-Duser.home="+home)
-		in, inErr := cmd.StdinPipe()
-		out, err := cmd.StdoutPipe()
-		require.NoError(t, errors.Join(inErr, err, cmd.Start()))
-		var calls sync.Map // of chan string, by number
-		var number atomic.Int64
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			for lines := bufio.NewScanner(out); lines.Scan(); {
-				var answer struct {
-					Call  int64
-					Error string
-				}
-				json.Unmarshal(lines.Bytes(), &answer) // other lines are the log of the client
-				if waiting, ok := calls.LoadAndDelete(answer.Call); ok {
-					waiting.(chan string) <- answer.Error
-				}
+// startDriver runs a program that executes the commands of test/interop/grpc. delivered gets the bodies that its listeners report.
+func startDriver(t *testing.T, g group, program []string, delivered func(body string)) (call func(object) error) {
+	cmd, home := command(t.Context(), program[0], program[1:]...), t.TempDir()
+	cmd.Env = append(cmd.Env, "NAMESRV_ADDR="+g.addresses(), "HOME="+home, "JAVA_TOOL_OPTIONS=-Duser.home="+home)
+	in, inErr := cmd.StdinPipe()
+	out, err := cmd.StdoutPipe()
+	require.NoError(t, errors.Join(inErr, err, cmd.Start()))
+	var calls sync.Map // of chan string, by number
+	var number atomic.Int64
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			var answer struct {
+				Call     int64
+				Error    string
+				Messages []struct{ Body []byte }
 			}
-			cmd.Wait()
-		}()
-		t.Cleanup(func() { <-ended })
-		call := func(c object) error {
-			answered := make(chan string, 1)
-			c["call"], c["client"] = number.Add(1), "producer"
-			calls.Store(c["call"], answered)
-			if err := json.NewEncoder(in).Encode(c); err != nil { // in one write
-				return err
+			json.Unmarshal(lines.Bytes(), &answer) // other lines are the log of the client
+			for _, m := range answer.Messages {
+				delivered(string(m.Body))
 			}
-			select {
-			case text := <-answered:
-				if text != "" {
-					return errors.New(text)
-				}
-				return nil
-			case <-ended:
-				return fmt.Errorf("%s has ended: %v", program, cmd.ProcessState)
+			if waiting, ok := calls.LoadAndDelete(answer.Call); ok {
+				waiting.(chan string) <- answer.Error
 			}
 		}
+		cmd.Wait()
+	}()
+	t.Cleanup(func() { <-ended })
+	return func(c object) error {
+		answered := make(chan string, 1)
+		c["call"], c["client"] = number.Add(1), "client"
+		calls.Store(c["call"], answered)
+		if err := json.NewEncoder(in).Encode(c); err != nil { // in one write
+			return err
+		}
+		select {
+		case text := <-answered:
+			if text != "" {
+				return errors.New(text)
+			}
+			return nil
+		case <-ended:
+			return fmt.Errorf("%s has ended: %v", program[0], cmd.ProcessState)
+		}
+	}
+}
+
+// driver starts the producer of a driver.
+func driver(program ...string) func(*testing.T, group, string) sendFunc {
+	return func(t *testing.T, g group, topic string) sendFunc {
+		call := startDriver(t, g, program, nil)
 		require.NoError(t, call(object{"op": "start", "kind": "producer", "endpoints": g.addresses(), "plain": true, "topic": topic, "filter": "*"}))
 		return func(topic string, body []byte) error {
 			return call(object{"op": "send", "message": object{"topic": topic, "body": body}})

@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/operations/bench"

@@ -11,6 +11,7 @@
 //	ack        acknowledges a received message
 //	change     changes its invisible time
 //	subscribe  subscribes to a lite topic
+//	fail, mend has all listeners fail, or ends that; only in Java, for test/floods
 //
 // Each call of a listener or a transaction checker is written as an answer without a call number. The message's properties decide its result:
 // a listener fails as many attempts as "fail" says, and a checker answers with the value of "check".

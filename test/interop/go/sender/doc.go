@@ -1,3 +1,3 @@
-// Command sender is a producer of Apache's Go client with default settings, for test/floods. It executes the commands start and send of
+// Command sender is a producer and a consumer of Apache's Go client, for test/floods. It executes the commands start, send, fail and mend of
 // test/interop/grpc. The name server is NAMESRV_ADDR.
 package main

@@ -45,6 +45,7 @@ public final class Driver {
     private static final ClientServiceProvider PROVIDER = ClientServiceProvider.loadService();
     private static final Map<String, Object> CLIENTS = new ConcurrentHashMap<>();
     private static final Map<String, MessageView> RECEIVED = new ConcurrentHashMap<>();
+    private static volatile boolean failing;
 
     private Driver() {}
 
@@ -89,6 +90,7 @@ public final class Driver {
             }
             case "ack" -> ((SimpleConsumer) client).ack(RECEIVED.get(c.client + c.id));
             case "change" -> ((SimpleConsumer) client).changeInvisibleDuration(RECEIVED.get(c.client + c.id), Duration.ofMillis(c.invisible));
+            case "fail", "mend" -> failing = c.op.equals("fail");
             case "subscribe" -> ((LitePushConsumer) client).subscribeLite(c.lite);
             default -> throw new IllegalArgumentException("unknown command " + c.op);
         }
@@ -110,7 +112,7 @@ public final class Driver {
                 Map.of(c.topic, new FilterExpression(c.filter, c.sql ? FilterExpressionType.SQL92 : FilterExpressionType.TAG));
         MessageListener listener = view -> {
             int failures = Integer.parseInt(report(c.client, view).getOrDefault("fail", "0"));
-            return view.getDeliveryAttempt() <= failures ? ConsumeResult.FAILURE : ConsumeResult.SUCCESS;
+            return failing || view.getDeliveryAttempt() <= failures ? ConsumeResult.FAILURE : ConsumeResult.SUCCESS;
         };
         return switch (c.kind) {
             case "producer" -> PROVIDER.newProducerBuilder().setClientConfiguration(config).setTopics(c.topic)

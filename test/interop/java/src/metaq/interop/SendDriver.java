@@ -3,19 +3,26 @@ package metaq.interop;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
+import java.util.Base64;
 import java.util.Map;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
+import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.client.producer.SendStatus;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.remoting.protocol.RemotingSerializable;
 
-/** A producer with default settings, for test/floods. It executes the commands start and send of ../grpc/doc.go. The name server is NAMESRV_ADDR. */
+/** Clients with default settings, for test/floods. The commands are start, send, fail and mend of ../grpc/doc.go. The name server is NAMESRV_ADDR. */
 public final class SendDriver {
     public static final class Command {
         public long call;
         public String op;
+        public String kind;
+        public String group;
+        public String topic;
         public Sent message;
     }
 
@@ -23,6 +30,8 @@ public final class SendDriver {
         public String topic;
         public byte[] body;
     }
+
+    private static volatile boolean failing;
 
     private SendDriver() {}
 
@@ -38,12 +47,29 @@ public final class SendDriver {
         Runtime.getRuntime().halt(0);
     }
 
+    private static void consume(Command c) throws Exception {
+        DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(c.group);
+        consumer.setMaxReconsumeTimes(3);
+        consumer.subscribe(c.topic, "*");
+        consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
+            String body = Base64.getEncoder().encodeToString(messages.get(0).getBody());
+            System.out.println("{\"messages\":[{\"body\":\"" + body + "\"}]}");
+            return failing ? ConsumeConcurrentlyStatus.RECONSUME_LATER : ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+        });
+        consumer.start();
+    }
+
     /** Returns the error, or an empty string. */
     private static String execute(DefaultMQProducer producer, Command c) {
-        if (!c.op.equals("send")) {
-            return "";
-        }
         try {
+            if (c.op.equals("fail") || c.op.equals("mend")) {
+                failing = c.op.equals("fail");
+            } else if ("push".equals(c.kind)) {
+                consume(c);
+            }
+            if (!c.op.equals("send")) {
+                return "";
+            }
             SendStatus status = producer.send(new Message(c.message.topic, c.message.body)).getSendStatus();
             return status == SendStatus.SEND_OK ? "" : status.toString();
         } catch (Exception e) {
