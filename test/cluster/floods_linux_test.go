@@ -27,7 +27,7 @@ func built(name string) string { return filepath.Join(os.Getenv("METAQ_FLOODS"),
 
 // printRow prints a line of a table.
 func printRow(name string, cells ...any) {
-	fmt.Printf("%-48s%s\n", name, fmt.Sprintf(strings.Repeat("%16v", len(cells)), cells...))
+	fmt.Fprintf(os.Stdout, "%-48s%s\n", name, fmt.Sprintf(strings.Repeat("%16v", len(cells)), cells...))
 }
 
 // startServers starts a single server, or three nodes with three shards. The settings are the defaults, and those in FLOODS_SETTINGS.

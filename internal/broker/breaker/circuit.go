@@ -1,6 +1,7 @@
 package breaker
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -68,7 +69,7 @@ type probe struct {
 
 func (c *circuit) note(e Event) {
 	kept := c.History[max(len(c.History)-maxEvents+1, 0):]
-	c.History, c.changed = append(kept[:len(kept):len(kept)], e), true
+	c.History, c.changed = append(slices.Clip(kept), e), true
 }
 
 // pause begins the next pause, which is twice as long as the last one.
