@@ -5,17 +5,17 @@ import { gallery, story, world } from "./rig.js";
 
 story("limits", "together", () => {
   test("a limit that is set on the page slows a sender, and the page says so", async () => {
-    await world.api("POST", "/topics", { name: "page-views", queues: 1 });
+    await world.api("POST", "/topics", { name: "banner-clicks", queues: 1 });
     const admin = await world.admin();
     await admin.open("limits");
     await admin.follow("Set limits");
-    await admin.submit("Continue", { Name: "page-views" });
+    await admin.submit("Continue", { Name: "banner-clicks" });
     await admin.submit("Set limits", { "Messages a second": "0" });
     await admin.sees(/limit.messages/);
     await admin.submit("Set limits", { "Messages a second": "9", "Largest body": "64KiB", Importance: "Low" });
-    await admin.sees(/page-views Topic 9 64 KiB Low/);
-    for (let i = 0; i < 12; i++) await world.api("POST", "/topics/page-views/messages?shard=broker-a", { page: i });
-    await admin.awaits(/page-views Topic Messages a second Senders wait broker-a 3\/s/);
+    await admin.sees(/banner-clicks Topic 9 64 KiB Low/);
+    for (let i = 0; i < 12; i++) await world.api("POST", "/topics/banner-clicks/messages?shard=broker-a", { page: i });
+    await admin.awaits(/banner-clicks Topic Messages a second Senders wait broker-a 3\/s/);
   });
 
   test("an operator holds and resumes the delivery to a group", async () => {

@@ -28,7 +28,7 @@ public final class SendDriver {
 
     public static final class Sent {
         public String topic;
-        public byte[] body;
+        public String body; // in Base64, which the JSON library of 5.x does not decode
     }
 
     private static volatile boolean failing;
@@ -36,6 +36,10 @@ public final class SendDriver {
     private SendDriver() {}
 
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            Runtime.getRuntime().halt(1); // the client's threads would keep the program alive
+        });
         DefaultMQProducer producer = new DefaultMQProducer("floods");
         producer.start();
         ExecutorService pool = Executors.newCachedThreadPool();
@@ -70,7 +74,7 @@ public final class SendDriver {
             if (!c.op.equals("send")) {
                 return "";
             }
-            SendStatus status = producer.send(new Message(c.message.topic, c.message.body)).getSendStatus();
+            SendStatus status = producer.send(new Message(c.message.topic, Base64.getDecoder().decode(c.message.body))).getSendStatus();
             return status == SendStatus.SEND_OK ? "" : status.toString();
         } catch (Exception e) {
             return e + "; " + e.getCause();
