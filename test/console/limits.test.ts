@@ -12,10 +12,10 @@ story("limits", "together", () => {
     await admin.submit("Continue", { Name: "banner-clicks" });
     await admin.submit("Set limits", { "Messages a second": "0" });
     await admin.sees(/limit.messages/);
-    await admin.submit("Set limits", { "Messages a second": "9", "Largest body": "64KiB", Importance: "Low" });
-    await admin.sees(/banner-clicks Topic 9 64 KiB Low/);
-    for (let i = 0; i < 12; i++) await world.api("POST", "/topics/banner-clicks/messages?shard=broker-a", { page: i });
-    await admin.awaits(/banner-clicks Topic Messages a second Senders wait broker-a 3\/s/);
+    await admin.submit("Set limits", { "Messages a second": "3", "Largest body": "64KiB", Importance: "Low" });
+    await admin.sees(/banner-clicks Topic 3 – 64 KiB – Low/);
+    for (let i = 0; i < 5; i++) await world.api("POST", "/topics/banner-clicks/messages?shard=broker-a", { page: i });
+    await admin.awaits(/banner-clicks Topic Messages a second Senders wait broker-a 1(\.0+)?\/s/);
   });
 
   test("an operator holds and resumes the delivery to a group", async () => {
