@@ -58,7 +58,7 @@ func TestACLLinesThatAreNotWhatTheySeem(t *testing.T) {
 		"accounts:\n- accessKey: a\n  secretKey:" + secret:   `line 3`,
 		"accounts:\n- accessKey: a\n   secretKey " + secret:  `failed it has no secretKey`,
 		account + account:      `line 4: repeats the section of line 1`,
-		"accounts: &a [*a]":    `levels`,
+		"accounts: &a [*a]":    `line 1: the alias *a is nested in the value that it repeats`,
 		"brokerName: broker-a": `has no accounts`,
 	} {
 		f, err := readACL(text)
