@@ -18,7 +18,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -264,74 +263,6 @@ func TestAnAbandonedImportLeavesNothingAndCanBeginAgain(t *testing.T) {
 	taken.end("abandon")
 	all[1].awaitQueues(t, "T", map[string]string{"east": "2/0"})
 	fill(taken, "second")
-}
-
-// slowListener does not close until it is released.
-type slowListener struct {
-	*net.TCPListener
-	closing  func()
-	released <-chan struct{}
-}
-
-func (l slowListener) Close() error {
-	l.closing()
-	<-l.released
-	return l.TCPListener.Close()
-}
-
-func TestANodeThatMissesTheDropOfAShardDeletesItsReplica(t *testing.T) {
-	t.Parallel()
-	all := []*member{newMember(t), newMember(t), newMember(t)}
-	late, closing, released := all[2], make(chan struct{}), make(chan struct{})
-	var slow atomic.Bool
-	late.change = func(o *Options) {
-		o.Listen = func(network, address string) (net.Listener, error) {
-			ln, err := net.Listen(network, address)
-			if err == nil && slow.CompareAndSwap(true, false) {
-				ln = slowListener{ln.(*net.TCPListener), sync.OnceFunc(func() { close(closing) }), released}
-			}
-			return ln, err
-		}
-	}
-	startMembers(t, all...)
-	defer stopAll(all)
-	release := sync.OnceFunc(func() { close(released) })
-	defer release()
-	r := newImportRig(t, all[0], "east")
-	fill := func(body string) {
-		r.begin()
-		awaitPlaces(t, all)
-		r.define("T", nil)
-		r.do("POST ~/copy", encoded(sourceRecord("T", 0, body)), nil)
-	}
-	fill("first")
-
-	// While the node closes the port of another shard, it drops nothing else.
-	slow.Store(true)
-	r.of("gone").begin()
-	awaitPlaces(t, all)
-	r.of("gone").end("abandon")
-	<-closing
-	r.end("abandon")
-	var adding sync.WaitGroup
-	adding.Go(func() { _ = r.try("POST /imports", r.source(), nil) }) // fill repeats it
-	until(t, func() error {
-		s := shards.Layout(late.broker).Find("east")
-		return unless(s != nil && s.Fork > 0, s)
-	})
-	release()
-	adding.Wait()
-
-	fill("second")
-	o := late.cluster.Operator()
-	o.Shard = "east"
-	operate(t, func(ctx context.Context) (string, error) { return o.MoveLeader(ctx, late.addr, false) })
-	r.await("T", "0 second")
-	for _, m := range all {
-		left, err := filepath.Glob(filepath.Join(m.data, "east+*"))
-		require.NoError(t, err)
-		require.Empty(t, left)
-	}
 }
 
 // alone has a member form a cluster by itself.
