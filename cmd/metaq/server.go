@@ -18,6 +18,7 @@ import (
 var serverFlags = []string{
 	"data", "bind", "allow-anonymous", daemon.RequireAuthentication, "nameserver-port", "broker-port", "vip-port", "grpc-port", "http-port",
 	"cluster", "shard", "durability", "sync-interval", "advertise", "nameservers", "ready-file", "log-level", "join", "learner", "cluster-secret-file",
+	"zone", "region",
 }
 
 // settingsFlags are the flags of every command that reads a server's configuration.

@@ -19,10 +19,16 @@ func (n *Node) admit(ctx context.Context, address string) error {
 		return fmt.Errorf("the leader cannot work with %s: %w", address, err)
 	}
 	n.learn(s.Self, nil)
+	standby, err := n.joinsStandby(s.Self)
+	if err != nil && !s.Admitted {
+		return err
+	}
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	switch own, id := n.state(), s.Self.ID; {
 	case s.Admitted || s.placed(own.replicaState):
+		return nil
+	case standby && slices.Contains(own.Learners, id):
 		return nil
 	case s.staysLearner():
 		return n.change(ctx, own, own.without(own.Voters, address), append(own.without(own.Learners, address), id))
@@ -71,7 +77,7 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 	nodes := status.Nodes
 	rest := slices.DeleteFunc(slices.Clone(nodes), func(s NodeStatus) bool { return s.Address == r.Node })
 	spare, summary := tolerance(rest)
-	if len(l.Shards) > 0 {
+	if len(l.Shards) > 1 {
 		summary = summarize(rest, min(spare, placement.Replicas/2))
 	}
 	switch {
@@ -79,7 +85,7 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 		return fmt.Sprintf("%s is removed. Now %s", r.Node, status.Summary), nil
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
-	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.Role == roleLearner && !s.Learner && s.Up }):
+	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.joins() && s.Up }):
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
@@ -114,7 +120,7 @@ func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
 	if r.Shard = cmp.Or(r.Shard, names[0]); !slices.Contains(names, r.Shard) {
 		return "", fmt.Errorf("there is no shard %s: name one of %s", r.Shard, strings.Join(names, ", "))
 	}
-	if len(names) > 1 {
+	if len(n.opts.Layout().Shards) > 0 {
 		return n.prefer(ctx, r)
 	}
 	if r.Node == self.Address {

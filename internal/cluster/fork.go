@@ -124,7 +124,11 @@ func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]s
 	nodes := n.hosts(l)
 	slices.SortStableFunc(nodes, func(a, b string) int { return cmp.Compare(rank(a), rank(b)) })
 	if len(nodes) > 0 {
-		s.Preferred, s.Nodes = nodes[0], slices.Sorted(slices.Values(nodes[:min(len(nodes), placement.Replicas)]))
+		up := slices.DeleteFunc(slices.Clone(nodes), func(address string) bool { return rank(address) == 3 })
+		if len(up) < placement.Replicas {
+			up = nodes[:min(len(nodes), placement.Replicas)]
+		}
+		s.Preferred, s.Nodes = nodes[0], slices.Sorted(slices.Values(l.Pick(up)))
 	}
 	if n.foundShard(s); source != 0 {
 		s.Founders = []uint64{source}

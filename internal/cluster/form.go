@@ -183,6 +183,10 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 		}
 		return false, err
 	}
+	if err := checkRegions(founders); err != nil {
+		n.opts.Throttled.Error("the cluster cannot be founded", "error", err)
+		return false, nil // a node that ended would keep the others from saying why
+	}
 	if founders[0].address != address {
 		return false, nil
 	}

@@ -117,6 +117,9 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 				return err
 			}
 			p.dropSuperseded(n.opts.Layout())
+			if known, _ := n.Member(id); p.Self.ID == id && known != p.Self {
+				n.learn(p.Self, nil)
+			}
 		}
 		n.see(id, p)
 	}

@@ -23,23 +23,14 @@ func (n *Node) LayOut(ctx context.Context) error {
 }
 
 // hosts are the addresses of the nodes that shards may be placed on, in order. There are none while that of a voter is not known.
-func (n *Node) hosts(l placement.Layout) (addresses []string) {
-	for _, id := range n.control.state().Voters {
-		m, known := n.Member(id)
-		if !known {
-			return nil
-		}
-		if !slices.Contains(l.Leaving, id) {
-			addresses = append(addresses, m.Address)
-		}
-	}
-	slices.Sort(addresses)
-	return addresses
+func (n *Node) hosts(l placement.Layout) []string {
+	_, hosts := n.arrange(l)
+	return hosts
 }
 
 // plan is a layout with so many shards at least, balanced over the nodes that there are now.
 func (n *Node) plan(l placement.Layout, shards int) placement.Layout {
-	return n.place(l, l.Grow(n.control.name, shards))
+	return n.place(l, l.Grow(n.control.name, max(shards, 1)))
 }
 
 // place balances a layout that has the shards of l and maybe more, and founds the new ones.
@@ -49,7 +40,8 @@ func (n *Node) place(l, next placement.Layout) placement.Layout {
 		next.Shards[0].Preferred = n.Self().Address // the lead need not move
 	}
 	next.Leaving = slices.DeleteFunc(next.Leaving, func(id uint64) bool { return !slices.Contains(members, id) })
-	next = next.Balance(n.hosts(next))
+	next, hosts := n.arrange(next)
+	next = next.Balance(hosts)
 	for i := max(len(l.Shards), 1); i < len(next.Shards); i++ {
 		n.foundShard(&next.Shards[i])
 	}
@@ -69,6 +61,11 @@ func (n *Node) spread(ctx context.Context) {
 			clear(suspects)
 		case n.fits(l):
 			err = n.refound(ctx, l, v, suspects)
+		case n.frozen(l):
+			arranged, _ := n.arrange(l)
+			next := l.Clone()
+			next.Standby = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Standby, arranged.Standby))))
+			err = n.replaceLayout(ctx, l, next)
 		default:
 			err = n.replaceLayout(ctx, l, n.planWithinSpace(ctx, l))
 		}
@@ -79,22 +76,32 @@ func (n *Node) spread(ctx context.Context) {
 	}
 }
 
-// fits says that a layout is for the nodes that there are. New ones get no share while an old one is down: they may be meant to replace it, and
-// would take replicas from those that work.
+// fits says that a layout is for the nodes that there are, and for their sites.
 func (n *Node) fits(l placement.Layout) bool {
-	if len(l.Shards) == 0 {
+	next, hosts := n.arrange(l)
+	switch {
+	case len(l.Shards) == 0:
+		return !next.HasSites() || n.record.Load().FirstShards > 1 // see LayOut
+	case slices.Equal(hosts, l.Shards[0].Nodes) && len(l.SiteChanges(next.Sites)) == 0:
 		return true
+	}
+	return n.frozen(l) && !slices.ContainsFunc(next.Standby, func(address string) bool { return !l.IsStandby(address) })
+}
+
+// frozen says that no shard is to move, because a node is down: new nodes may be meant to replace it, and would take replicas from those that work.
+func (n *Node) frozen(l placement.Layout) bool {
+	if len(l.Shards) == 0 {
+		return false
 	}
 	hosts, placed, v := n.hosts(l), l.Shards[0].Nodes, n.view.Load()
 	gone := func(address string) bool { return !slices.Contains(hosts, address) }
 	down := func(address string) bool { return v.peers[n.voterAt(address)].state == nil }
-	return slices.Equal(hosts, placed) || len(placed) >= placement.Replicas && !slices.ContainsFunc(placed, gone) && slices.ContainsFunc(placed, down)
+	return len(placed) >= placement.Replicas && !slices.ContainsFunc(placed, gone) && slices.ContainsFunc(placed, down)
 }
 
 // replaceLayout stores the next layout, if it differs.
 func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) error {
-	changes := old.Changes(next)
-	if len(changes) == 0 && slices.Equal(old.Leaving, next.Leaving) {
+	if !old.Differs(next) {
 		return nil
 	}
 	if err := n.opts.SaveLayout(ctx, next); err != nil {
@@ -103,7 +110,7 @@ func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) er
 		}
 		return err
 	}
-	n.opts.Log.Info("the shards are placed anew", "changes", strings.Join(changes, ". "))
+	n.opts.Log.Info("the shards are placed anew", "changes", strings.Join(append(old.SiteChanges(next.Sites), old.Changes(next)...), ". "))
 	return nil
 }
 
@@ -185,16 +192,19 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 		return "has no leader"
 	}
 	leader := v.peers[id].replica(s.Name)
-	for _, address := range s.Nodes {
+	for _, address := range s.Voters() {
 		switch p, up := v.peers[n.voterAt(address)]; {
 		case slices.Contains(leader.Voters, n.voterAt(address)):
 		case !up:
 			return "waits for " + address + ", which is down: start it, or remove it"
+		case slices.Contains(leader.Learners, p.Self.ID) && !slices.Contains(leader.Trailing, p.Self.ID):
+			return "gives a vote to " + address
 		default:
 			return fmt.Sprintf("is copied to %s (%d %%)", address, p.percentOf(s.Name, leader))
 		}
 	}
-	if len(leader.Outgoing) > 0 || s.Name != n.control.name && len(leader.Voters) > len(s.Nodes) {
+	spareVotes := slices.ContainsFunc(s.Spare, func(address string) bool { return slices.Contains(leader.Voters, n.voterAt(address)) })
+	if len(leader.Outgoing) > 0 || spareVotes || s.Name != n.control.name && len(leader.Voters) > len(s.Nodes) {
 		return "changes its members"
 	}
 	if v.awaitsLead(n.voterAt(s.Preferred), s.Name) {

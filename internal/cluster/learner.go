@@ -19,15 +19,19 @@ func (o Operator) Promote(ctx context.Context, node string, dryRun bool) (outcom
 func (r *Record) staysLearner() bool { return r.Self.Learner && !r.Promoted }
 
 // placed says that the node is the kind of member of a shard that it wants to be.
-func (r *Record) placed(in replicaState) bool {
-	return slices.Contains(in.Voters, r.Self.ID) || r.staysLearner() && slices.Contains(in.Learners, r.Self.ID)
+func (s *state) placed(in replicaState) bool {
+	return slices.Contains(in.Voters, s.Self.ID) || (s.staysLearner() || s.Voteless) && slices.Contains(in.Learners, s.Self.ID)
 }
 
 // noteAdmission stores that the node has its place. A promoted one keeps its copies of all shards until the layout says which it needs.
+// In a standby region the layout says whether a node votes, so that a switchover can give it a vote.
 func (n *Node) noteAdmission() error {
-	own, l := n.control.state(), n.opts.Layout()
+	own, l := n.state(), n.opts.Layout()
 	return n.commit(func(r *Record) {
-		r.Admitted = r.Admitted || r.placed(own)
+		r.Admitted = r.Admitted || own.placed(own.replicaState)
+		if l.IsStandby(r.Self.Address) && r.Self.Region != "" && r.Self.Region != l.Region {
+			r.Promoted, r.Self.Learner = false, false
+		}
 		if r.Promoted && r.Admitted && (len(l.Shards) == 0 || slices.Contains(l.Shards[0].Nodes, r.Self.Address)) {
 			r.Promoted, r.Self.Learner = false, false
 		}
@@ -50,6 +54,10 @@ func (n *Node) promote(ctx context.Context, r request) (string, error) {
 		return "", noMember(r.Node)
 	}
 	switch s, l := &status.Nodes[i], n.opts.Layout(); {
+	case s.Standby:
+		return "", fmt.Errorf("%s is in the standby region %s, whose nodes get their votes together: see `metaq cluster switchover`", r.Node, s.Region)
+	case s.Spare:
+		return fmt.Sprintf("%s has its share of the shards. It has no vote in %s, where its zone would have too many", r.Node, n.control.name), n.settled()
 	case s.Role != roleLearner && r.DryRun:
 		return r.Node + " votes already", nil
 	case s.Role != roleLearner:

@@ -47,7 +47,7 @@ func (n *Node) dropShard(ctx context.Context, r request) (string, error) {
 
 // checkAllReady says which voter keeps shards from being placed.
 func (s Status) checkAllReady() error {
-	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return !s.Learner && !s.InSync() }); i >= 0 {
+	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return s.joins() || !s.Learner && !s.Standby && !s.counts() }); i >= 0 {
 		return fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", s.Nodes[i].Address)
 	}
 	return nil

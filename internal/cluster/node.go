@@ -40,6 +40,7 @@ type Options struct {
 	// Audit notes a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error
 
+	Zone, Region string       // see Member
 	Learner      bool         // see Member; it counts when the node joins
 	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit
 
@@ -115,6 +116,7 @@ func New(o Options) *Node {
 	n.view.Store(&view{map[uint64]peer{}, make(chan struct{})})
 	n.needs.Store(int64(max(o.DataFormat, firstFormat)))
 	o.Record.Self.Advertise, o.Record.Self.Format = o.Advertise, o.Format
+	o.Record.Self.Zone, o.Record.Self.Region = o.Zone, o.Region
 	if o.Record.Cluster == "" {
 		o.Record.Self.Learner = o.Learner
 	}

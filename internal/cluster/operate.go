@@ -151,7 +151,7 @@ func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
 	return fmt.Sprintf("%d shards are spread over %d nodes", r.Shards, len(next.Shards[0].Nodes)), nil
 }
 
-// prefer is moveLeader where there are several shards: the lead follows the layout.
+// prefer is moveLeader where there is a layout: the lead follows the layout.
 func (n *Node) prefer(ctx context.Context, r request) (string, error) {
 	l, shards := n.opts.Layout(), n.Status(ctx).Shards
 	next := l.Clone()

@@ -45,7 +45,7 @@ func (r *Replica) Run(ctx context.Context) error {
 			return ErrStranded
 		case s == nil:
 		case own.Leading:
-			busy = r != n.control && r.reconcile(own, v, s)
+			busy = r.reconcile(own, v, l)
 			busy = r.returnLead(own, v, s.Preferred, l.Version, &back) || busy
 		case r != n.control && !n.wants(s) && r.dismissed(v):
 			return ErrMoved
@@ -93,19 +93,27 @@ func (r *Replica) dismissed(v *view) bool {
 	return leader.Leading && !slices.Contains(leader.members(), r.node.Self().ID)
 }
 
-// voterAt is the id of the control shard's voter at an address, or 0.
+// voterAt is the id of the node at an address that may vote in shards, or 0: a voter of the control shard, or a learner that the sites make a host.
 func (n *Node) voterAt(address string) uint64 {
-	for _, id := range n.control.state().Voters {
+	own := n.control.state()
+	for _, id := range own.Voters {
 		if m, _ := n.Member(id); m.Address == address {
 			return id
+		}
+	}
+	for _, id := range own.Learners {
+		if m, _ := n.Member(id); m.Address == address && !m.Learner {
+			if l := n.opts.Layout(); l.HasSites() && slices.Contains(l.Shards[0].Nodes, address) {
+				return id
+			}
 		}
 	}
 	return 0
 }
 
-// votersOf are the ids of a shard's nodes, in order; 0 stands for one that is not known.
+// votersOf are the ids of a shard's voters, in order; 0 stands for one that is not known.
 func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
-	for _, address := range s.Nodes {
+	for _, address := range s.Voters() {
 		ids = append(ids, n.voterAt(address))
 	}
 	slices.Sort(ids)
@@ -114,17 +122,22 @@ func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
 
 // reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once. It says whether
 // there was a step to take.
-func (r *Replica) reconcile(own replicaState, v *view, s *placement.Shard) bool {
-	voters := r.node.votersOf(s)
+func (r *Replica) reconcile(own replicaState, v *view, l placement.Layout) bool {
+	if r == r.node.control {
+		return r.node.reconcileControl(l)
+	}
+	voters := r.node.votersOf(l.Find(r.name))
 	var learners, permanent []uint64
 	for _, id := range r.node.control.state().members() {
 		p, up := v.peers[id]
 		copied := slices.Contains(own.Learners, id) || up && len(p.replica(r.name).Voters) > 0
 		switch m, _ := r.node.Member(id); {
+		case slices.Contains(own.Voters, id) && l.IsStandby(m.Address):
+			permanent = append(permanent, id)
 		case !copied || slices.Contains(own.Voters, id):
 		case slices.Contains(voters, id):
 			learners = append(learners, id)
-		case m.Learner:
+		case m.Learner || l.IsStandby(m.Address):
 			learners, permanent = append(learners, id), append(permanent, id)
 		}
 	}

@@ -15,6 +15,8 @@ type Member struct {
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Learner   bool   `json:"learner,omitempty"`   // it copies every shard, and never votes
 	Format    int    `json:"format,omitempty"`    // the newest data format that its release reads
+	Zone      string `json:"zone,omitempty"`      // as it was last started
+	Region    string `json:"region,omitempty"`    // likewise; see [Node.ActiveRegion]
 }
 
 // Record is what a node keeps on its disk. See docs/formats/README.md.

@@ -136,7 +136,8 @@ func (n *Node) Wants(name string) bool {
 }
 
 func (n *Node) wants(s *placement.Shard) bool {
-	return n.Self().Learner || slices.Contains(s.Nodes, n.Self().Address)
+	self := n.Self()
+	return self.Learner || slices.Contains(s.Nodes, self.Address) || n.opts.Layout().IsStandby(self.Address)
 }
 
 // Resign returns when other nodes lead the shards that this one led, and keeps them from giving a lead back. It is for a node that stops.

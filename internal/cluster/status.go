@@ -20,6 +20,8 @@ type Status struct {
 	Nodes    []NodeStatus  `json:"nodes"`
 	Shards   []ShardStatus `json:"shards"` // the control shard first
 
+	ActiveRegion string `json:"activeRegion,omitempty"` // whose nodes vote and lead
+
 	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
 	Losses    []Loss           `json:"losses,omitempty"` // of the last 30 days, oldest first
 }
@@ -47,6 +49,8 @@ type NodeStatus struct {
 	BehindBytes int64  `json:"behindBytes"`       // of applied log, compared with the node that is furthest
 	Port        int    `json:"port,omitempty"`    // of the shard, unless that is the control shard
 	Leaving     bool   `json:"leaving,omitempty"` // its removal has begun
+	Standby     bool   `json:"standby,omitempty"` // its region is not the active one
+	Spare       bool   `json:"spare,omitempty"`   // it has no vote in the control shard, where its zone would have too many
 	Encrypted   bool   `json:"encrypted"`         // its links to the other nodes all use TLS
 	Version     string `json:"version,omitempty"`
 	Problem     string `json:"problem,omitempty"`
@@ -54,6 +58,11 @@ type NodeStatus struct {
 
 // InSync says that the node has a vote, and that it counts.
 func (s *NodeStatus) InSync() bool { return s.counts() && s.Role != roleLearner }
+
+// joins says that the node is a learner on its way to a vote.
+func (s *NodeStatus) joins() bool {
+	return s.Role == roleLearner && !s.Learner && !s.Standby && !s.Spare
+}
 
 func (s *NodeStatus) counts() bool { return s.Up && !s.CatchingUp && !s.CutOff }
 
@@ -81,6 +90,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		st.Survives, weakest = 0, ", because its shards are not founded yet"
 	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
+	st.ActiveRegion = n.ActiveRegion()
 	st.Losses = recentLosses(own.Losses, found)
 	return st
 }
@@ -116,10 +126,12 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 			}
 		}
 	}
+	l := n.opts.Layout()
 	for _, id := range known.members() {
 		m, _ := n.Member(id)
 		s, member := found[id]
 		r, node := s.of(name), NodeStatus{Member: m, Role: roleFollower, Port: s.Shards[name].Port}
+		node.Standby, node.Spare = l.IsStandby(m.Address), l.Find(name) != nil && slices.Contains(l.Find(name).Spare, m.Address)
 		if slices.Contains(known.Learners, id) {
 			node.Role = roleLearner
 		} else if leader.Leading && id == known.Leader {

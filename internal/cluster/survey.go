@@ -68,6 +68,7 @@ type replicaState struct {
 	Outgoing []uint64 `json:"outgoing"`
 	LastTerm uint64   `json:"lastTerm,omitempty"` // of its last entry
 	Trailing []uint64 `json:"trailing,omitempty"` // of a leader: the members that are not in sync
+	Voteless bool     `json:"voteless,omitempty"` // the layout keeps it as a learner
 }
 
 func (n *Node) state() *state {
@@ -81,6 +82,9 @@ func (n *Node) state() *state {
 		if r != n.control {
 			s.Replicas[r.name] = r.state()
 		}
+	}
+	if len(s.Voters) > 0 {
+		s.markVoteless(o.Layout())
 	}
 	s.Failed, s.Hears, s.Leaders = n.Failures(), n.heard(), n.view.Load().relayedLeaders(s.Shards)
 	s.Encrypts = n.view.Load().encryptedPeers()

@@ -112,6 +112,19 @@ func hidden(field func(*Settings) *string) binding {
 	return bind("text", field, func(v string) (string, error) { return v, nil }, func(v string) string { return strings.Repeat("*", min(len(v), 3)) })
 }
 
+// siteName is the name of a zone or a region, or nothing.
+func siteName(field func(*Settings) *string) binding {
+	b := name(field)
+	setName := b.set
+	b.set = func(s *Settings, text string) error {
+		if *field(s) = ""; strings.TrimSpace(text) == "" {
+			return nil
+		}
+		return setName(s, text)
+	}
+	return b
+}
+
 // validateJoin is the part of Validate that concerns a cluster.
 func (s Settings) validateJoin(fail func(format string, args ...any)) {
 	if len(s.Join) == 0 {

@@ -57,6 +57,7 @@ type Settings struct {
 	CheckBytesPerSecond int64 // 0 = never
 
 	// Replicas.
+	Zone, Region           string
 	Learner                bool
 	SnapshotBytesPerSecond int64 // 0 = no limit
 	RetentionFollowerWait  time.Duration

@@ -111,6 +111,14 @@ var Table = append([]Setting{
 		Help:    "The secret itself, for use as an environment variable. `cluster-secret-file` takes precedence.",
 		binding: hidden(func(s *Settings) *string { return &s.ClusterSecret }),
 	}, {
+		Name: "zone", Group: "Cluster",
+		Help:    "Name of the nodes that may fail together with this one, such as a data centre or a rack. See [Zones](disasters.md#zones).",
+		binding: siteName(func(s *Settings) *string { return &s.Zone }),
+	}, {
+		Name: "region", Group: "Cluster",
+		Help:    "Name of this node's region. One region votes; nodes of another one are a [standby](disasters.md#a-standby-region).",
+		binding: siteName(func(s *Settings) *string { return &s.Region }),
+	}, {
 		Name: "learner", Group: "Cluster", Default: "false",
 		Help:    "Join as a copy of all shards that neither votes nor is waited for. See [Learners](replicas.md#learners).",
 		binding: toggle(func(s *Settings) *bool { return &s.Learner }),

@@ -55,7 +55,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.place, err = n.cluster.Form(ctx); err != nil {
 		return err
 	}
-	if s.Learner != n.place.Self.Learner {
+	if s.Learner != n.place.Self.Learner && s.Region == "" { // in a standby region the layout decides
 		n.log.Warn("learner is not used: it counts only when a node joins, and `metaq cluster promote` gives a vote", "learner", s.Learner, "used", n.place.Self.Learner)
 	}
 	if size := n.place.SegmentBytes; size != 0 && size != s.SegmentBytes {
@@ -126,7 +126,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	return cluster.New(cluster.Options{
 		Join: s.Join, Secret: secret, TLS: cluster.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
-		Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
+		Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
 		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },

@@ -85,6 +85,9 @@ func (n *node) requireRecords(format int) {
 	if format >= 9 {
 		n.requireImports()
 	}
+	if format >= 10 { // the nodes are started without a region, so it comes from the stored layout
+		n.awaitAnswer(`"activeRegion": "east"`, "cluster", "status", "--output=json")
+	}
 }
 
 // requireImports looks at the shards copying and sealed, and for the one that was dropped.

@@ -14,20 +14,23 @@ const (
 	MaxShards = 16
 )
 
-// Layout is where the shards should be. Nodes are named by address, so an emptied one takes over what it had. A cluster with one shard has the
-// zero Layout. Its JSON is part of the on-disk format.
+// Layout is where the shards should be. Nodes are named by address, so an emptied one takes over what it had. A cluster with one shard and no
+// sites has the zero Layout. Its JSON is part of the on-disk format.
 type Layout struct {
 	Shards  []Shard  `json:"shards"`            // the first is the control shard, which is on all nodes
 	Leaving []uint64 `json:"leaving,omitempty"` // ids of the nodes that are being removed
 	Version uint64   `json:"-"`                 // of the record that it was read from
 
 	Dropped map[string]int `json:"dropped,omitempty"` // the last epoch of each shard that was dropped; replaced, never changed
+
+	Sites
 }
 
 // Shard is where one shard should be.
 type Shard struct {
 	Name      string   `json:"name"`
-	Nodes     []string `json:"nodes"`              // its voters, in order
+	Nodes     []string `json:"nodes"`              // in order
+	Spare     []string `json:"spare,omitempty"`    // those of the control shard that have no vote, because their zone would have too many
 	Preferred string   `json:"preferred"`          // the one that leads whenever it can
 	Founders  []uint64 `json:"founders,omitempty"` // ids of the nodes that begin its log
 	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
@@ -35,11 +38,19 @@ type Shard struct {
 	Source    uint64   `json:"source,omitempty"`   // id of the node whose log that recovery has kept; 0: none
 }
 
+// Voters are the nodes that vote in the shard, in order.
+func (s *Shard) Voters() []string { return without(s.Nodes, s.Spare...) }
+
+// Differs says whether another layout has to be stored.
+func (l Layout) Differs(next Layout) bool {
+	return len(l.Changes(next)) > 0 || len(l.SiteChanges(next.Sites)) > 0 || !slices.Equal(l.Leaving, next.Leaving)
+}
+
 // Clone is a copy that may be changed.
 func (l Layout) Clone() Layout {
 	l.Shards, l.Leaving = slices.Clone(l.Shards), slices.Clone(l.Leaving)
 	for i := range l.Shards {
-		l.Shards[i].Nodes = slices.Clone(l.Shards[i].Nodes)
+		l.Shards[i].Nodes, l.Shards[i].Spare = slices.Clone(l.Shards[i].Nodes), slices.Clone(l.Shards[i].Spare)
 	}
 	return l
 }
@@ -114,6 +125,8 @@ func (l Layout) Changes(next Layout) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s: no node has its messages any more, so it begins empty on %s", s.Name, nodes))
 		case !slices.Equal(old.Nodes, s.Nodes):
 			lines = append(lines, fmt.Sprintf("%s: on %s instead of %s; led by %s", s.Name, nodes, strings.Join(old.Nodes, ", "), s.Preferred))
+		case !slices.Equal(old.Voters(), s.Voters()):
+			lines = append(lines, fmt.Sprintf("%s: %s vote; led by %s", s.Name, strings.Join(s.Voters(), ", "), s.Preferred))
 		case old.Preferred != s.Preferred:
 			lines = append(lines, fmt.Sprintf("%s: led by %s instead of %s", s.Name, s.Preferred, old.Preferred))
 		}

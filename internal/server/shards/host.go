@@ -54,7 +54,7 @@ type Host struct {
 func New(o Options) *Host {
 	h := &Host{opts: o}
 	h.units.Store(new([]*unit))
-	o.Control.Registry.Sharing.Shards = func() []string { return Layout(o.Control).Names() }
+	o.Control.Registry.Sharing.Shards = func() []string { return sharingShards(Layout(o.Control)) }
 	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
 	h.handleOperations()
 	return h

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -48,7 +49,12 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 			return fmt.Errorf("there is a topic %s, and the new shard needs that name for its own: delete the topic first", name)
 		}
 	}
-	if l.Version == 0 {
+	if l.HasSites() {
+		if err := control.RequireFormat(ctx, cluster.SitesFormat); err != nil {
+			return err
+		}
+	}
+	if len(Layout(control).Shards) < 2 && len(l.Shards) > 1 {
 		if _, err := control.Fence(ctx); err != nil { // as long as a node's release is too old, nothing changes
 			return err
 		}
@@ -57,4 +63,12 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 		}
 	}
 	return control.Records.Write(ctx, layouts.Put(layoutKey, l).If(l.Version))
+}
+
+// sharingShards names the shards that share topics and groups. A single shard that has a layout only for its sites shares nothing.
+func sharingShards(l placement.Layout) []string {
+	if len(l.Shards) == 1 && len(l.Dropped) == 0 {
+		return nil
+	}
+	return l.Names()
 }

@@ -119,9 +119,10 @@ def write(program: str, number: int, folder: Path) -> None:
     """Raises the folder of format 1, and packs what each node leaves."""
     hosts = [f"127.251.{number}.{i + 1}" for i in range(3 if number >= 4 else 1)]
     join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
+    sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
     (folder / hosts[0]).mkdir()
     subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
-    servers = [subprocess.Popen([program, "server", "--data", folder / host, "--bind", host, f"--broker-port={PORT}", *FLAGS, *join]) for host in hosts]
+    servers = [subprocess.Popen([program, "server", "--data", folder / host, "--bind", host, f"--broker-port={PORT}", *FLAGS, *join, *sites[host]]) for host in hosts]
     try:
         time.sleep(15)  # until all nodes vote
         lock_queue(hosts[0])
