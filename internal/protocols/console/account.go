@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 )
@@ -26,24 +27,24 @@ func (v *view) signIn() (*ui.Page, error) {
 
 // signInForm offers the ways to sign in, below the error of the last attempt if there is one.
 func (v *view) signInForm(failure error) *ui.Page {
-	p := v.page("Sign in")
+	p := v.Page("Sign in")
 	if failure != nil {
 		p.Add(v.fail(failure))
 	}
-	name := v.field("User", "name", "").Needed()
+	name := v.Field("User", "name", "").Needed()
 	name.Autocomplete = "username"
 	form := ui.Form{
-		Post: true, URL: with(at("sign-in"), "next", v.next()),
-		Fields: []ui.Field{name, v.password("Password", "password", "current-password")}, Submit: ui.Link{Text: p.Title, Tone: ui.Accent},
+		Post: true, URL: kit.With(at("sign-in"), "next", v.next()),
+		Fields: []ui.Field{name, v.Password("Password", "password", "current-password")}, Submit: ui.Link{Text: p.Title, Tone: ui.Accent},
 	}
 	if v.SignOn != nil { // a link, because the content security policy keeps a form from leading to the provider
-		p.Actions = []ui.Link{{Text: v.T("Use single sign-on"), URL: with(at("sign-on"), "next", v.next()), Tone: ui.Accent}}
+		p.Actions = []ui.Link{{Text: v.T("Use single sign-on"), URL: kit.With(at("sign-on"), "next", v.next()), Tone: ui.Accent}}
 	}
-	return p.Add(panel(form))
+	return p.Add(kit.Panel(form))
 }
 
 func (v *view) signOut() (*ui.Page, error) {
-	if err := v.Access.SignOut(v.ctx, cookie(v.r, httpapi.SessionCookie)); err != nil && !unauthenticated(err) {
+	if err := v.Access.SignOut(v.ctx, kit.Cookie(v.r, httpapi.SessionCookie)); err != nil && !unauthenticated(err) {
 		return nil, err
 	}
 	v.setCookie(httpapi.SessionCookie, "", -time.Second)
@@ -56,12 +57,12 @@ func (v *view) account() (*ui.Page, error) {
 		return v.redirect(at("people"))
 	}
 	p := &ui.Page{Title: v.T("Your account"), Narrow: true, Actions: []ui.Link{
-		v.link("New password", at("people", name, "password")), v.link("Sign out everywhere", at("people", name, "sign-out")),
+		v.Link("New password", at("people", name, "password")), v.Link("Sign out everywhere", at("people", name, "sign-out")),
 	}}
 	if u, _ := v.Access.Lookup(name); u.SignOn { // has no password
 		p.Actions = p.Actions[1:]
 	}
-	return p.Add(panel(ui.Facts{v.fact("User", text(name)), v.fact("Role", text(v.named(roles, string(v.caller.Role))))},
+	return p.Add(kit.Panel(ui.Facts{v.Fact("User", kit.Text(name)), v.Fact("Role", kit.Text(v.Named(roles, string(v.caller.Role))))},
 		ui.Form{Post: true, URL: at("sign-out"), Submit: ui.Link{Text: v.T("Sign out"), Tone: ui.Accent}})), nil
 }
 
@@ -81,7 +82,7 @@ func (v *view) setPassword() (*action, error) {
 		effect: v.T("Replaces the password, and ends all sessions of this user."), undo: v.T("Set another password."),
 	}
 	if own {
-		a.fields = []ui.Field{v.password("Current password", "old", "current-password"), v.password("New password", "new", "new-password")}
+		a.fields = []ui.Field{v.Password("Current password", "old", "current-password"), v.Password("New password", "new", "new-password")}
 	}
 	a.do = func() error {
 		chosen := v.r.PostForm.Get("new")

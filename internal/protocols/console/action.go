@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -33,8 +34,8 @@ func acting(describe func(*view) (*action, error)) page {
 		if err != nil {
 			return nil, err
 		}
-		p := &ui.Page{Title: a.title, Lead: ui.Clip(400, a.subject), Parent: v.link("Back", a.back), Narrow: true}
-		if err = v.badInput; err == nil && a.do != nil && v.r.Method == http.MethodPost {
+		p := &ui.Page{Title: a.title, Lead: ui.Clip(400, a.subject), Parent: v.Link("Back", a.back), Narrow: true}
+		if err = v.BadInput; err == nil && a.do != nil && v.r.Method == http.MethodPost {
 			if err = a.do(); err == nil {
 				return v.finish(a, p)
 			}
@@ -42,8 +43,8 @@ func acting(describe func(*view) (*action, error)) page {
 		if err != nil {
 			p.Add(v.fail(err))
 		}
-		form := ui.Form{Post: true, Fields: a.fields, Submit: ui.Link{Text: a.title, Tone: ui.Accent}, Cancel: v.link("Cancel", a.back)}
-		effect := ui.Notice{Tone: ui.Accent, Title: v.T("What this does"), Text: a.effect, Facts: ui.Facts{v.fact("To undo", text(a.undo))}}
+		form := ui.Form{Post: true, Fields: a.fields, Submit: ui.Link{Text: a.title, Tone: ui.Accent}, Cancel: v.Link("Cancel", a.back)}
+		effect := ui.Notice{Tone: ui.Accent, Title: v.T("What this does"), Text: a.effect, Facts: ui.Facts{v.Fact("To undo", kit.Text(a.undo))}}
 		if a.danger {
 			form.Submit.Tone, effect.Tone = ui.Bad, ui.Warn
 		}
@@ -54,7 +55,7 @@ func acting(describe func(*view) (*action, error)) page {
 		case len(a.fields) == 0:
 			return p.Add(form), nil
 		}
-		return p.Add(panel(form)), nil
+		return p.Add(kit.Panel(form)), nil
 	}
 }
 
@@ -70,8 +71,8 @@ func (v *view) finish(a *action, p *ui.Page) (*ui.Page, error) {
 func (v *view) confirmByName(a *action) *action {
 	a.danger = true
 	a.fields = append(a.fields, ui.Field{Label: v.T("Type the name to confirm"), Name: "confirm", Required: true})
-	if v.r.Method == http.MethodPost && v.param("confirm") != a.subject {
-		v.reject("The name that you typed is not %s.", a.subject)
+	if v.r.Method == http.MethodPost && v.Param("confirm") != a.subject {
+		v.Reject("The name that you typed is not %s.", a.subject)
 	}
 	return a
 }

@@ -5,12 +5,13 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
 
 var (
-	alarmKinds = map[string]phrase{
+	alarmKinds = map[string]kit.Phrase{
 		"dead-letters": "New dead letters", "lag": "High lag", "lag-age": "Messages wait too long", "retry-rate": "Many retries", "no-consumer": "No consumer",
 		"unequal-subscriptions": "Unequal subscriptions", "offset-jump": "Offset jumped", "late-timers": "Delayed messages are late",
 		"old-transactions": "Old transactions", "refused-sends": "Sends are refused", "no-leader": "No leader", "disk": "Disk fills up", "disk-full": "Disk full",
@@ -21,12 +22,12 @@ var (
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
 		"breaker": "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",
 	}
-	alarmStates = map[string]phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
-	severities  = map[string]phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}
+	alarmStates = map[string]kit.Phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
+	severities  = map[string]kit.Phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}
 )
 
 func (v *view) alarmTitle(a *alarm.Alarm) string {
-	return v.named(alarmKinds, string(a.Kind)) + " · " + a.Subject
+	return v.Named(alarmKinds, string(a.Kind)) + " · " + a.Subject
 }
 
 func alarmTone(a *alarm.Alarm) ui.Tone {
@@ -42,28 +43,28 @@ func alarmTone(a *alarm.Alarm) ui.Tone {
 }
 
 func (v *view) alarmState(a *alarm.Alarm) ui.Cell {
-	c := ui.Cell{Text: v.named(alarmStates, string(a.State)) + " · " + v.named(severities, a.Severity), Tone: alarmTone(a)}
+	c := ui.Cell{Text: v.Named(alarmStates, string(a.State)) + " · " + v.Named(severities, a.Severity), Tone: alarmTone(a)}
 	if !a.SilencedUntil.IsZero() {
-		c.Note = v.T("Silenced until %s", stamp(a.SilencedUntil))
+		c.Note = v.T("Silenced until %s", kit.Stamp(a.SilencedUntil))
 	}
 	return c
 }
 
 // meaning and remedy are the server's English texts, or their translations by kind.
 func (v *view) meaning(a *alarm.Alarm) string {
-	return v.lookup("alarm/"+string(a.Kind)+"/meaning", a.Meaning)
+	return v.Lookup("alarm/"+string(a.Kind)+"/meaning", a.Meaning)
 }
 
 func (v *view) remedy(a *alarm.Alarm) string {
-	return v.lookup("alarm/"+string(a.Kind)+"/next", a.Next)
+	return v.Lookup("alarm/"+string(a.Kind)+"/next", a.Next)
 }
 
 // finding is the alarm's summary in the reader's language. Error messages that it quotes stay in English.
 func (v *view) finding(a *alarm.Alarm) string {
-	if v.language == english || a.Finding.Format == "" {
+	if v.Language == kit.English || a.Finding.Format == "" {
 		return a.Summary
 	}
-	return a.Finding.In(func(format string) string { return v.lookup(format, format) })
+	return a.Finding.In(func(format string) string { return v.Lookup(format, format) })
 }
 
 // quantity writes the value or the threshold of an alarm.
@@ -72,21 +73,21 @@ func (v *view) quantity(x float64, unit string) string {
 	case "":
 		return ""
 	case "seconds":
-		return v.duration(x)
+		return v.Duration(x)
 	case "per second":
-		return rate(x)
+		return kit.Rate(x)
 	case "percent":
-		return percent(x / 100)
+		return kit.Percent(x / 100)
 	case "bytes":
-		return size(x)
+		return kit.Size(x)
 	}
-	return amount(x)
+	return kit.Amount(x)
 }
 
 func (v *view) alarmsPage() *ui.Page {
-	p := v.livePage("Alarms", "What is wrong, why, and what to do.")
+	p := v.LivePage("Alarms", "What is wrong, why, and what to do.")
 	p.Tabs = []ui.Link{
-		v.tab("Alarms", at("alarms")), v.tab("Silences", at("alarms", "silences")), v.tab("Rules", at("alarms", "rules")), v.tab("Receivers", at("alarms", "receivers")),
+		v.Tab("Alarms", at("alarms")), v.Tab("Silences", at("alarms", "silences")), v.Tab("Rules", at("alarms", "rules")), v.Tab("Receivers", at("alarms", "receivers")),
 	}
 	return p
 }
@@ -96,27 +97,27 @@ func (v *view) alarmKindField() ui.Field {
 	for _, k := range alarm.Kinds() {
 		kinds = append(kinds, string(k.Kind))
 	}
-	return v.anyOf("Kind", "kind", alarmKinds, kinds...)
+	return v.AnyOf("Kind", "kind", alarmKinds, kinds...)
 }
 
 func (v *view) alarms() (*ui.Page, error) {
 	list, next, total, err := v.Alarms.List(v.caller, alarm.Filter{
-		State: v.param("state"), Kind: v.param("kind"), Subject: v.param("subject"), Owner: v.param("owner"), Silenced: v.param("silenced"),
-		After: v.param("cursor"), Limit: pageRows,
+		State: v.Param("state"), Kind: v.Param("kind"), Subject: v.Param("subject"), Owner: v.Param("owner"), Silenced: v.Param("silenced"),
+		After: v.Param("cursor"), Limit: kit.PageRows,
 	})
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Alarm", "State", "Value", "Since", "Owner", "Taken by")
-	t.Empty = v.empty("There are no alarms. The rules say when one fires; this command checks that it would reach you.", "metaq alarm test RECEIVER",
+	t := v.Table("Alarm", "State", "Value", "Since", "Owner", "Taken by")
+	t.Empty = v.Empty("There are no alarms. The rules say when one fires; this command checks that it would reach you.", "metaq alarm test RECEIVER",
 		"state", "kind", "subject", "owner", "silenced")
 	for i := range list {
 		a := &list[i]
-		t.Add(text(v.alarmTitle(a)).To(at("alarms", a.ID)), v.alarmState(a), text(v.quantity(a.Value, a.Unit)), v.when(a.Since), text(a.Owner), text(a.TakenBy))
+		t.Add(kit.Text(v.alarmTitle(a)).To(at("alarms", a.ID)), v.alarmState(a), kit.Text(v.quantity(a.Value, a.Unit)), v.When(a.Since), kit.Text(a.Owner), kit.Text(a.TakenBy))
 	}
-	form := v.filters(v.anyOf("State", "state", alarmStates, "firing", "pending", "resolved"), v.alarmKindField(), v.field("Subject", "subject", ""),
-		v.field("Owner", "owner", ""), v.choice("Silenced", "silenced", "", v.option("All", ""), v.option("Yes", "true"), v.option("No", "false")))
-	return v.alarmsPage().Add(panel(form, v.continued(t, next, total))), nil
+	form := v.Filters(v.AnyOf("State", "state", alarmStates, "firing", "pending", "resolved"), v.alarmKindField(), v.Field("Subject", "subject", ""),
+		v.Field("Owner", "owner", ""), v.Choice("Silenced", "silenced", "", v.Option("All", ""), v.Option("Yes", "true"), v.Option("No", "false")))
+	return v.alarmsPage().Add(kit.Panel(form, v.Continued(t, next, total))), nil
 }
 
 // firingAlarms are the worst firing alarms that are not silenced, how many of those there are, and how many are silenced.
@@ -126,7 +127,7 @@ type firingAlarms struct {
 }
 
 func (v *view) firingAlarms() (f firingAlarms, err error) {
-	if f.worst, _, f.total, err = v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Silenced: "false", Limit: fewRows}); err != nil {
+	if f.worst, _, f.total, err = v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Silenced: "false", Limit: kit.FewRows}); err != nil {
 		return f, err
 	}
 	_, _, f.silenced, err = v.Alarms.List(v.caller, alarm.Filter{State: string(alarm.Firing), Silenced: "true", Limit: 1})
@@ -134,21 +135,21 @@ func (v *view) firingAlarms() (f firingAlarms, err error) {
 }
 
 func (v *view) firingCard(f firingAlarms) ui.Block {
-	card := v.card("Firing alarms", v.alarmSteps(f.worst))
+	card := v.Card("Firing alarms", v.alarmSteps(f.worst))
 	if f.silenced > 0 {
-		card.With(ui.Link{Text: v.T("%s silenced", count(f.silenced)), URL: with(at("alarms"), "state", string(alarm.Firing), "silenced", "true")})
+		card.With(ui.Link{Text: v.T("%s silenced", kit.Count(f.silenced)), URL: kit.With(at("alarms"), "state", string(alarm.Firing), "silenced", "true")})
 	}
-	return card.With(v.link("All alarms", at("alarms")))
+	return card.With(v.Link("All alarms", at("alarms")))
 }
 
 func (v *view) alarmSteps(list []alarm.Alarm) ui.Block {
 	if len(list) == 0 {
-		return v.empty("No alarm needs attention.", "")
+		return v.Empty("No alarm needs attention.", "")
 	}
 	var steps ui.Steps
 	for i := range list {
 		a := &list[i]
-		steps = append(steps, ui.Step{Tone: alarmTone(a), Title: v.alarmTitle(a), URL: at("alarms", a.ID), Text: v.meaning(a), Time: v.relative(a.Since)})
+		steps = append(steps, ui.Step{Tone: alarmTone(a), Title: v.alarmTitle(a), URL: at("alarms", a.ID), Text: v.meaning(a), Time: v.Relative(a.Since)})
 	}
 	return steps
 }
@@ -159,13 +160,13 @@ func (v *view) alarm() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &ui.Page{Title: v.alarmTitle(&a), Parent: v.link("Alarms", at("alarms")), Refresh: refresh, Actions: []ui.Link{
+	p := &ui.Page{Title: v.alarmTitle(&a), Parent: v.Link("Alarms", at("alarms")), Refresh: kit.Refresh, Actions: []ui.Link{
 		v.scopedButton("", "Change rule", at("alarms", "rules", "edit"), a.Kind, a.Subject), v.scopedButton("", "Silence", at("alarms", "silences", "new"), a.Kind, a.Subject),
 	}}
-	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.fact("Next step", prose(v.remedy(&a)))}, Actions: []ui.Link{v.evidence(&a)}}
+	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.Fact("Next step", kit.Prose(v.remedy(&a)))}, Actions: []ui.Link{v.evidence(&a)}}
 	switch {
 	case a.State == alarm.Resolved:
-		notice.Title, notice.Facts = v.T("Resolved %s.", v.relative(a.ResolvedAt)), nil
+		notice.Title, notice.Facts = v.T("Resolved %s.", v.Relative(a.ResolvedAt)), nil
 	case a.TakenBy == "":
 		p.Actions = append(p.Actions, v.buttonIf(v.mayOwned(admission.HandleAlarm, a.Owner), "", "Take alarm", at("alarms", a.ID, "take")))
 	default:
@@ -179,9 +180,9 @@ func (v *view) alarm() (*ui.Page, error) {
 		}
 	}
 	return p.Add(ui.Columns{
-		v.card("Details", ui.Facts{
-			v.fact("State", v.alarmState(&a)), v.fact("Finding", prose(v.finding(&a))), v.fact("Threshold", text(v.quantity(a.Threshold, a.Unit))),
-			v.fact("Since", text(stamp(a.Since))), v.fact("Owner", text(a.Owner)), v.fact("Taken by", text(a.TakenBy)),
+		v.Card("Details", ui.Facts{
+			v.Fact("State", v.alarmState(&a)), v.Fact("Finding", kit.Prose(v.finding(&a))), v.Fact("Threshold", kit.Text(v.quantity(a.Threshold, a.Unit))),
+			v.Fact("Since", kit.Text(kit.Stamp(a.Since))), v.Fact("Owner", kit.Text(a.Owner)), v.Fact("Taken by", kit.Text(a.TakenBy)),
 		}),
 		v.recentChanges("Recent changes", "", ""),
 	}), nil
@@ -191,18 +192,18 @@ func (v *view) alarm() (*ui.Page, error) {
 func (v *view) evidence(a *alarm.Alarm) ui.Link {
 	switch {
 	case a.Kind == alarm.DeadLetters && v.Manage.HasTopic(message.DLQTopic(a.Subject)):
-		return v.link("Dead letters", at("dead-letters", a.Subject))
+		return v.Link("Dead letters", at("dead-letters", a.Subject))
 	case a.Kind == alarm.LateTimers:
-		return v.link("Delayed messages", at("delayed"))
+		return v.Link("Delayed messages", at("delayed"))
 	case a.Kind == alarm.OldTransactions:
-		return v.link("Transactions", at("transactions"))
+		return v.Link("Transactions", at("transactions"))
 	case a.Kind == alarm.ReviewPending, a.Kind == alarm.ApplicationDecided, a.Kind == alarm.DeclarationExceeded:
 		kind, name, _ := strings.Cut(a.Subject, "/")
-		return v.link("Open application", at("applications", kind, name))
+		return v.Link("Open application", at("applications", kind, name))
 	case a.SubjectKind == "group":
-		return v.link("Open group", v.existingAt("group", a.Subject))
+		return v.Link("Open group", v.existingAt("group", a.Subject))
 	}
-	return v.link("Details", v.existingAt(a.SubjectKind, a.Subject))
+	return v.Link("Details", v.existingAt(a.SubjectKind, a.Subject))
 }
 
 func (v *view) takeAlarm() (*action, error) {

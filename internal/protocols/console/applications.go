@@ -3,14 +3,15 @@ package console
 import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 var (
-	resourceKinds     = map[string]phrase{"topic": "Topic", "group": "Consumer group", "producer": "Producer group", "subscription": "Subscription"}
-	applicationStates = map[string]phrase{"pending": "In review", "approved": "Approved", "rejected": "Rejected", "ended": "Ended"}
+	resourceKinds     = map[string]kit.Phrase{"topic": "Topic", "group": "Consumer group", "producer": "Producer group", "subscription": "Subscription"}
+	applicationStates = map[string]kit.Phrase{"pending": "In review", "approved": "Approved", "rejected": "Rejected", "ended": "Ended"}
 	applicationTones  = map[string]ui.Tone{"pending": ui.Warn, "approved": ui.Good, "rejected": ui.Bad, "ended": ui.Neutral}
-	environments      = map[string]phrase{
+	environments      = map[string]kit.Phrase{
 		"open":       "This environment is open: nothing needs an application, but one names an owner for alarms.",
 		"trial":      "This is a trial environment: what nobody adopts expires.",
 		"controlled": "This environment is controlled: topics and groups need an approved application.",
@@ -23,15 +24,15 @@ func applicationAt(kind approval.Kind, name string) string {
 
 func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
 	if !v.Approval.MayAdopt(v.caller, kind, name) {
-		return text("")
+		return kit.Text("")
 	}
-	return buttons(v.link("Adopt", with(at("applications", "adopt"), "kind", string(kind), "name", name)))
+	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", name)))
 }
 
 // owner leads to the application for a topic or group, or offers to adopt it.
 func (v *view) owner(kind approval.Kind, name string) ui.Cell {
 	if owner := v.Approval.Owner(kind, name); owner != "" {
-		return text(owner).To(applicationAt(kind, name))
+		return kit.Text(owner).To(applicationAt(kind, name))
 	}
 	return v.adoptButton(kind, name)
 }
@@ -41,23 +42,23 @@ func (v *view) owns(kind approval.Kind, name string) bool {
 }
 
 func (v *view) applicationState(a *approval.Application) ui.Cell {
-	return ui.Cell{Text: v.named(applicationStates, string(a.State)), Tone: applicationTones[string(a.State)]}
+	return ui.Cell{Text: v.Named(applicationStates, string(a.State)), Tone: applicationTones[string(a.State)]}
 }
 
 func (v *view) applicationsPage() *ui.Page {
 	return &ui.Page{
-		Title: v.T("Applications"), Lead: v.named(environments, string(v.Approval.Environment().Mode)),
-		Tabs:    []ui.Link{v.tab("Applications", at("applications")), v.tab("Without an owner", at("applications", "unowned"))},
+		Title: v.T("Applications"), Lead: v.Named(environments, string(v.Approval.Environment().Mode)),
+		Tabs:    []ui.Link{v.Tab("Applications", at("applications")), v.Tab("Without an owner", at("applications", "unowned"))},
 		Actions: []ui.Link{v.button(admission.Apply, ui.Accent, "Apply", at("applications", "new"))},
 	}
 }
 
 func (v *view) applicationQuery() approval.Query {
-	return approval.Query{Kind: approval.Kind(v.param("kind")), State: approval.State(v.param("state")), Owner: v.param("owner"), Cursor: v.param("cursor"), Limit: pageRows}
+	return approval.Query{Kind: approval.Kind(v.Param("kind")), State: approval.State(v.Param("state")), Owner: v.Param("owner"), Cursor: v.Param("cursor"), Limit: kit.PageRows}
 }
 
 func (v *view) resourceFilter(more ...string) ui.Field {
-	return v.anyOf("Kind", "kind", resourceKinds, append([]string{"topic", "group", "producer"}, more...)...)
+	return v.AnyOf("Kind", "kind", resourceKinds, append([]string{"topic", "group", "producer"}, more...)...)
 }
 
 func (v *view) applications() (*ui.Page, error) {
@@ -65,15 +66,15 @@ func (v *view) applications() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Name", "State", "Owner", "Purpose", "Ends")
-	t.Empty = v.empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
+	t := v.Table("Name", "State", "Owner", "Purpose", "Ends")
+	t.Empty = v.Empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
 	for i := range list {
 		a := &list[i]
-		t.Add(text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.named(resourceKinds, string(a.Kind))), v.applicationState(a), text(a.Owner),
-			text(ui.Clip(previewBytes, a.Purpose)), v.when(a.Expires))
+		t.Add(kit.Text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.Named(resourceKinds, string(a.Kind))), v.applicationState(a), kit.Text(a.Owner),
+			kit.Text(ui.Clip(previewBytes, a.Purpose)), v.When(a.Expires))
 	}
-	form := v.filters(v.anyOf("State", "state", applicationStates, "pending", "approved", "rejected", "ended"), v.resourceFilter("subscription"), v.field("Owner", "owner", ""))
-	return v.applicationsPage().Add(panel(form, v.continued(t, next, 0))), nil
+	form := v.Filters(v.AnyOf("State", "state", applicationStates, "pending", "approved", "rejected", "ended"), v.resourceFilter("subscription"), v.Field("Owner", "owner", ""))
+	return v.applicationsPage().Add(kit.Panel(form, v.Continued(t, next, 0))), nil
 }
 
 func (v *view) unowned() (*ui.Page, error) {
@@ -81,12 +82,12 @@ func (v *view) unowned() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Name", "Kind", "Ends", "Actions")
-	t.Empty = v.empty("Everything has an owner. What is created by use appears here.", "", "kind")
+	t := v.Table("Name", "Kind", "Ends", "Actions")
+	t.Empty = v.Empty("Everything has an owner. What is created by use appears here.", "", "kind")
 	for _, r := range list {
-		t.Add(text(r.Name).To(subjectAt(string(r.Kind), r.Name)), text(v.named(resourceKinds, string(r.Kind))), v.when(r.Expires), v.adoptButton(r.Kind, r.Name))
+		t.Add(kit.Text(r.Name).To(subjectAt(string(r.Kind), r.Name)), kit.Text(v.Named(resourceKinds, string(r.Kind))), v.When(r.Expires), v.adoptButton(r.Kind, r.Name))
 	}
-	return v.applicationsPage().Add(panel(v.filters(v.resourceFilter()), v.continued(t, next, 0))), nil
+	return v.applicationsPage().Add(kit.Panel(v.Filters(v.resourceFilter()), v.Continued(t, next, 0))), nil
 }
 
 func (v *view) chosenApplication() (approval.Application, error) {
@@ -99,7 +100,7 @@ func (v *view) application() (*ui.Page, error) {
 		return nil, err
 	}
 	address := applicationAt(a.Kind, a.Name)
-	p := &ui.Page{Title: a.Name, Lead: v.named(resourceKinds, string(a.Kind)), Parent: v.link("Applications", at("applications"))}
+	p := &ui.Page{Title: a.Name, Lead: v.Named(resourceKinds, string(a.Kind)), Parent: v.Link("Applications", at("applications"))}
 	p.Actions = v.applicationActions(&a)
 	if a.AwaitsRights() {
 		p.Add(ui.Notice{
@@ -113,9 +114,9 @@ func (v *view) application() (*ui.Page, error) {
 	}
 	return p.Add(v.reviewBlocks(&a)...).Add(ui.Columns{
 		v.requestCard(&a),
-		v.card("Review", ui.Facts{
-			v.fact("State", state), v.fact("Applicant", text(a.Applicant)), v.fact("Reviewer", text(a.Reviewer)), v.fact("Comment", prose(a.Comment)),
-			v.fact("Changed", text(stamp(a.Updated))), v.fact("Ends", text(stamp(a.Expires))), v.fact("Version", mono(a.Version)),
+		v.Card("Review", ui.Facts{
+			v.Fact("State", state), v.Fact("Applicant", kit.Text(a.Applicant)), v.Fact("Reviewer", kit.Text(a.Reviewer)), v.Fact("Comment", kit.Prose(a.Comment)),
+			v.Fact("Changed", kit.Text(kit.Stamp(a.Updated))), v.Fact("Ends", kit.Text(kit.Stamp(a.Expires))), v.Fact("Version", kit.Mono(a.Version)),
 		}),
 	}, v.usageCard(&a)), nil
 }
@@ -128,7 +129,7 @@ func (v *view) applicationActions(a *approval.Application) (links []ui.Link) {
 		if v.Approval.NeedsAdoption(a) {
 			form = at("applications", "adopt")
 		}
-		links = append(links, v.button(admission.Apply, "", "Apply again", with(form, "kind", string(a.Kind), "name", a.Name)))
+		links = append(links, v.button(admission.Apply, "", "Apply again", kit.With(form, "kind", string(a.Kind), "name", a.Name)))
 	}
 	end := v.button(admission.Apply, ui.Bad, "End application", address+"/end")
 	switch {

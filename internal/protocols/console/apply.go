@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -17,29 +18,29 @@ func (v *view) adopt() (*action, error) {
 	return v.request("Adopt", "Gives an owner to something that exists. The rules apply as to any application, and the owner gets its alarms.", v.Approval.Adopt), nil
 }
 
-func (v *view) request(title, effect phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
+func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
 	r := approval.Request{
-		Kind: approval.Kind(v.param("kind")), Name: v.param("name"), Owner: v.param("owner"), Purpose: v.param("purpose"), Rate: v.whole("rate"),
-		MessageBytes: v.whole("bytes"), Members: v.whole("members"), Queues: v.whole("queues"), RetentionHours: v.whole("retention"), Broadcast: v.on("broadcast"),
+		Kind: approval.Kind(v.Param("kind")), Name: v.Param("name"), Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
+		MessageBytes: v.Whole("bytes"), Members: v.Whole("members"), Queues: v.Whole("queues"), RetentionHours: v.Whole("retention"), Broadcast: v.On("broadcast"),
 	}
 	old, _ := v.Approval.Get(v.caller, r.Kind, r.Name) // if there is none, the form has its defaults
 	ofTopics := v.T("For topics; 0 stands for the default.")
 	return &action{
 		title: v.T(title), back: at("applications"), then: applicationAt(r.Kind, r.Name), effect: v.T(effect), undo: v.T("End the application."),
 		fields: []ui.Field{
-			v.choice("Kind", "kind", "topic", v.options(resourceKinds, "topic", "group", "producer", "subscription")...),
-			v.field("Name", "name", "").Needed().Hinting(v.T("Of a subscription: TOPIC@GROUP.")),
-			v.field("Owner", "owner", cmp.Or(old.Owner, v.caller.User)).Needed(), v.field("Purpose", "purpose", old.Purpose).Needed(),
-			v.numberField("Messages per second", "rate", cmp.Or(old.Rate, 10)), v.numberField("Bytes per message", "bytes", cmp.Or(old.MessageBytes, 1024)),
-			v.numberField("Members", "members", cmp.Or(old.Members, 1)), v.toggle("Broadcast", "broadcast", old.Broadcast),
-			v.numberField("Queues", "queues", old.Queues).Hinting(ofTopics), v.numberField("Retention in hours", "retention", old.RetentionHours).Hinting(ofTopics),
+			v.Choice("Kind", "kind", "topic", v.NamedOptions(resourceKinds, "topic", "group", "producer", "subscription")...),
+			v.Field("Name", "name", "").Needed().Hinting(v.T("Of a subscription: TOPIC@GROUP.")),
+			v.Field("Owner", "owner", cmp.Or(old.Owner, v.caller.User)).Needed(), v.Field("Purpose", "purpose", old.Purpose).Needed(),
+			v.NumberField("Messages per second", "rate", cmp.Or(old.Rate, 10)), v.NumberField("Bytes per message", "bytes", cmp.Or(old.MessageBytes, 1024)),
+			v.NumberField("Members", "members", cmp.Or(old.Members, 1)), v.Toggle("Broadcast", "broadcast", old.Broadcast),
+			v.NumberField("Queues", "queues", old.Queues).Hinting(ofTopics), v.NumberField("Retention in hours", "retention", old.RetentionHours).Hinting(ofTopics),
 		},
 		do: func() error { return errorOf(submit(v.ctx, v.caller, r)) },
 	}
 }
 
 // decide is an action on the application in the path.
-func (v *view) decide(title, effect, undo phrase, do func(approval.Kind, string) error, fields ...ui.Field) (*action, error) {
+func (v *view) decide(title, effect, undo kit.Phrase, do func(approval.Kind, string) error, fields ...ui.Field) (*action, error) {
 	a, err := v.chosenApplication()
 	return &action{
 		title: v.T(title), subject: a.Name, back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo), fields: fields,
@@ -55,8 +56,8 @@ func (v *view) renew() (*action, error) {
 
 func (v *view) transfer() (*action, error) {
 	return v.decide("Transfer", "The new owner gets the rights and the alarms.", "The new owner or an operator can transfer it back.", func(kind approval.Kind, name string) error {
-		return errorOf(v.Approval.Transfer(v.ctx, v.caller, kind, name, v.param("owner")))
-	}, v.field("Owner", "owner", "").Needed())
+		return errorOf(v.Approval.Transfer(v.ctx, v.caller, kind, name, v.Param("owner")))
+	}, v.Field("Owner", "owner", "").Needed())
 }
 
 func (v *view) endApplication() (*action, error) {

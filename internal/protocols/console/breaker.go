@@ -6,40 +6,41 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-var breakerEvents = map[string]phrase{breaker.Tripped: "Tripped", breaker.Recovered: "Recovered", breaker.Opened: "Opened", breaker.Closed: "Closed"}
+var breakerEvents = map[string]kit.Phrase{breaker.Tripped: "Tripped", breaker.Recovered: "Recovered", breaker.Opened: "Opened", breaker.Closed: "Closed"}
 
 func (v *view) breakerState(b *sample.Breaker) ui.Cell {
 	switch {
 	case b.State == sample.BreakerClosed:
-		return v.badge(ui.Good, "Closed")
+		return v.Badge(ui.Good, "Closed")
 	case b.State == sample.BreakerFailing:
-		return v.badge(ui.Warn, "Failing").Noting(v.T("Delivery goes on"))
+		return v.Badge(ui.Warn, "Failing").Noting(v.T("Delivery goes on"))
 	case b.State == sample.BreakerProbing:
-		return v.badge(ui.Warn, "Probing").Noting(v.T("A few messages pass"))
+		return v.Badge(ui.Warn, "Probing").Noting(v.T("A few messages pass"))
 	case b.Since.IsZero():
-		return v.badge(ui.Bad, "Delivery held").Noting(v.T("By an operator"))
+		return v.Badge(ui.Bad, "Delivery held").Noting(v.T("By an operator"))
 	}
-	return v.badge(ui.Bad, "Delivery held").Noting(v.T("Next probe: %s", v.relative(b.NextProbe)))
+	return v.Badge(ui.Bad, "Delivery held").Noting(v.T("Next probe: %s", v.Relative(b.NextProbe)))
 }
 
 func (v *view) failedShare(failed, delivered int64) ui.Cell {
 	if delivered == 0 {
-		return figure("")
+		return kit.Figure("")
 	}
-	return figure(count(failed) + " / " + count(delivered))
+	return kit.Figure(kit.Count(failed) + " / " + kit.Count(delivered))
 }
 
 func (v *view) breakerTable(list []sample.Breaker) *ui.Table {
-	t := v.table("Group", "Shard", "State", "Since", "Failed first deliveries", "Failed probes")
-	for _, b := range paged(v, t, "breakers", cardRows, list) {
-		since := text("")
+	t := v.Table("Group", "Shard", "State", "Since", "Failed first deliveries", "Failed probes")
+	for _, b := range kit.Paged(v.Kit, t, "breakers", kit.CardRows, list) {
+		since := kit.Text("")
 		if !b.Since.IsZero() {
-			since = v.when(b.Since)
+			since = v.When(b.Since)
 		}
-		t.Add(groupLink(b.Group), text(b.Shard), v.breakerState(&b), since, v.failedShare(b.Failed, b.Delivered), number(b.Probes))
+		t.Add(groupLink(b.Group), kit.Text(b.Shard), v.breakerState(&b), since, v.failedShare(b.Failed, b.Delivered), kit.Number(b.Probes))
 	}
 	return t
 }
@@ -51,9 +52,9 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 		return nil, v.trouble(err)
 	}
 	hold := v.buttonIf(v.may(admission.Change) && !b.KeptOpen, "", "Hold delivery", at("groups", group, "hold"))
-	c := v.card("Breaker", v.note("When most first deliveries fail, an alarm is raised. With the attribute breaker.mode=hold, delivery is also held."))
+	c := v.Card("Breaker", v.Note("When most first deliveries fail, an alarm is raised. With the attribute breaker.mode=hold, delivery is also held."))
 	if b.Mode == breaker.Hold {
-		c.Blocks[0] = v.note("When most first deliveries fail, an alarm is raised, and delivery is held until a probe succeeds.")
+		c.Blocks[0] = v.Note("When most first deliveries fail, an alarm is raised, and delivery is held until a probe succeeds.")
 	}
 	tripped := slices.DeleteFunc(b.Shards, func(s sample.Breaker) bool { return s.State == sample.BreakerClosed })
 	if len(tripped) > 0 {
@@ -65,9 +66,9 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 		notice, c.Blocks = n, append(c.Blocks, v.breakerTable(tripped))
 	}
 	if len(b.History) > 0 {
-		t := v.table("Time", "Shard", "Event", "User", "Failed first deliveries")
-		for _, e := range paged(v, t, "events", cardRows, b.History) {
-			t.Add(v.when(e.At), text(e.Shard), text(v.named(breakerEvents, e.What)), text(e.User), v.failedShare(e.Failed, e.Delivered))
+		t := v.Table("Time", "Shard", "Event", "User", "Failed first deliveries")
+		for _, e := range kit.Paged(v.Kit, t, "events", kit.CardRows, b.History) {
+			t.Add(v.When(e.At), kit.Text(e.Shard), kit.Text(v.Named(breakerEvents, e.What)), kit.Text(e.User), v.failedShare(e.Failed, e.Delivered))
 		}
 		c.Blocks = append(c.Blocks, t)
 	}

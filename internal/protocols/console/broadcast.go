@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -31,16 +32,16 @@ func (v *view) broadcasters(g *manage.Group) ([]manage.Broadcaster, error) {
 
 func (v *view) memberState(connected bool) ui.Cell {
 	if connected {
-		return v.badge(ui.Good, "Connected")
+		return v.Badge(ui.Good, "Connected")
 	}
-	return text(v.T("Not connected"))
+	return kit.Text(v.T("Not connected"))
 }
 
 // broadcastCard shows the progress of each broadcast member: connected members first, and the slowest of them at the top.
 func (v *view) broadcastCard(g *manage.Group) ui.Block {
 	list, err := v.broadcasters(g)
 	if err != nil {
-		return v.card("Broadcast members", v.trouble(err))
+		return v.Card("Broadcast members", v.trouble(err))
 	}
 	if len(list) == 0 {
 		return nil
@@ -52,39 +53,39 @@ func (v *view) broadcastCard(g *manage.Group) ui.Block {
 		return 1
 	}
 	slices.SortStableFunc(list, func(a, b manage.Broadcaster) int { return cmp.Or(absent(a)-absent(b), cmp.Compare(b.Lag, a.Lag)) })
-	t := v.table("Member", "Topic", "State", "Lag", "Oldest waiting", "Actions")
-	for _, b := range paged(v, t, "broadcasters", cardRows, list) {
-		member, state := mono(b.Member), v.memberState(b.Connected)
+	t := v.Table("Member", "Topic", "State", "Lag", "Oldest waiting", "Actions")
+	for _, b := range kit.Paged(v.Kit, t, "broadcasters", kit.CardRows, list) {
+		member, state := kit.Mono(b.Member), v.memberState(b.Connected)
 		if b.Connected {
 			member = member.To(v.clientAt(g.Name, b.Member))
 		}
 		if b.ResetPending {
 			state = state.Noting(v.T("Has not followed a reset yet"))
 		}
-		reset := v.button(admission.ChangeOffsets, "", "Reset member", with(at("groups", g.Name, "reset"), "topic", b.Topic, "member", b.Member))
-		t.Add(member, topicLink(b.Topic), state, number(b.Lag), v.age(b.LagMillis), buttons(reset))
+		reset := v.button(admission.ChangeOffsets, "", "Reset member", kit.With(at("groups", g.Name, "reset"), "topic", b.Topic, "member", b.Member))
+		t.Add(member, topicLink(b.Topic), state, kit.Number(b.Lag), v.Age(b.LagMillis), kit.Buttons(reset))
 	}
-	note := v.note("Each member gets every message. The group's lag and alarms follow the slowest connected member of each queue.")
+	note := v.Note("Each member gets every message. The group's lag and alarms follow the slowest connected member of each queue.")
 	if g.Config.Attributes[clients.AttributeProgress] != "server" {
-		return v.card("Broadcast members", note, v.note("To see and reset members that are not connected, give the group the attribute broadcast.progress=server."), t)
+		return v.Card("Broadcast members", note, v.Note("To see and reset members that are not connected, give the group the attribute broadcast.progress=server."), t)
 	}
-	return v.card("Broadcast members", note, t)
+	return v.Card("Broadcast members", note, t)
 }
 
 // memberChoice offers all broadcast members, or one.
 func (v *view) memberChoice(list []manage.Broadcaster) ui.Field {
-	ids := []string{v.param("member")} // an unknown member must not turn into all members
+	ids := []string{v.Param("member")} // an unknown member must not turn into all members
 	for _, b := range list {
 		ids = append(ids, b.Member)
 	}
 	slices.Sort(ids)
-	options := []ui.Option{v.option("All members", "")}
+	options := []ui.Option{v.Option("All members", "")}
 	for _, id := range slices.Compact(ids) {
 		if id != "" {
 			options = append(options, ui.Option{Value: id, Text: id})
 		}
 	}
-	return v.choice("Member", "member", "", options...)
+	return v.Choice("Member", "member", "", options...)
 }
 
 // memberMoves shows what a reset means for each broadcast member.
@@ -92,9 +93,9 @@ func (v *view) memberMoves(list []manage.MemberMove) ui.Block {
 	if len(list) == 0 {
 		return nil
 	}
-	t := v.table("Member", "State", "Delivered again", "Skipped")
-	for _, m := range paged(v, t, "members", cardRows, list) {
-		t.Add(mono(m.Member), v.memberState(m.Connected), number(m.Repeated), number(m.Skipped))
+	t := v.Table("Member", "State", "Delivered again", "Skipped")
+	for _, m := range kit.Paged(v.Kit, t, "members", kit.CardRows, list) {
+		t.Add(kit.Mono(m.Member), v.memberState(m.Connected), kit.Number(m.Repeated), kit.Number(m.Skipped))
 	}
 	return t
 }

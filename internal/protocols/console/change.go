@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -19,7 +20,7 @@ const (
 )
 
 // undoHints say how to undo a change, by "KIND/ACTION", "/ACTION" or "KIND/".
-var undoHints = map[string]phrase{
+var undoHints = map[string]kit.Phrase{
 	"/create":               "Delete it.",
 	"/delete":               "Create it again with the values before.",
 	"topic/delete":          "Create it again with the values before. Its messages cannot be brought back.",
@@ -72,16 +73,16 @@ func (v *view) change() (*ui.Page, error) {
 		return nil, err
 	}
 	facts := ui.Facts{
-		v.fact("Subject", text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind))), v.fact("When", v.when(e.Time)),
-		v.fact("Who", text(cmp.Or(e.User, e.Address)).Noting(strings.TrimSpace(e.Address+" "+e.Protocol))), v.fact("Shard", text(e.Shard)),
-		v.fact("To undo", prose(v.undoHint(&e))),
+		v.Fact("Subject", kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind))), v.Fact("When", v.When(e.Time)),
+		v.Fact("Who", kit.Text(cmp.Or(e.User, e.Address)).Noting(strings.TrimSpace(e.Address+" "+e.Protocol))), v.Fact("Shard", kit.Text(e.Shard)),
+		v.Fact("To undo", kit.Prose(v.undoHint(&e))),
 	}
-	p := &ui.Page{Title: v.named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.link("Changes", at("changes"))}
-	if p.Add(panel(facts)); e.Cut {
+	p := &ui.Page{Title: v.Named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.Link("Changes", at("changes"))}
+	if p.Add(kit.Panel(facts)); e.Cut {
 		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("The state was large, and only its beginning is still kept.")})
 	}
 	if commands := resetCommands(&e); len(commands) > 0 {
-		p.Add(v.card("Commands that undo it", ui.Code(strings.Join(head(commands, undoCommands), "\n")), ui.Note(v.leftOut(len(commands)-undoCommands))))
+		p.Add(v.Card("Commands that undo it", ui.Code(strings.Join(kit.Head(commands, undoCommands), "\n")), ui.Note(v.LeftOut(len(commands)-undoCommands))))
 	}
 	return p.Add(v.changedFields(&e), ui.Columns{v.state("Before", e.Before, &e), v.state("After", e.After, &e)}), nil
 }
@@ -95,23 +96,23 @@ func (v *view) changedFields(e *audit.Event) ui.Block {
 	if e.Personal != "" {
 		maps.Copy(was, leaves(e.Personal))
 	}
-	t := v.table("Field", "Before", "After")
-	t.Empty = v.empty("No value differs.", "")
-	for _, path := range paged(v, t, "page", pageRows, differingPaths(was, is)) {
-		t.Add(mono(path), mono(was[path]), mono(is[path]))
+	t := v.Table("Field", "Before", "After")
+	t.Empty = v.Empty("No value differs.", "")
+	for _, path := range kit.Paged(v.Kit, t, "page", kit.PageRows, differingPaths(was, is)) {
+		t.Add(kit.Mono(path), kit.Mono(was[path]), kit.Mono(is[path]))
 	}
-	return v.card("Before and after", t)
+	return v.Card("Before and after", t)
 }
 
 // state shows a whole state as JSON, for copying.
-func (v *view) state(title phrase, document string, e *audit.Event) ui.Block {
+func (v *view) state(title kit.Phrase, document string, e *audit.Event) ui.Block {
 	if document == "" {
 		return nil
 	}
 	shown, cut := ui.Cut(stateBytes, document)
-	card := v.card(title, ui.Code(shown))
+	card := v.Card(title, ui.Code(shown))
 	if cut {
-		card.Blocks = append(card.Blocks, v.note("This command prints all of it:"), ui.Code("metaq audit --id '"+e.ID+"' --output json"))
+		card.Blocks = append(card.Blocks, v.Note("This command prints all of it:"), ui.Code("metaq audit --id '"+e.ID+"' --output json"))
 	}
 	return card
 }

@@ -8,12 +8,13 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 // The words of the audit trail. Others are shown as they are.
 var (
-	changeActions = map[string]phrase{
+	changeActions = map[string]kit.Phrase{
 		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Apply", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
 		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
 		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke",
@@ -24,7 +25,7 @@ var (
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
-	changeKinds = map[string]phrase{
+	changeKinds = map[string]kit.Phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",
 		"alarm": "Alarm", "alarm-rule": "Alarm rule", "silence": "Silence", "timer": "Delayed message", "transaction": "Transaction",
 		"shard": "Shard", "node": "Node", "receiver": "Receiver", "key": "Access key", "rule": "Access rule", "route": "Route", "kv": "Name server value",
@@ -32,18 +33,18 @@ var (
 )
 
 func (v *view) changes() (*ui.Page, error) {
-	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: v.param("kind"), Name: v.param("name"), User: v.param("user"), Cursor: v.param("cursor"), Limit: pageRows})
+	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: v.Param("kind"), Name: v.Param("name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: kit.PageRows})
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("When", "Who", "Action", "Subject", "Before and after")
-	t.Empty = v.empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
+	t := v.Table("When", "Who", "Action", "Subject", "Before and after")
+	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
-		t.Add(v.when(e.Time), text(e.User).Noting(e.Address), text(v.named(changeActions, e.Action)).To(at("changes", e.ID)),
-			text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.named(changeKinds, e.Kind)), mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
+		t.Add(v.When(e.Time), kit.Text(e.User).Noting(e.Address), kit.Text(v.Named(changeActions, e.Action)).To(at("changes", e.ID)),
+			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind)), kit.Mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
 	}
-	form := v.filters(v.anyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.field("Name", "name", ""), v.field("User", "user", ""))
-	return v.livePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, 0))), nil
+	form := v.Filters(v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
+	return v.LivePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, 0))), nil
 }
 
 // subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
@@ -58,25 +59,25 @@ func shardOf(e *audit.Event) string {
 }
 
 // recentChanges are the newest changes of one thing, or of everything.
-func (v *view) recentChanges(title phrase, kind, name string) *ui.Card {
-	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: kind, Name: name, Limit: fewRows})
+func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
+	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: kind, Name: name, Limit: kit.FewRows})
 	if err != nil {
-		return v.card(title, v.trouble(err))
+		return v.Card(title, v.trouble(err))
 	}
 	if len(list.Items)+len(list.Missing) == 0 {
-		return v.card(title, v.empty("No change is on record.", ""))
+		return v.Card(title, v.Empty("No change is on record.", ""))
 	}
 	var steps ui.Steps
 	for _, e := range list.Items {
-		step := ui.Step{Title: v.named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.relative(e.Time), URL: at("changes", e.ID)}
+		step := ui.Step{Title: v.Named(changeActions, e.Action), Time: cmp.Or(e.User, e.Address, "MetaQ") + " · " + v.Relative(e.Time), URL: at("changes", e.ID)}
 		if kind == "" {
-			step.Title += " · " + v.named(changeKinds, e.Kind) + " " + subjectOf(&e)
+			step.Title += " · " + v.Named(changeKinds, e.Kind) + " " + subjectOf(&e)
 		} else if e.Before != "" {
 			step.Text = strings.TrimSpace(shardOf(&e) + " " + difference(e.Before, e.After))
 		}
 		steps = append(steps, step)
 	}
-	return v.card(title, v.missing(list.Missing), steps).With(v.link("All changes", with(at("changes"), "kind", kind, "name", name)))
+	return v.Card(title, v.missing(list.Missing), steps).With(v.Link("All changes", kit.With(at("changes"), "kind", kind, "name", name)))
 }
 
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.

@@ -1,11 +1,11 @@
 package console
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -22,8 +22,8 @@ type chartRange struct {
 
 var (
 	chartRanges = []chartRange{{"15m", 15 * time.Minute}, {"1h", time.Hour}, {"6h", 6 * time.Hour}, {"24h", history.Retention}}
-	rangeTitles = map[string]phrase{"15m": "15 min", "1h": "1 h", "6h": "6 h", "24h": "24 h"}
-	chartUnits  = map[history.Unit]phrase{
+	rangeTitles = map[string]kit.Phrase{"15m": "15 min", "1h": "1 h", "6h": "6 h", "24h": "24 h"}
+	chartUnits  = map[history.Unit]kit.Phrase{
 		history.Count: "Count", history.Messages: "Messages", history.MessagesPerSecond: "Messages per second", history.Bytes: "Bytes",
 		history.BytesPerSecond: "Bytes per second", history.Seconds: "Age", history.Share: "Percent",
 	}
@@ -31,7 +31,7 @@ var (
 
 // chosenRange is the range in the address, or else the one that this browser has used last, or an hour.
 func (v *view) chosenRange() chartRange {
-	for _, name := range []string{v.param("range"), cookie(v.r, rangeCookie)} {
+	for _, name := range []string{v.Param("range"), kit.Cookie(v.r, rangeCookie)} {
 		if i := slices.IndexFunc(chartRanges, func(r chartRange) bool { return r.name == name }); i >= 0 {
 			return chartRanges[i]
 		}
@@ -45,33 +45,33 @@ func (v *view) rangeLinks() (links []ui.Link) {
 		return nil
 	}
 	chosen := v.chosenRange()
-	if v.param("range") == chosen.name {
+	if v.Param("range") == chosen.name {
 		v.setCookie(rangeCookie, chosen.name, 365*24*time.Hour)
 	}
 	for _, r := range chartRanges {
-		links = append(links, ui.Link{Text: v.named(rangeTitles, r.name), URL: v.here("range", r.name), Current: r == chosen})
+		links = append(links, ui.Link{Text: v.Named(rangeTitles, r.name), URL: v.Here("range", r.name), Current: r == chosen})
 	}
 	return links
 }
 
 // tile shows a current value with the chart of its metric.
-func (v *view) tile(label phrase, m history.Metric, subject string, value float64, format func(float64) string) ui.Tile {
+func (v *view) tile(label kit.Phrase, m history.Metric, subject string, value float64, format func(float64) string) ui.Tile {
 	t := ui.Tile{Label: v.T(label), Value: format(value), Span: v.T("No history yet")}
 	curve, peak := v.curve(history.Query{Metric: m, Subject: subject}, value)
 	if curve.Times == nil {
 		return t
 	}
-	top := axisTop(peak, m.Unit())
+	top := kit.AxisTop(peak, m.Unit())
 	t.Span, t.Peak = v.captions(curve, peak, format)
 	t.Span = v.T(chartUnits[m.Unit()]) + " · " + t.Span
 	t.Chart = ui.Plot(t.Span+" "+t.Peak, curve, top)
-	t.Chart.Values, t.Chart.Times = []string{format(top), format(top / 2), format(0)}, timeLabels(curve.Times[0], curve.Times[len(curve.Times)-1])
+	t.Chart.Values, t.Chart.Times = []string{format(top), format(top / 2), format(0)}, kit.TimeLabels(curve.Times[0], curve.Times[len(curve.Times)-1])
 	return t
 }
 
 // trend is a value in a table, with a small chart.
 func (v *view) trend(m history.Metric, subject string, value float64, format func(float64) string) ui.Cell {
-	c := figure(format(value))
+	c := kit.Figure(format(value))
 	curve, top := v.curve(history.Query{Metric: m, Subject: subject, Points: trendPoints}, value)
 	if top > 0 { // a column of flat lines would hide those that move
 		span, peak := v.captions(curve, top, format)
@@ -99,50 +99,5 @@ func (v *view) captions(c ui.Curve, highest float64, format func(float64) string
 	if highest > 0 {
 		peak = v.T("peak %s", format(highest))
 	}
-	return v.T("last %s", v.duration(float64(c.Times[len(c.Times)-1]-c.Times[0])/1000)), peak
-}
-
-// roundDurations, in seconds, and their halves are whole numbers as the console writes them.
-var roundDurations = []float64{2, 4, 10, 20, 40, 60, 2 * 60, 4 * 60, 10 * 60, 20 * 60, 40 * 60, 3600, 2 * 3600, 4 * 3600, 8 * 3600, 12 * 3600, 24 * 3600}
-
-// axisTop returns the end of an axis that reaches a peak: a round number whose half is round too.
-func axisTop(peak float64, unit history.Unit) float64 {
-	scale, least := 1.0, 2.0
-	switch unit {
-	case history.Share:
-		return 1
-	case history.MessagesPerSecond:
-		least = 1
-	case history.Bytes, history.BytesPerSecond:
-		for peak > 1000*scale {
-			scale, least = 1024*scale, 1
-		}
-	case history.Seconds:
-		if i, _ := slices.BinarySearch(roundDurations, peak); i < len(roundDurations) {
-			return roundDurations[i]
-		}
-		scale = 86400
-	case history.Count, history.Messages:
-	}
-	peak = max(peak/scale, least)
-	decade := math.Pow10(int(math.Log10(peak)))
-	if peak <= decade {
-		return decade * scale
-	}
-	return 2 * math.Ceil(peak/decade/2) * decade * scale
-}
-
-// timeLabels names the start, the middle and the end of a time axis, in the server's zone.
-func timeLabels(from, to int64) (labels []string) {
-	end := time.UnixMilli(to)
-	for _, millis := range []int64{from, (from + to) / 2, to} {
-		t, layout := time.UnixMilli(millis), "15:04"
-		if time.Duration(to-from)*time.Millisecond < 10*time.Minute {
-			layout = time.TimeOnly
-		} else if t.YearDay() != end.YearDay() {
-			layout = "01-02 15:04"
-		}
-		labels = append(labels, t.Format(layout))
-	}
-	return labels
+	return v.T("last %s", v.Duration(float64(c.Times[len(c.Times)-1]-c.Times[0])/1000)), peak
 }

@@ -8,32 +8,33 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
 
-var clientKinds = map[string]phrase{"producer": "Producer", "consumer": "Consumer"}
+var clientKinds = map[string]kit.Phrase{"producer": "Producer", "consumer": "Consumer"}
 
 func (v *view) clients() (*ui.Page, error) {
-	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: v.paging(), Kind: v.param("kind"), Group: v.param("group"), User: v.param("user"), Search: v.param("q")})
+	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: v.paging(), Kind: v.Param("kind"), Group: v.Param("group"), User: v.Param("user"), Search: v.Param("q")})
 	if err != nil {
 		return nil, err
 	}
 	t := v.clientTable()
-	t.Empty = v.empty("No client is connected. Producers and consumers appear with their first heartbeat.", "go run ./examples/hello", "q", "kind", "group", "user")
+	t.Empty = v.Empty("No client is connected. Producers and consumers appear with their first heartbeat.", "go run ./examples/hello", "q", "kind", "group", "user")
 	v.addClients(t, list.Items)
-	form := v.filters(v.field("Client ID or address", "q", ""), v.field("Group", "group", ""), v.field("User", "user", ""),
-		v.anyOf("Kind", "kind", clientKinds, "producer", "consumer"))
-	return v.livePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing, t), panel(form, v.continued(t, list.Next, list.Total))), nil
+	form := v.Filters(v.Field("Client ID or address", "q", ""), v.Field("Group", "group", ""), v.Field("User", "user", ""),
+		v.AnyOf("Kind", "kind", clientKinds, "producer", "consumer"))
+	return v.LivePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, list.Total))), nil
 }
 
 func (v *view) clientTable() *ui.Table {
-	return v.table("Client", "Group", "Address", "Version", "Subscriptions")
+	return v.Table("Client", "Group", "Address", "Version", "Subscriptions")
 }
 
 func (v *view) addClients(t *ui.Table, list []manage.Client) {
 	for _, c := range list {
-		id, group := mono(c.ID).Noting(v.named(clientKinds, c.Kind)), text(c.Group)
+		id, group := kit.Mono(c.ID).Noting(v.Named(clientKinds, c.Kind)), kit.Text(c.Group)
 		if c.Kind == "consumer" {
 			id.URL, group.URL = v.clientAt(c.Group, c.ID), at("groups", c.Group)
 		}
@@ -43,53 +44,53 @@ func (v *view) addClients(t *ui.Table, list []manage.Client) {
 				wishes = append(wishes, s.Topic+" ("+cmp.Or(s.Expression, "*")+")")
 			}
 		}
-		address := mono(c.Address)
+		address := kit.Mono(c.Address)
 		if c.User != "" {
 			address.Note = strings.TrimSuffix(c.User+" · "+c.Key, " · ")
 		}
-		t.Add(id, group, address, text(c.Language+" "+clients.WithProtocol(c.Version, c.Protocol)), text(strings.Join(wishes, ", ")))
+		t.Add(id, group, address, kit.Text(c.Language+" "+clients.WithProtocol(c.Version, c.Protocol)), kit.Text(strings.Join(wishes, ", ")))
 	}
 }
 
 // consumer shows what the broker knows of a member, and what the member says of itself if it answers.
 func (v *view) consumer() (*ui.Page, error) {
-	id, threads := v.param("id"), v.on("threads")
-	g, err := v.Manage.Group(v.ctx, v.caller, v.param("group"))
+	id, threads := v.Param("id"), v.On("threads")
+	g, err := v.Manage.Group(v.ctx, v.caller, v.Param("group"))
 	if err != nil {
 		return nil, err
 	}
 	p := &ui.Page{
 		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: g.Name, URL: at("groups", g.Name)},
-		Tabs: []ui.Link{v.variant("State", "threads", ""), v.variant("Threads", "threads", "true")},
+		Tabs: []ui.Link{v.Variant("State", "threads", ""), v.Variant("Threads", "threads", "true")},
 	}
 	p.Add(v.missing(g.Missing), v.hanging(&g, id))
 	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
 	switch {
 	case err != nil:
 		return p.Add(v.trouble(err)), nil
-	case v.on("download"):
+	case v.On("download"):
 		_, _ = io.WriteString(v.download("threads.txt"), running.Threads) // the browser notices
 		return nil, nil
 	case threads:
 		return p.Add(v.threads(running.Threads)), nil
 	}
-	t := v.table("Topic", "Queue", "Offset", "Buffered", "Last pull", "Last consumed")
-	t.Empty = v.empty("This member has no queues. The group may have more members than queues.", "")
+	t := v.Table("Topic", "Queue", "Offset", "Buffered", "Last pull", "Last consumed")
+	t.Empty = v.Empty("This member has no queues. The group may have more members than queues.", "")
 	if running.Properties["protocol"] == admission.GRPC {
-		t.Empty = v.empty("A gRPC consumer receives from all queues.", "")
+		t.Empty = v.Empty("A gRPC consumer receives from all queues.", "")
 	}
-	for _, q := range paged(v, t, "page", cardRows, running.Queues) {
-		t.Add(topicLink(q.Topic), text(queueName(q.Shard, q.Queue)), number(q.Committed), number(q.Cached), figure(v.relative(q.LastPull)), figure(v.relative(q.LastConsume)))
+	for _, q := range kit.Paged(v.Kit, t, "page", kit.CardRows, running.Queues) {
+		t.Add(topicLink(q.Topic), kit.Text(queueName(q.Shard, q.Queue)), kit.Number(q.Committed), kit.Number(q.Cached), kit.Figure(v.Relative(q.LastPull)), kit.Figure(v.Relative(q.LastConsume)))
 	}
-	return p.Add(v.card("Queues", t), v.card("Properties", v.properties(running.Properties)),
-		v.note("To try a message on this consumer, open the message and choose Consume directly.")), nil
+	return p.Add(v.Card("Queues", t), v.Card("Properties", v.Properties(running.Properties)),
+		v.Note("To try a message on this consumer, open the message and choose Consume directly.")), nil
 }
 
 // threads shows the stacks of a dump that contain the text searched for, those of message handlers first.
 func (v *view) threads(dump string) ui.Block {
-	card := v.card("Threads", v.filters(v.hidden("group"), v.hidden("id"), v.hidden("threads"), v.field("Containing", "q", ""))).
-		With(v.link("Download", v.here("download", "true")))
-	stacks := highestFirst(containing(strings.Split(dump, "\n\n"), v.param("q")), func(stack string) float64 {
+	card := v.Card("Threads", v.Filters(v.Hidden("group"), v.Hidden("id"), v.Hidden("threads"), v.Field("Containing", "q", ""))).
+		With(v.Link("Download", v.Here("download", "true")))
+	stacks := kit.HighestFirst(kit.Containing(strings.Split(dump, "\n\n"), v.Param("q")), func(stack string) float64 {
 		if strings.Contains(stack, ".consumeMessage(") || strings.Contains(stack, "client.guarded(") { // Java, Go
 			return 1
 		}
@@ -97,19 +98,19 @@ func (v *view) threads(dump string) ui.Block {
 	})
 	all := strings.TrimSpace(strings.Join(stacks, "\n\n"))
 	if all == "" {
-		card.Blocks = append(card.Blocks, v.empty("This client does not report its threads.", "", "q"))
+		card.Blocks = append(card.Blocks, v.Empty("This client does not report its threads.", "", "q"))
 		return card
 	}
 	shown, more := ui.Cut(textBytes, all)
 	if card.Blocks = append(card.Blocks, ui.Code(shown)); more {
-		card.Blocks = append(card.Blocks, v.note("Only the start of %s is shown. The download has all of it.", size(float64(len(all)))))
+		card.Blocks = append(card.Blocks, v.Note("Only the start of %s is shown. The download has all of it.", kit.Size(float64(len(all)))))
 	}
 	return card
 }
 
 // clientsWithKey warns of the connected clients that sign with a key, if there are any.
 func (v *view) clientsWithKey(user, id string) ui.Block {
-	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: manage.Paging{Limit: fewRows}, User: user, Key: id})
+	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: manage.Paging{Limit: kit.FewRows}, User: user, Key: id})
 	if err != nil {
 		return v.trouble(err)
 	}
@@ -118,6 +119,6 @@ func (v *view) clientsWithKey(user, id string) ui.Block {
 	}
 	t := v.clientTable()
 	v.addClients(t, list.Items)
-	t.Summary = v.leftOut(list.Total - len(list.Items))
-	return v.card("These clients still use the key", t)
+	t.Summary = v.LeftOut(list.Total - len(list.Items))
+	return v.Card("These clients still use the key", t)
 }

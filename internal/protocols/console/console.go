@@ -22,6 +22,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/operations/signon"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/protocols/problem"
@@ -31,7 +32,6 @@ const (
 	root     = "/console/"
 	maxForm  = 1 << 20          // bytes of a submitted form
 	pageTime = 20 * time.Second // for the use cases of one page; less than the HTTP server allows for an answer
-	refresh  = 10               // seconds between reloads of a page that moves
 )
 
 // Options are what the console shows. All are required, except those of single sign-on.
@@ -89,17 +89,17 @@ func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) 
 		return
 	}
 	protect(w.Header())
-	v := &view{Options: &c.opts, language: languageOf(r), w: w, r: r, caller: &broker.Caller{}}
-	p := v.page("The console cannot reach the leader")
+	v := &view{Options: &c.opts, Kit: kit.New(r, c.opts.Now), w: w, r: r, caller: &broker.Caller{}}
+	p := v.Page("The console cannot reach the leader")
 	p.Lead = v.T("The leader of the first shard serves all pages. A shard has a leader while most of its nodes run and reach each other.")
-	p.Actions = []ui.Link{v.link("Try again", v.here())}
+	p.Actions = []ui.Link{v.Link("Try again", v.Here())}
 	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status")))
 }
 
 // view is one request for a page.
 type view struct {
 	*Options
-	language
+	*kit.Kit
 	w      http.ResponseWriter
 	r      *http.Request
 	ctx    context.Context
@@ -108,8 +108,6 @@ type view struct {
 	status int
 	// charted is set once the page has asked for a chart.
 	charted bool
-	// badInput is about the first field that could not be read. It is checked once, after all are read.
-	badInput error
 }
 
 // page makes a page, or returns nil if it has answered the request itself.
@@ -120,17 +118,17 @@ func (o *Options) serve(needs admission.Action, build page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), pageTime)
 		defer cancel()
-		v := &view{Options: o, language: languageOf(r), w: w, r: r, ctx: ctx, caller: &broker.Caller{}, sample: o.Samples.Latest(), status: http.StatusOK}
+		v := &view{Options: o, Kit: kit.New(r, o.Now), w: w, r: r, ctx: ctx, caller: &broker.Caller{}, sample: o.Samples.Latest(), status: http.StatusOK}
 		var p *ui.Page
 		err := v.admit(needs)
 		if err == nil {
 			p, err = build(v)
 		} else if unauthenticated(err) && needs != admission.Public {
-			p, err = v.redirect(with(at("sign-in"), "next", r.URL.RequestURI()))
+			p, err = v.redirect(kit.With(at("sign-in"), "next", r.URL.RequestURI()))
 		}
 		if err != nil {
-			p = v.page("This page cannot be shown").Add(v.fail(err))
-			p.Parent, p.Narrow = v.link("Overview", root), true
+			p = v.Page("This page cannot be shown").Add(v.fail(err))
+			p.Parent, p.Narrow = v.Link("Overview", root), true
 		}
 		if p != nil {
 			v.render(p)
@@ -164,10 +162,10 @@ func (v *view) admit(needs admission.Action) error {
 	v.r.Body = http.MaxBytesReader(v.w, v.r.Body, limit)
 	err = v.r.ParseForm()
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return v.invalid("The form is larger than %s. Use the command line or the HTTP API.", size(float64(limit)))
+		return v.Invalid("The form is larger than %s. Use the command line or the HTTP API.", kit.Size(float64(limit)))
 	}
 	if err != nil {
-		return v.invalid("The request cannot be read: %v", err)
+		return v.Invalid("The request cannot be read: %v", err)
 	}
 	return nil
 }

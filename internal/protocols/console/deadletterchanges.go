@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -19,7 +20,7 @@ const (
 	maxCounted = 20_000
 )
 
-func letterName(ref manage.Ref) string { return ref.Shard + "/" + digits(ref.Position) }
+func letterName(ref manage.Ref) string { return ref.Shard + "/" + kit.Digits(ref.Position) }
 
 // selectedLetters reads the letters that were ticked in a list; nil if the reader has not come from a selection.
 func (v *view) selectedLetters() (list []manage.Ref) {
@@ -27,49 +28,49 @@ func (v *view) selectedLetters() (list []manage.Ref) {
 		shard, number, _ := strings.Cut(name, "/")
 		position, err := strconv.ParseInt(number, 10, 64)
 		if err != nil || position < 0 {
-			v.reject("%.60q does not name a dead letter.", name)
+			v.Reject("%.60q does not name a dead letter.", name)
 		}
 		list = append(list, manage.Ref{Shard: shard, Position: position})
 	}
 	if v.r.Form.Has("selected") && len(list) == 0 {
-		v.reject("No dead letter is selected. Go back, and tick at least one.")
+		v.Reject("No dead letter is selected. Go back, and tick at least one.")
 	}
 	return list
 }
 
 // changeLetters describes a change of the dead letters in the page's address. dryRun counts them, and change makes it. The change covers only the letters that
 // existed when the confirmation was shown.
-func (v *view) changeLetters(a *action, counted phrase, dryRun func(manage.DeadLetterSelection) (int64, error), change func(manage.DeadLetterSelection) error) (*action, error) {
+func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(manage.DeadLetterSelection) (int64, error), change func(manage.DeadLetterSelection) error) (*action, error) {
 	sel := manage.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
-	a.subject, a.back = v.name(), with(at("dead-letters", v.name()), "state", sel.State)
+	a.subject, a.back = v.name(), kit.With(at("dead-letters", v.name()), "state", sel.State)
 	counts, err := v.Manage.DeadLetterReasons(v.ctx, v.caller, v.name())
-	if err != nil || v.badInput != nil {
+	if err != nil || v.BadInput != nil {
 		return a, err
 	}
-	sel.AsOf = cmp.Or(v.param("as_of"), counts.AsOf)
+	sel.AsOf = cmp.Or(v.Param("as_of"), counts.AsOf)
 	a.fields = append(a.fields, ui.Field{Name: "as_of", Value: sel.AsOf, Type: "hidden"})
 	a.do = func() error { return change(sel) }
-	scope := ui.Facts{v.fact("State", text(v.named(letterStates, v.letterState())))}
+	scope := ui.Facts{v.Fact("State", kit.Text(v.Named(letterStates, v.letterState())))}
 	for _, f := range v.deadLetterForm().Fields {
 		if f.Value != "" && f.Type != "hidden" {
-			scope = append(scope, ui.Fact{Label: v.T("Only with: %s", f.Label), Value: mono(f.Value)})
+			scope = append(scope, ui.Fact{Label: v.T("Only with: %s", f.Label), Value: kit.Mono(f.Value)})
 		}
 	}
 	stored := inState(&counts, v.letterState())
 	if len(sel.Letters) > 0 {
-		scope = append(scope, v.fact("Selected", number(len(sel.Letters))))
+		scope = append(scope, v.Fact("Selected", kit.Number(len(sel.Letters))))
 	} else {
-		scope = append(scope, v.fact("Dead letters of the group", number(stored)))
+		scope = append(scope, v.Fact("Dead letters of the group", kit.Number(stored)))
 	}
 	var none ui.Block
 	if len(counts.Missing) == 0 && (len(sel.Letters) > 0 || stored <= maxCounted) {
 		var n int64
 		n, err = dryRun(sel)
-		if scope = append(scope, v.fact(counted, number(n))); n == 0 {
-			a.do, none = nil, v.note("None of these dead letters is in that state. Somebody may have dealt with them already.")
+		if scope = append(scope, v.Fact(counted, kit.Number(n))); n == 0 {
+			a.do, none = nil, v.Note("None of these dead letters is in that state. Somebody may have dealt with them already.")
 		}
 	}
-	a.preview = []ui.Block{v.missing(counts.Missing), panel(scope, none)}
+	a.preview = []ui.Block{v.missing(counts.Missing), kit.Panel(scope, none)}
 	return a, err
 }
 
@@ -78,12 +79,12 @@ func (v *view) resendDeadLetters() (*action, error) {
 		title:  v.T("Send again"),
 		effect: v.T("Gives these dead letters to the group again, with all their retries. No other group gets them. They then count as sent again, and are not offered a second time."),
 		undo:   v.T("You can stop while it runs. What is sent cannot be taken back."),
-		fields: []ui.Field{v.numberField("Messages per second", "rate", 100)},
+		fields: []ui.Field{v.NumberField("Messages per second", "rate", 100)},
 	}
 	if state := v.letterState(); state != string(letters.New) && state != string(letters.Dismissed) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
 	}
-	rate := int(v.whole("rate"))
+	rate := int(v.Whole("rate"))
 	return v.changeLetters(a, "To be sent", func(sel manage.DeadLetterSelection) (int64, error) {
 		dry, err := v.Manage.StartResend(v.ctx, v.caller, v.name(), manage.ResendRequest{DeadLetterSelection: sel, DryRun: true})
 		return dry.Sent, err
@@ -125,7 +126,7 @@ func (v *view) resendLetter(a *action, group string, m *manage.Message) {
 		return
 	}
 	request := manage.ResendRequest{}
-	request.Letters, request.State = []manage.Ref{m.Ref}, cmp.Or(v.param("state"), string(m.State))
+	request.Letters, request.State = []manage.Ref{m.Ref}, cmp.Or(v.Param("state"), string(m.State))
 	if request.State == string(letters.Resent) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
 	}
@@ -137,6 +138,6 @@ func (v *view) stopResend() (*action, error) {
 	return &action{
 		title: v.T("Stop sending"), subject: v.name(), back: at("dead-letters", v.name()),
 		effect: v.T("Sends no further dead letters of this run."), undo: v.T("Start again. What was sent is left out."),
-		do: func() error { return v.Manage.CancelResend(v.ctx, v.caller, v.param("id")) },
+		do: func() error { return v.Manage.CancelResend(v.ctx, v.caller, v.Param("id")) },
 	}, nil
 }

@@ -12,27 +12,28 @@ import (
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/journey"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 // reasons are why an attempt or a message has failed.
-var reasons = map[string]phrase{
+var reasons = map[string]kit.Phrase{
 	"MAX_ATTEMPTS": "All retries failed", "GIVEN_UP": "The consumer gave it up", "NO_ROOM": "Too large for a retry",
 	journey.Expired: "Not acknowledged in time", "failed": "The handler returned an error", "exception": "The handler threw an exception",
 	"timeout": "The handler took too long",
 }
 
 var (
-	letterStates = map[string]phrase{"new": "New", "resent": "Sent again", "dismissed": "Dismissed", manage.AllStates: "All"}
+	letterStates = map[string]kit.Phrase{"new": "New", "resent": "Sent again", "dismissed": "Dismissed", manage.AllStates: "All"}
 	letterTones  = map[letters.State]ui.Tone{letters.New: ui.Warn, letters.Resent: ui.Good, letters.Dismissed: ui.Neutral}
 )
 
 func (v *view) letterBadge(state letters.State) ui.Cell {
-	return ui.Cell{Text: v.named(letterStates, string(state)), Tone: letterTones[state]}
+	return ui.Cell{Text: v.Named(letterStates, string(state)), Tone: letterTones[state]}
 }
 
 // letterState is the state that the page is about.
-func (v *view) letterState() string { return cmp.Or(v.param("state"), string(letters.New)) }
+func (v *view) letterState() string { return cmp.Or(v.Param("state"), string(letters.New)) }
 
 func inState(r *manage.Reasons, state string) int64 {
 	return letters.Counts{New: r.Total, Resent: r.Resent, Dismissed: r.Dismissed}.Of(letters.State(state))
@@ -40,32 +41,32 @@ func inState(r *manage.Reasons, state string) int64 {
 
 func (v *view) deadLetterGroups() (*ui.Page, error) {
 	list, err := v.Manage.DeadLetterGroups(v.ctx, v.caller, manage.DeadLetterGroupQuery{
-		NameQuery: manage.NameQuery{Paging: v.paging(), Search: v.param("q")}, State: v.param("state"),
+		NameQuery: manage.NameQuery{Paging: v.paging(), Search: v.Param("q")}, State: v.Param("state"),
 	})
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Group", "Owner", "Last new one", "New", "Sent again", "Dismissed")
-	t.Empty = v.empty("There are no new dead letters. A message becomes one when a group has used up its retries.", "metaq group create billing --retry-max 5", "q")
+	t := v.Table("Group", "Owner", "Last new one", "New", "Sent again", "Dismissed")
+	t.Empty = v.Empty("There are no new dead letters. A message becomes one when a group has used up its retries.", "metaq group create billing --retry-max 5", "q")
 	for _, g := range list.Items {
-		t.Add(text(g.Group).To(at("dead-letters", g.Group)), text(v.Approval.Owner(approval.Group, g.Group)), v.when(g.Newest),
-			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), amount), number(g.Resent), number(g.Dismissed))
+		t.Add(kit.Text(g.Group).To(at("dead-letters", g.Group)), kit.Text(v.Approval.Owner(approval.Group, g.Group)), v.When(g.Newest),
+			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), kit.Amount), kit.Number(g.Resent), kit.Number(g.Dismissed))
 	}
-	p := v.livePage("Dead letters", "Messages that a group could not consume.")
-	p.Tabs = []ui.Link{v.variant("New", "state", ""), v.variant("All", "state", manage.AllStates)}
-	return p.Add(v.missing(list.Missing, t), panel(v.filters(v.field("Group", "q", ""), v.hidden("state")), v.continued(t, list.Next, list.Total))), nil
+	p := v.LivePage("Dead letters", "Messages that a group could not consume.")
+	p.Tabs = []ui.Link{v.Variant("New", "state", ""), v.Variant("All", "state", manage.AllStates)}
+	return p.Add(v.missing(list.Missing, t), kit.Panel(v.Filters(v.Field("Group", "q", ""), v.Hidden("state")), v.Continued(t, list.Next, list.Total))), nil
 }
 
 func (v *view) deadLetterFilter() manage.DeadLetterFilter {
 	return manage.DeadLetterFilter{
-		State: v.param("state"), Reason: v.param("reason"), Topic: v.param("topic"), ID: v.param("id"), Key: v.param("key"), Tag: v.param("tag"),
-		From: v.place("from"), Until: v.place("until"),
+		State: v.Param("state"), Reason: v.Param("reason"), Topic: v.Param("topic"), ID: v.Param("id"), Key: v.Param("key"), Tag: v.Param("tag"),
+		From: v.Place("from"), Until: v.Place("until"),
 	}
 }
 
 func (v *view) deadLetterForm() ui.Form {
-	return v.filters(v.anyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.topicField(), v.field("Message ID", "id", ""),
-		v.field("Key", "key", ""), v.field("Tag", "tag", ""), v.placeField("From position", "from"), v.placeField("Until position", "until"), v.hidden("state"))
+	return v.Filters(v.AnyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.topicField(), v.Field("Message ID", "id", ""),
+		v.Field("Key", "key", ""), v.Field("Tag", "tag", ""), v.placeField("From position", "from"), v.placeField("Until position", "until"), v.Hidden("state"))
 }
 
 func (v *view) deadLetters() (*ui.Page, error) {
@@ -74,34 +75,34 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.link("Dead letters", at("dead-letters"))}
+	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.Link("Dead letters", at("dead-letters"))}
 	if v.Manage.HasGroup(group) {
-		p.Actions = []ui.Link{v.link("Open group", at("groups", group))}
+		p.Actions = []ui.Link{v.Link("Open group", at("groups", group))}
 	}
-	t := v.table("Reason", "Topic", "Dead letters")
-	t.Empty = v.empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(group)+" --retry-max 5")
+	t := v.Table("Reason", "Topic", "Dead letters")
+	t.Empty = v.Empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(group)+" --retry-max 5")
 	if p.Add(v.missing(counts.Missing, t)); inState(&counts, manage.AllStates) == 0 {
-		return p.Add(panel(t)), nil
+		return p.Add(kit.Panel(t)), nil
 	}
 	running := v.resending(group)
 	if p.Add(v.resends(group)); running {
 		p.Refresh = tailRefresh
 	}
 	if counts.Total > 0 && v.letterState() == string(letters.New) {
-		for _, r := range paged(v, t, "reasons", fewRows, counts.Reasons) {
-			t.Add(text(v.named(reasons, r.Reason)).To(with(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), text(r.Topic).To(v.existingAt("topic", r.Topic)), number(r.Count))
+		for _, r := range kit.Paged(v.Kit, t, "reasons", kit.FewRows, counts.Reasons) {
+			t.Add(kit.Text(v.Named(reasons, r.Reason)).To(kit.With(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic)), kit.Text(r.Topic).To(v.existingAt("topic", r.Topic)), kit.Number(r.Count))
 		}
 		if counts.Examined < counts.Total {
-			t.Summary += " " + v.T("Counted in %s of %s dead letters.", count(counts.Examined), count(counts.Total))
+			t.Summary += " " + v.T("Counted in %s of %s dead letters.", kit.Count(counts.Examined), kit.Count(counts.Total))
 		}
-		p.Add(v.card("New ones by reason", t))
+		p.Add(v.Card("New ones by reason", t))
 	}
 	var tabs ui.Links
 	for _, state := range []string{string(letters.New), string(letters.Resent), string(letters.Dismissed), manage.AllStates} {
-		address := v.here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
-		tabs = append(tabs, ui.Link{Text: v.named(letterStates, state) + " · " + count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
+		address := v.Here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
+		tabs = append(tabs, ui.Link{Text: v.Named(letterStates, state) + " · " + kit.Count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
 	}
-	return p.Add(v.card("Messages", append([]ui.Block{tabs, v.deadLetterForm()}, v.deadLetterList(p, group, running)...)...)), nil
+	return p.Add(v.Card("Messages", append([]ui.Block{tabs, v.deadLetterForm()}, v.deadLetterList(p, group, running)...)...)), nil
 }
 
 // deadLetterList shows a page of letters, and gives the page the buttons that can act on them.
@@ -110,31 +111,31 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	if err != nil {
 		return []ui.Block{v.trouble(err)}
 	}
-	t := v.table("Stored at", "State", "Topic", "Reason", "Keys", "Body")
-	t.Empty = v.empty("No dead letter is in this state.", "", "reason", "topic", "id", "key", "tag", "from", "until")
-	t.Selection = ui.Selection{Name: "letter", All: v.T("Select all on this page"), Fields: []ui.Field{v.hidden("state"), {Name: "selected", Value: "1"}}}
+	t := v.Table("Stored at", "State", "Topic", "Reason", "Keys", "Body")
+	t.Empty = v.Empty("No dead letter is in this state.", "", "reason", "topic", "id", "key", "tag", "from", "until")
+	t.Selection = ui.Selection{Name: "letter", All: v.T("Select all on this page"), Fields: []ui.Field{v.Hidden("state"), {Name: "selected", Value: "1"}}}
 	for i := range list.Items {
 		d := &list.Items[i]
-		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), text(d.OriginTopic), text(v.named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
+		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), kit.Text(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
 			keysOf(&d.Message), preview(&d.Message))
 		t.Selection.Rows = append(t.Selection.Rows, ui.Option{Value: letterName(d.Ref), Text: v.T("Select %s", ui.Clip(previewBytes, cmp.Or(d.ID, d.OffsetID)))})
 	}
 	filtered := func(verb, format string) string {
-		return with(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "reasons", "", "resends", "", "format", format)
+		return kit.With(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "reasons", "", "resends", "", "format", format)
 	}
 	if len(list.Items) > 0 || list.Next != "" {
-		p.Actions = append(p.Actions, v.link("Export CSV", filtered("export", "csv")), v.link("Export JSON", filtered("export", "jsonl")))
+		p.Actions = append(p.Actions, v.Link("Export CSV", filtered("export", "csv")), v.Link("Export JSON", filtered("export", "jsonl")))
 		changes := v.may(admission.Redeliver) && len(list.Missing) == 0
 		if changes && v.letterState() == string(letters.New) {
-			p.Actions = append(p.Actions, v.link("Dismiss", filtered("dismiss", "")))
-			t.Selection.Buttons = append(t.Selection.Buttons, v.link("Dismiss selected", at("dead-letters", group, "dismiss")))
+			p.Actions = append(p.Actions, v.Link("Dismiss", filtered("dismiss", "")))
+			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Dismiss selected", at("dead-letters", group, "dismiss")))
 		}
 		if changes && !resending && v.Manage.HasGroup(group) {
 			p.Actions = append(p.Actions, v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
-			t.Selection.Buttons = append(t.Selection.Buttons, v.link("Send selected again", at("dead-letters", group, "resend")))
+			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Send selected again", at("dead-letters", group, "resend")))
 		}
 	}
-	return []ui.Block{v.missing(list.Missing, t), v.continued(t, list.Next, 0)}
+	return []ui.Block{v.missing(list.Missing, t), v.Continued(t, list.Next, 0)}
 }
 
 // resends shows the progress of a group's latest resends.
@@ -146,21 +147,21 @@ func (v *view) resends(group string) ui.Block {
 	if len(jobs) == 0 {
 		return nil
 	}
-	t := v.table("Started", "State", "Progress", "Sent", "Failed", "Actions")
-	for _, j := range paged(v, t, "resends", fewRows, jobs) {
-		share, state, stop := min(float64(j.Examined)/float64(max(j.Total, 1)), 1), v.badge(ui.Bad, "Failed"), ui.Link{}
+	t := v.Table("Started", "State", "Progress", "Sent", "Failed", "Actions")
+	for _, j := range kit.Paged(v.Kit, t, "resends", kit.FewRows, jobs) {
+		share, state, stop := min(float64(j.Examined)/float64(max(j.Total, 1)), 1), v.Badge(ui.Bad, "Failed"), ui.Link{}
 		switch j.State {
 		case manage.ResendRunning:
-			state, stop = v.badge(ui.Accent, "Running"), v.button(admission.Redeliver, "", "Stop sending", with(at("dead-letters", group, "stop"), "id", j.ID))
+			state, stop = v.Badge(ui.Accent, "Running"), v.button(admission.Redeliver, "", "Stop sending", kit.With(at("dead-letters", group, "stop"), "id", j.ID))
 		case manage.ResendDone:
-			share, state = 1, v.badge(ui.Good, "Done")
+			share, state = 1, v.Badge(ui.Good, "Done")
 		case manage.ResendCancelled:
-			state = v.badge(ui.Neutral, "Stopped")
+			state = v.Badge(ui.Neutral, "Stopped")
 		}
-		t.Add(text(v.relative(j.Started)).Noting(j.By), state.Noting(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: percent(share), Share: &share},
-			number(j.Sent), number(j.Failed), buttons(stop))
+		t.Add(kit.Text(v.Relative(j.Started)).Noting(j.By), state.Noting(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: kit.Percent(share), Share: &share},
+			kit.Number(j.Sent), kit.Number(j.Failed), kit.Buttons(stop))
 	}
-	return v.card("Sending again", t)
+	return v.Card("Sending again", t)
 }
 
 // resending reports whether a resend of a group runs, so that another one would be refused.
@@ -170,7 +171,7 @@ func (v *view) resending(group string) bool {
 }
 
 func (v *view) exportDeadLetters() (*ui.Page, error) {
-	format := cmp.Or(v.param("format"), "csv")
+	format := cmp.Or(v.Param("format"), "csv")
 	file := v.download("dead-letters-" + v.name() + "." + format)
 	err := v.Manage.ExportDeadLetters(v.r.Context(), v.caller, v.name(), v.deadLetterFilter(), format, file)
 	if err == nil {

@@ -6,28 +6,29 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 func (v *view) delayed() (*ui.Page, error) {
-	list, err := v.Manage.Timers(v.ctx, v.caller, manage.TimerQuery{Paging: v.paging(), Topic: v.param("topic")})
+	list, err := v.Manage.Timers(v.ctx, v.caller, manage.TimerQuery{Paging: v.paging(), Topic: v.Param("topic")})
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Message", "Topic", "Due", "Stored at", "Actions")
-	t.Empty = v.empty("No message waits for its time.", sendCommand("reminders")+" --property TIMER_DELAY_SEC=600", "topic")
+	t := v.Table("Message", "Topic", "Due", "Stored at", "Actions")
+	t.Empty = v.Empty("No message waits for its time.", sendCommand("reminders")+" --property TIMER_DELAY_SEC=600", "topic")
 	for _, m := range list.Items {
-		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.when(m.Due), v.when(m.Stored),
-			buttons(v.button(admission.Intervene, ui.Bad, "Recall", at("delayed", m.Shard, digits(m.Position), "recall"))))
+		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.When(m.Due), v.When(m.Stored),
+			kit.Buttons(v.button(admission.Intervene, ui.Bad, "Recall", at("delayed", m.Shard, kit.Digits(m.Position), "recall"))))
 	}
-	return v.livePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing, t),
-		ui.Tiles{v.tile("Delayed messages", history.Timers, "", float64(v.sample.Totals.Timers), amount)},
-		panel(v.filters(v.field("Topic", "topic", "")), v.continued(t, list.Next, 0))), nil
+	return v.LivePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing, t),
+		ui.Tiles{v.tile("Delayed messages", history.Timers, "", float64(v.sample.Totals.Timers), kit.Amount)},
+		kit.Panel(v.Filters(v.Field("Topic", "topic", "")), v.Continued(t, list.Next, 0))), nil
 }
 
 // heldMessage links to a message that is not in its queue yet.
 func heldMessage(ref manage.Ref, id, keys string) ui.Cell {
-	return mono(ui.Clip(previewBytes, cmp.Or(id, digits(ref.Position)))).To(messageAt(ref)).Noting(ui.Clip(previewBytes, keys))
+	return kit.Mono(ui.Clip(previewBytes, cmp.Or(id, kit.Digits(ref.Position)))).To(messageAt(ref)).Noting(ui.Clip(previewBytes, keys))
 }
 
 func (v *view) recall() (*action, error) {
@@ -38,7 +39,7 @@ func (v *view) recall() (*action, error) {
 	m, err := v.Manage.Timer(v.ctx, v.caller, ref)
 	return &action{
 		title: v.T("Recall"), subject: m.ID, back: at("delayed"), danger: true,
-		effect: v.T("This message, due at %s, will never reach %s.", stamp(m.Due), m.Topic), undo: v.T("This cannot be undone. Its producer has to send it again."),
+		effect: v.T("This message, due at %s, will never reach %s.", kit.Stamp(m.Due), m.Topic), undo: v.T("This cannot be undone. Its producer has to send it again."),
 		do: func() error { return v.Manage.RecallTimer(v.ctx, v.caller, ref) },
 	}, err
 }

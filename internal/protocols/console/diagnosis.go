@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -45,20 +46,20 @@ func (v *view) hanging(g *manage.Group, client string) ui.Block {
 	if len(queues) == 0 {
 		return nil
 	}
-	t := v.table("Message", "Member", "Age", "Lag", "Actions")
-	for _, q := range paged(v, t, "hanging", fewRows, queues) {
+	t := v.Table("Message", "Member", "Age", "Lag", "Actions")
+	for _, q := range kit.Paged(v.Kit, t, "hanging", kit.FewRows, queues) {
 		var threads, skip ui.Link
 		if q.Client != "" && client == "" {
-			threads = v.button(admission.InspectClient, ui.Accent, "Show threads", with(v.clientAt(g.Name, q.Client), "threads", "true"))
+			threads = v.button(admission.InspectClient, ui.Accent, "Show threads", kit.With(v.clientAt(g.Name, q.Client), "threads", "true"))
 		}
 		if q.Oldest >= q.Offset { // a popped message lies before the offset, and comes back by itself
 			skip = v.button(admission.ChangeOffsets, ui.Bad, "Skip message",
-				with(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", digits(q.Queue), "offset", digits(q.Oldest),
+				kit.With(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", kit.Digits(q.Queue), "offset", kit.Digits(q.Oldest),
 					"member", broadcaster(g, q.Client)))
 		}
-		what := text(v.T("%s, offset %s", q.Topic, count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, digits(q.Oldest)))
-		t.Add(what.Noting(queueName(q.Shard, q.Queue)), mono(q.Client), v.age(q.LagMillis), number(q.Lag), buttons(threads, skip))
+		what := kit.Text(v.T("%s, offset %s", q.Topic, kit.Count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Oldest)))
+		t.Add(what.Noting(queueName(q.Shard, q.Queue)), kit.Mono(q.Client), v.Age(q.LagMillis), kit.Number(q.Lag), kit.Buttons(threads, skip))
 	}
-	return v.card("Messages that hang",
-		v.note("Delivered, but not acknowledged. If an offset stays the same, the handler is stuck on that message; if it moves, the group is only slow."), t)
+	return v.Card("Messages that hang",
+		v.Note("Delivered, but not acknowledged. If an offset stays the same, the handler is stuck on that message; if it moves, the group is only slow."), t)
 }

@@ -9,13 +9,14 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 var (
-	environmentModes = map[string]phrase{approval.Open: "Open environment", approval.Trial: "Trial environment", approval.Controlled: "Controlled environment"}
-	ruleOutcomes     = map[string]phrase{"review": "A reviewer decides", "refuse": "Refused"}
-	ruleChecks       = map[string]phrase{
+	environmentModes = map[string]kit.Phrase{approval.Open: "Open environment", approval.Trial: "Trial environment", approval.Controlled: "Controlled environment"}
+	ruleOutcomes     = map[string]kit.Phrase{"review": "A reviewer decides", "refuse": "Refused"}
+	ruleChecks       = map[string]kit.Phrase{
 		"name": "The name matches a pattern", "owner-exists": "The owner is an active user", "manual": "Nothing passes without a reviewer",
 		"adoption": "It is new, or has an owner", "quota": "Applications of one owner", "rate": "Messages per second", "message-bytes": "Bytes per message",
 		"members": "Members", "queues": "Queues", "retention-hours": "Retention in hours", "broadcast-cost": "Broadcast deliveries per second",
@@ -34,36 +35,36 @@ func (v *view) environmentBadge() ui.Environment {
 
 func (v *view) environment() (*ui.Page, error) {
 	e := v.Approval.Environment()
-	days := func(n int) ui.Cell { return text(v.counted(int64(n), "%s day", "%s days")) }
+	days := func(n int) ui.Cell { return kit.Text(v.Counted(int64(n), "%s day", "%s days")) }
 	facts := ui.Facts{
-		v.fact("Name", text(e.Name)), v.fact("Mode", text(v.named(environmentModes, e.Mode))), v.fact("Production", v.yesNo(e.IsProduction())),
-		v.fact("Address in refusals", text(e.URL)), v.fact("An approval lasts", text(v.T("Without an end"))), v.fact("Warning before an end", days(e.WarnDays)),
+		v.Fact("Name", kit.Text(e.Name)), v.Fact("Mode", kit.Text(v.Named(environmentModes, e.Mode))), v.Fact("Production", v.YesNo(e.IsProduction())),
+		v.Fact("Address in refusals", kit.Text(e.URL)), v.Fact("An approval lasts", kit.Text(v.T("Without an end"))), v.Fact("Warning before an end", days(e.WarnDays)),
 	}
 	if e.TermDays > 0 {
 		facts[4].Value = days(e.TermDays)
 	}
 	if e.LimitPercent > 0 {
-		facts = append(facts, v.fact("Limit, in percent of the declared rate", number(e.LimitPercent)))
+		facts = append(facts, v.Fact("Limit, in percent of the declared rate", kit.Number(e.LimitPercent)))
 	}
 	if e.Mode == approval.Trial {
-		facts = append(facts, v.fact("A trial lasts", days(e.TrialDays)))
+		facts = append(facts, v.Fact("A trial lasts", days(e.TrialDays)))
 	}
-	t := v.table("Rule", "Check", "Kind", "Passes", "Otherwise", "Actions")
-	t.Empty = v.empty("There are no rules, so applications are approved at once.", "")
+	t := v.Table("Rule", "Check", "Kind", "Passes", "Otherwise", "Actions")
+	t.Empty = v.Empty("There are no rules, so applications are approved at once.", "")
 	for i, r := range e.Rules {
-		passes, remove := mono(r.Pattern), text("")
+		passes, remove := kit.Mono(r.Pattern), kit.Text("")
 		if r.Max > 0 {
-			passes = text(v.T("at most %s", count(r.Max)))
+			passes = kit.Text(v.T("at most %s", kit.Count(r.Max)))
 		}
 		if v.may(admission.Configure) {
-			remove = buttons(v.link("Remove", with(at("environment", "rules", "remove"), "rule", digits(i+1), "name", r.Name)))
+			remove = kit.Buttons(v.Link("Remove", kit.With(at("environment", "rules", "remove"), "rule", kit.Digits(i+1), "name", r.Name)))
 		}
-		t.Add(text(r.Name), text(v.named(ruleChecks, r.Check)), text(cmp.Or(v.named(resourceKinds, string(r.Kind)), v.T("All"))), passes.Noting(r.Hint),
-			text(v.named(ruleOutcomes, r.Otherwise)), remove)
+		t.Add(kit.Text(r.Name), kit.Text(v.Named(ruleChecks, r.Check)), kit.Text(cmp.Or(v.Named(resourceKinds, string(r.Kind)), v.T("All"))), passes.Noting(r.Hint),
+			kit.Text(v.Named(ruleOutcomes, r.Otherwise)), remove)
 	}
-	p := &ui.Page{Title: v.T("Environment"), Lead: v.named(environments, e.Mode), Actions: []ui.Link{v.button(admission.Configure, ui.Accent, "Edit", at("environment", "edit"))}}
-	return p.Add(ui.Columns{v.card("Settings", facts), v.recentChanges("Recent changes", "environment", "")},
-		v.card("Rules for applications", t).With(v.button(admission.Configure, "", "Add rule", at("environment", "rules", "new")))), nil
+	p := &ui.Page{Title: v.T("Environment"), Lead: v.Named(environments, e.Mode), Actions: []ui.Link{v.button(admission.Configure, ui.Accent, "Edit", at("environment", "edit"))}}
+	return p.Add(ui.Columns{v.Card("Settings", facts), v.recentChanges("Recent changes", "environment", "")},
+		v.Card("Rules for applications", t).With(v.button(admission.Configure, "", "Add rule", at("environment", "rules", "new")))), nil
 }
 
 // admitEnvironmentChange comes before the checks of a form, so that nobody corrects input in vain.
@@ -78,15 +79,15 @@ func (v *view) editEnvironment() (*action, error) {
 	old := v.Approval.Environment()
 	e := old
 	if v.r.Method == http.MethodPost {
-		e.Name, e.Mode, e.URL, e.Production = v.param("name"), v.param("mode"), v.param("url"), v.flag("production")
-		e.TrialDays, e.TermDays, e.WarnDays = int(v.whole("trial")), int(v.whole("term")), int(v.whole("warn"))
-		e.LimitPercent = int(v.whole("limit"))
+		e.Name, e.Mode, e.URL, e.Production = v.Param("name"), v.Param("mode"), v.Param("url"), v.Flag("production")
+		e.TrialDays, e.TermDays, e.WarnDays = int(v.Whole("trial")), int(v.Whole("term")), int(v.Whole("warn"))
+		e.LimitPercent = int(v.Whole("limit"))
 	}
 	if e.Name == old.Mode && old.Name == old.Mode { // the default name follows the mode
 		e.Name = ""
 	}
-	if e.Mode != old.Mode && v.param("confirm") != old.Name {
-		v.reject("To change the mode, type the present name of the environment: %s", old.Name)
+	if e.Mode != old.Mode && v.Param("confirm") != old.Name {
+		v.Reject("To change the mode, type the present name of the environment: %s", old.Name)
 	}
 	production := ""
 	if old.Production != nil {
@@ -97,13 +98,13 @@ func (v *view) editEnvironment() (*action, error) {
 		effect: v.T("A trial deletes the topics and groups that nobody adopts, existing ones too.") + " " +
 			v.T("In a controlled environment, whatever is new needs an approval, and so do producer groups that are not connected now."),
 		fields: []ui.Field{
-			v.field("Name", "name", old.Name), v.choice("Mode", "mode", old.Mode, v.options(environmentModes, approval.Open, approval.Trial, approval.Controlled)...),
-			v.choice("Production", "production", production, v.option("If it is controlled, or its name begins with prod", ""), v.option("Yes", "true"), v.option("No", "false")),
-			v.field("Address in refusals", "url", old.URL).Hinting(v.T("Empty stands for the server's own address.")),
-			v.numberField("Days that an approval lasts", "term", int64(old.TermDays)).Hinting(v.T("0 stands for no end.")),
-			v.numberField("Days that a trial lasts", "trial", int64(old.TrialDays)), v.numberField("Days of warning before an end", "warn", int64(old.WarnDays)),
-			v.numberField("Limit, in percent of the declared rate", "limit", int64(old.LimitPercent)).Hinting(v.T("For topics that are approved from now on. 0 stands for no limit.")),
-			v.field("Confirmation", "confirm", "").Hinting(v.T("To change the mode, type the present name of the environment: %s", old.Name)),
+			v.Field("Name", "name", old.Name), v.Choice("Mode", "mode", old.Mode, v.NamedOptions(environmentModes, approval.Open, approval.Trial, approval.Controlled)...),
+			v.Choice("Production", "production", production, v.Option("If it is controlled, or its name begins with prod", ""), v.Option("Yes", "true"), v.Option("No", "false")),
+			v.Field("Address in refusals", "url", old.URL).Hinting(v.T("Empty stands for the server's own address.")),
+			v.NumberField("Days that an approval lasts", "term", int64(old.TermDays)).Hinting(v.T("0 stands for no end.")),
+			v.NumberField("Days that a trial lasts", "trial", int64(old.TrialDays)), v.NumberField("Days of warning before an end", "warn", int64(old.WarnDays)),
+			v.NumberField("Limit, in percent of the declared rate", "limit", int64(old.LimitPercent)).Hinting(v.T("For topics that are approved from now on. 0 stands for no limit.")),
+			v.Field("Confirmation", "confirm", "").Hinting(v.T("To change the mode, type the present name of the environment: %s", old.Name)),
 		},
 		do: func() error { return errorOf(v.Approval.SetEnvironment(v.ctx, v.caller, e)) },
 	}, nil
@@ -115,18 +116,18 @@ func (v *view) addEnvironmentRule() (*action, error) {
 	}
 	e := v.Approval.Environment()
 	e.Rules = append(slices.Clone(e.Rules), approval.Rule{
-		Name: v.param("name"), Check: v.param("check"), Kind: approval.Kind(v.param("kind")), Pattern: v.param("pattern"), Max: v.whole("max"),
-		Otherwise: v.param("otherwise"), Hint: v.param("hint"),
+		Name: v.Param("name"), Check: v.Param("check"), Kind: approval.Kind(v.Param("kind")), Pattern: v.Param("pattern"), Max: v.Whole("max"),
+		Otherwise: v.Param("otherwise"), Hint: v.Param("hint"),
 	})
 	return &action{
 		title: v.T("Add rule"), subject: e.Name, back: at("environment"), undo: v.T("Remove the rule."),
 		effect: v.T("Applications that do not pass the rule go to a reviewer, or are refused. What is approved stays so."),
 		fields: []ui.Field{
-			v.choice("Check", "check", "rate", v.options(ruleChecks, slices.Sorted(maps.Keys(ruleChecks))...)...), v.resourceFilter("subscription"),
-			v.field("Limit", "max", "").As("number").Hinting(v.T("For a check of a number: the most that passes.")),
-			v.field("Pattern", "pattern", "").Hinting(v.T("For the check of the name: a regular expression for all of it.")),
-			v.choice("Otherwise", "otherwise", "review", v.options(ruleOutcomes, "review", "refuse")...),
-			v.field("Name", "name", ""), v.field("Hint for the applicant", "hint", ""),
+			v.Choice("Check", "check", "rate", v.NamedOptions(ruleChecks, slices.Sorted(maps.Keys(ruleChecks))...)...), v.resourceFilter("subscription"),
+			v.Field("Limit", "max", "").As("number").Hinting(v.T("For a check of a number: the most that passes.")),
+			v.Field("Pattern", "pattern", "").Hinting(v.T("For the check of the name: a regular expression for all of it.")),
+			v.Choice("Otherwise", "otherwise", "review", v.NamedOptions(ruleOutcomes, "review", "refuse")...),
+			v.Field("Name", "name", ""), v.Field("Hint for the applicant", "hint", ""),
 		},
 		do: func() error { return errorOf(v.Approval.SetEnvironment(v.ctx, v.caller, e)) },
 	}, nil
@@ -136,8 +137,8 @@ func (v *view) removeEnvironmentRule() (*action, error) {
 	if err := v.admitEnvironmentChange(); err != nil {
 		return nil, err
 	}
-	e, i := v.Approval.Environment(), int(v.whole("rule"))-1
-	if i < 0 || i >= len(e.Rules) || e.Rules[i].Name != v.param("name") {
+	e, i := v.Approval.Environment(), int(v.Whole("rule"))-1
+	if i < 0 || i >= len(e.Rules) || e.Rules[i].Name != v.Param("name") {
 		return nil, v.conflict("The rules have changed, so nothing was removed.", "Go back and look at the current state.")
 	}
 	name := e.Rules[i].Name

@@ -8,35 +8,35 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 const (
-	languageCookie = "metaq_language"
-	themeCookie    = "metaq_theme"
-	doneCookie     = "metaq_done" // carries the result of an action to the next page
+	themeCookie = "metaq_theme"
+	doneCookie  = "metaq_done" // carries the result of an action to the next page
 )
 
 func (v *view) frame() *ui.Frame {
 	prefer := func(name, value string) string {
-		return with(at("preferences"), name, value, "next", v.r.URL.RequestURI())
+		return kit.With(at("preferences"), name, value, "next", v.r.URL.RequestURI())
 	}
-	other := ui.Link{Text: "中文", Icon: "language", URL: prefer("language", string(chinese))}
-	if v.language == chinese {
-		other.Text, other.URL = "English", prefer("language", string(english))
+	other := ui.Link{Text: "中文", Icon: "language", URL: prefer("language", string(kit.Chinese))}
+	if v.Language == kit.Chinese {
+		other.Text, other.URL = "English", prefer("language", string(kit.English))
 	}
 	f := &ui.Frame{
-		Root: root, Language: string(v.language), Environment: v.environmentBadge(),
+		Root: root, Language: string(v.Language), Environment: v.environmentBadge(),
 		Tools: []ui.Link{other, {Text: v.T("Dark"), Icon: "dark", URL: prefer("theme", "dark")}, {Text: v.T("Light"), Icon: "light", URL: prefer("theme", "light")}},
 		Words: ui.Words{
 			Skip: v.T("Skip to content"), Menu: v.T("Menu"), Search: v.T("Find a topic, group, message ID or key"), Copy: v.T("Copy"), Copied: v.T("Copied"),
 			Pause: v.T("Pause updates"), Resume: v.T("Resume updates"), Stale: v.T("The server does not answer. What you see may be out of date."),
 		},
 	}
-	if theme := cookie(v.r, themeCookie); theme == "dark" || theme == "light" {
+	if theme := kit.Cookie(v.r, themeCookie); theme == "dark" || theme == "light" {
 		f.Theme = theme
 	}
-	if f.Done, _ = url.QueryUnescape(cookie(v.r, doneCookie)); f.Done != "" {
+	if f.Done, _ = url.QueryUnescape(kit.Cookie(v.r, doneCookie)); f.Done != "" {
 		v.setCookie(doneCookie, "", -time.Second)
 	}
 	if v.may(admission.View) {
@@ -65,14 +65,14 @@ func (v *view) menu() []ui.Section {
 	}
 }
 
-func (v *view) entry(title phrase, name string) ui.Link {
+func (v *view) entry(title kit.Phrase, name string) ui.Link {
 	return ui.Link{Text: v.T(title), Icon: name, URL: at(name), Current: strings.HasPrefix(v.r.URL.Path, at(name))}
 }
 
 // preferences keeps language and theme in the browser.
 func (v *view) preferences() (*ui.Page, error) {
-	for param, name := range map[string]string{"language": languageCookie, "theme": themeCookie} {
-		if value := v.param(param); value != "" {
+	for param, name := range map[string]string{"language": kit.LanguageCookie, "theme": themeCookie} {
+		if value := v.Param(param); value != "" {
 			v.setCookie(name, url.QueryEscape(ui.Clip(16, value)), 365*24*time.Hour)
 		}
 	}
@@ -81,19 +81,11 @@ func (v *view) preferences() (*ui.Page, error) {
 
 // next is where the reader wanted to go, if that is in the console.
 func (v *view) next() string {
-	u, err := url.ParseRequestURI(v.param("next"))
+	u, err := url.ParseRequestURI(v.Param("next"))
 	if err != nil || u.Host != "" || !strings.HasPrefix(u.Path, root) || u.Path != path.Clean(u.Path) {
 		return root
 	}
 	return u.RequestURI()
-}
-
-func cookie(r *http.Request, name string) string {
-	c, err := r.Cookie(name)
-	if err != nil {
-		return ""
-	}
-	return c.Value
 }
 
 // setCookie sets a cookie, or deletes it if its life is negative. It is Secure if the browser uses HTTPS: over HTTP, browsers would drop such a cookie.

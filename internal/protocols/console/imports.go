@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -18,17 +19,17 @@ func (v *view) imports() ui.Block {
 	if len(all) == 0 {
 		return nil
 	}
-	t := v.table("Broker", "Phase", "Progress", "Lag", "Expired at the source", "Taken over", "Last report")
+	t := v.Table("Broker", "Phase", "Progress", "Lag", "Expired at the source", "Taken over", "Last report")
 	var problems ui.Facts
 	for _, i := range all { // no more than there are shards
 		p, share := i.Progress, copiedShare(&i)
-		t.Add(text(i.Shard).Noting(i.Address), v.importPhase(&i), ui.Cell{Text: percent(share), Share: &share},
-			number(p.Lag), number(p.Expired), number(p.Adopted), v.when(i.Reported))
+		t.Add(kit.Text(i.Shard).Noting(i.Address), v.importPhase(&i), ui.Cell{Text: kit.Percent(share), Share: &share},
+			kit.Number(p.Lag), kit.Number(p.Expired), kit.Number(p.Adopted), v.When(i.Reported))
 		if p.Problem != "" {
-			problems = append(problems, ui.Fact{Label: i.Shard, Value: prose(p.Problem)})
+			problems = append(problems, ui.Fact{Label: i.Shard, Value: kit.Prose(p.Problem)})
 		}
 	}
-	card := v.card("Imports", t)
+	card := v.Card("Imports", t)
 	if len(problems) > 0 {
 		card.Blocks = append(card.Blocks, ui.Notice{Tone: ui.Warn, Title: v.T("The importer reports a problem."), Facts: problems})
 	}
@@ -49,13 +50,13 @@ func copiedShare(i *importing.Import) float64 {
 func (v *view) importPhase(i *importing.Import) ui.Cell {
 	switch i.Phase {
 	case importing.Following:
-		return v.badge(ui.Neutral, "Following").Noting(v.T("RocketMQ serves the clients"))
+		return v.Badge(ui.Neutral, "Following").Noting(v.T("RocketMQ serves the clients"))
 	case importing.Switching:
-		return v.badge(ui.Warn, "Switching").Noting(v.T("Consumers wait"))
+		return v.Badge(ui.Warn, "Switching").Noting(v.T("Consumers wait"))
 	case importing.Sweeping:
-		return v.badge(ui.Accent, "Sweeping").Noting(v.T("MetaQ serves, and takes over late messages"))
+		return v.Badge(ui.Accent, "Sweeping").Noting(v.T("MetaQ serves, and takes over late messages"))
 	}
-	return v.badge(ui.Good, "Moved").Noting(v.T("The old broker is no longer needed"))
+	return v.Badge(ui.Good, "Moved").Noting(v.T("The old broker is no longer needed"))
 }
 
 // importNotice says on the overview that there are imports.
@@ -70,7 +71,7 @@ func (v *view) importNotice() ui.Block {
 	}
 	n := ui.Notice{
 		Tone: ui.Neutral, Title: v.T("Being imported from RocketMQ: %s", strings.Join(names, ", ")),
-		Actions: []ui.Link{v.link("See the progress", at("nodes"))},
+		Actions: []ui.Link{v.Link("See the progress", at("nodes"))},
 	}
 	if slices.ContainsFunc(all, func(i importing.Import) bool { return i.Progress.Problem != "" }) {
 		n.Tone, n.Text = ui.Warn, v.T("The importer reports a problem.")

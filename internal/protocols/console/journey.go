@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/operations/journey"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -15,37 +16,37 @@ const (
 )
 
 func (v *view) journey(ref manage.Ref) ui.Block {
-	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: ref, Group: v.param("group"), Limit: journeyGroups})
+	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: ref, Group: v.Param("group"), Limit: journeyGroups})
 	if err != nil {
 		return v.trouble(err)
 	}
-	card := v.card("Journey", v.steps(j.Steps))
+	card := v.Card("Journey", v.steps(j.Steps))
 	var groups ui.Columns
 	for _, g := range j.Groups {
 		steps := v.steps(g.Steps)
-		if more := len(steps) - journeySteps; more > 0 && v.param("group") == "" {
-			steps = append(ui.Steps{{Title: v.leftOut(more), URL: v.here("group", g.Group)}}, steps[more:]...)
+		if more := len(steps) - journeySteps; more > 0 && v.Param("group") == "" {
+			steps = append(ui.Steps{{Title: v.LeftOut(more), URL: v.Here("group", g.Group)}}, steps[more:]...)
 		}
-		groups = append(groups, (&ui.Card{Title: g.Group, Blocks: []ui.Block{steps}}).With(v.link("Open group", v.existingAt("group", g.Group))))
+		groups = append(groups, (&ui.Card{Title: g.Group, Blocks: []ui.Block{steps}}).With(v.Link("Open group", v.existingAt("group", g.Group))))
 	}
 	if len(groups) > 0 {
 		card.Blocks = append(card.Blocks, groups)
 	}
-	if j.GroupsOmitted > 0 || v.param("group") != "" {
-		card.Blocks = append(card.Blocks, ui.Note(v.leftOut(j.GroupsOmitted)), v.filters(v.field("Group", "group", "")))
+	if j.GroupsOmitted > 0 || v.Param("group") != "" {
+		card.Blocks = append(card.Blocks, ui.Note(v.LeftOut(j.GroupsOmitted)), v.Filters(v.Field("Group", "group", "")))
 	}
 	if j.Incomplete {
-		card.Blocks = append(card.Blocks, v.note("Steps may be missing: the message has no ID, is partly deleted, or was retried very often."))
+		card.Blocks = append(card.Blocks, v.Note("Steps may be missing: the message has no ID, is partly deleted, or was retried very often."))
 	}
-	card.Blocks = append(card.Blocks, v.note("The broker knows offsets, retries and dead letters. Who handled an earlier attempt is known only if the consumer has tracing on, and its error text is only in its own log."))
+	card.Blocks = append(card.Blocks, v.Note("The broker knows offsets, retries and dead letters. Who handled an earlier attempt is known only if the consumer has tracing on, and its error text is only in its own log."))
 	return card
 }
 
 func (v *view) steps(list []journey.Step) (steps ui.Steps) {
 	for _, s := range list {
 		step := v.describe(s)
-		step.Time = stamp(s.Time)
-		details := []string{step.Text, v.named(reasons, s.Reason), ui.Clip(previewBytes, s.Client)}
+		step.Time = kit.Stamp(s.Time)
+		details := []string{step.Text, v.Named(reasons, s.Reason), ui.Clip(previewBytes, s.Client)}
 		step.Text = strings.Join(slices.DeleteFunc(details, func(d string) bool { return d == "" }), " · ")
 		if s.Message != nil {
 			step.URL = messageAt(*s.Message)

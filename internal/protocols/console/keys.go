@@ -6,20 +6,21 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 // accessPage is the frame of the pages about keys, rules and refused clients. It begins with the mode in force.
-func (v *view) accessPage(lead phrase) *ui.Page {
+func (v *view) accessPage(lead kit.Phrase) *ui.Page {
 	p := &ui.Page{Title: v.T("Keys and rules"), Lead: v.T(lead), Tabs: []ui.Link{
-		v.tab("Access keys", at("keys")), v.tab("Rules", at("keys", "rules")), v.tab("Refused clients", at("keys", "denials")),
+		v.Tab("Access keys", at("keys")), v.Tab("Rules", at("keys", "rules")), v.Tab("Refused clients", at("keys", "denials")),
 	}}
 	return p.Add(v.mode())
 }
 
 // noUsers stands in for the keys and rules of a server without users.
 func (v *view) noUsers() ui.Block {
-	return panel(v.empty("Keys belong to users, and there are none. This command creates the first administrator and requires a key of every client.", "metaq access enable"))
+	return kit.Panel(v.Empty("Keys belong to users, and there are none. This command creates the first administrator and requires a key of every client.", "metaq access enable"))
 }
 
 // keyRow is a key, or a user who has none.
@@ -38,26 +39,26 @@ func (v *view) keys() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("User", "Owner", "Key ID", "Created", "Actions")
-	t.Empty = v.empty("You manage no keys. Developers can add services of their own.", "", "q")
-	for _, r := range paged(v, t, "page", pageRows, rows) {
-		name := text(r.user.Name).Noting(v.named(roles, string(r.user.Role)))
+	t := v.Table("User", "Owner", "Key ID", "Created", "Actions")
+	t.Empty = v.Empty("You manage no keys. Developers can add services of their own.", "", "q")
+	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, rows) {
+		name := kit.Text(r.user.Name).Noting(v.Named(roles, string(r.user.Role)))
 		if r.user.Disabled {
 			name.Note = v.T("Disabled")
 		}
 		var create ui.Link
 		if !r.full {
-			create = v.link("Create key", with(at("keys", "new"), "user", r.user.Name))
+			create = v.Link("Create key", kit.With(at("keys", "new"), "user", r.user.Name))
 		}
 		if r.key.ID == "" {
-			t.Add(name, text(r.user.Owner), v.badge(ui.Neutral, "No key"), text(""), buttons(create))
+			t.Add(name, kit.Text(r.user.Owner), v.Badge(ui.Neutral, "No key"), kit.Text(""), kit.Buttons(create))
 			continue
 		}
-		revoke := ui.Link{Text: v.T("Revoke key"), URL: with(at("keys", "revoke"), "user", r.user.Name, "id", r.key.ID), Tone: ui.Bad}
-		t.Add(name, text(r.user.Owner), mono(r.key.ID), v.when(r.key.Created), buttons(v.link("Clients", with(at("clients"), "user", r.user.Name)), create, revoke))
+		revoke := ui.Link{Text: v.T("Revoke key"), URL: kit.With(at("keys", "revoke"), "user", r.user.Name, "id", r.key.ID), Tone: ui.Bad}
+		t.Add(name, kit.Text(r.user.Owner), kit.Mono(r.key.ID), v.When(r.key.Created), kit.Buttons(v.Link("Clients", kit.With(at("clients"), "user", r.user.Name)), create, revoke))
 	}
 	p.Actions = []ui.Link{v.button(admission.ChangeKeys, ui.Accent, "Add service", at("keys", "service"))}
-	return p.Add(panel(v.filters(v.field("User", "q", "")), t)), nil
+	return p.Add(kit.Panel(v.Filters(v.Field("User", "q", "")), t)), nil
 }
 
 // keyRows lists the keys that the caller manages, and the caller and the services that have none.
@@ -76,7 +77,7 @@ func (v *view) keyRows() (rows []keyRow, err error) {
 		if len(own) == 0 && (u.IsService() || u.Name == v.caller.User) {
 			own = []access.Key{{}}
 		}
-		if len(own) > 0 && strings.Contains(u.Name, strings.ToLower(v.param("q"))) && v.Access.ManagesKeys(v.caller, u) {
+		if len(own) > 0 && strings.Contains(u.Name, strings.ToLower(v.Param("q"))) && v.Access.ManagesKeys(v.caller, u) {
 			for _, k := range own {
 				rows = append(rows, keyRow{u, k, len(own) >= access.MaxKeys})
 			}
@@ -104,21 +105,21 @@ curl --user %[1]s:%[2]s …`
 
 // createdKey shows a generated secret, with the code that uses it.
 func (v *view) createdKey(k access.CreatedKey) ui.Block {
-	return v.card("Secret key", ui.Code(k.Secret), v.note("Copy it now. It is not shown again."),
-		ui.Facts{v.fact("Access key", mono(k.User)), v.fact("Key ID", mono(k.ID))}, ui.Code(fmt.Sprintf(clientSnippets, k.User, k.Secret)))
+	return v.Card("Secret key", ui.Code(k.Secret), v.Note("Copy it now. It is not shown again."),
+		ui.Facts{v.Fact("Access key", kit.Mono(k.User)), v.Fact("Key ID", kit.Mono(k.ID))}, ui.Code(fmt.Sprintf(clientSnippets, k.User, k.Secret)))
 }
 
 func (v *view) addService() (*action, error) {
 	a := &action{
 		title: v.T("Add service"), back: at("keys"), undo: v.T("Revoke the key."),
 		effect: v.T("Creates a user for a program, with a key whose secret is shown once. It may use what its owner's approved applications and its rules allow."),
-		fields: []ui.Field{v.field("Name", "name", "").Needed().Hinting(v.T("Clients give it as their access key."))},
+		fields: []ui.Field{v.Field("Name", "name", "").Needed().Hinting(v.T("Clients give it as their access key."))},
 	}
 	if v.may(admission.ManageServices) {
-		a.fields = append(a.fields, v.field("Owner", "owner", v.caller.User))
+		a.fields = append(a.fields, v.Field("Owner", "owner", v.caller.User))
 	}
 	a.do = func() error {
-		k, err := v.Access.AddService(v.ctx, v.caller, access.NewService{Name: v.param("name"), Owner: v.param("owner")})
+		k, err := v.Access.AddService(v.ctx, v.caller, access.NewService{Name: v.Param("name"), Owner: v.Param("owner")})
 		a.result = v.createdKey(k)
 		return err
 	}
@@ -127,11 +128,11 @@ func (v *view) addService() (*action, error) {
 
 func (v *view) createKey() (*action, error) {
 	a := &action{
-		title: v.T("Create key"), subject: v.param("user"), back: at("keys"),
+		title: v.T("Create key"), subject: v.Param("user"), back: at("keys"),
 		effect: v.T("Creates a key whose secret is shown once. The user's other key stays valid."), undo: v.T("Revoke the key."),
 	}
 	a.do = func() error {
-		k, err := v.Access.CreateKey(v.ctx, v.caller, v.param("user"), "")
+		k, err := v.Access.CreateKey(v.ctx, v.caller, v.Param("user"), "")
 		a.result = v.createdKey(k)
 		return err
 	}
@@ -139,7 +140,7 @@ func (v *view) createKey() (*action, error) {
 }
 
 func (v *view) revokeKey() (*action, error) {
-	user, id := v.param("user"), v.param("id")
+	user, id := v.Param("user"), v.Param("id")
 	return &action{
 		title: v.T("Revoke key"), subject: user + " · " + id, back: at("keys"), danger: true, preview: []ui.Block{v.clientsWithKey(user, id)},
 		effect: v.T("Clients that use this key are refused from now on, also on open connections."), undo: v.T("Create a new key, and give it to them."),

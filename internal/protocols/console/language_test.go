@@ -21,7 +21,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 )
+
+func isPhrase(typeName string) bool { return strings.HasSuffix(strings.ToLower(typeName), "phrase") }
 
 // phrasesIn finds the literals that become phrases.
 func phrasesIn(nodes []ast.Node) map[string]bool {
@@ -46,12 +49,12 @@ func phrasesIn(nodes []ast.Node) map[string]bool {
 			name := types.ExprString(n.Fun)
 			wanted := parameters[name[strings.LastIndex(name, ".")+1:]]
 			for i, argument := range n.Args {
-				if len(wanted) > 0 && strings.HasSuffix(wanted[min(i, len(wanted)-1)], "phrase") {
+				if len(wanted) > 0 && isPhrase(wanted[min(i, len(wanted)-1)]) {
 					add(argument)
 				}
 			}
 		case *ast.CompositeLit:
-			if m, ok := n.Type.(*ast.MapType); ok && types.ExprString(m.Value) == "phrase" {
+			if m, ok := n.Type.(*ast.MapType); ok && isPhrase(types.ExprString(m.Value)) {
 				for _, e := range n.Elts {
 					add(e.(*ast.KeyValueExpr).Value)
 				}
@@ -61,9 +64,13 @@ func phrasesIn(nodes []ast.Node) map[string]bool {
 	return found
 }
 
-func phrasesOfPackage(t *testing.T, folder string) map[string]bool {
-	names, err := filepath.Glob(folder + "/*.go")
-	require.NoError(t, err)
+func phrasesOfPackage(t *testing.T, folders ...string) map[string]bool {
+	var names []string
+	for _, folder := range folders {
+		more, err := filepath.Glob(folder + "/*.go")
+		require.NoError(t, err)
+		names = append(names, more...)
+	}
 	var nodes []ast.Node
 	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
@@ -74,7 +81,7 @@ func phrasesOfPackage(t *testing.T, folder string) map[string]bool {
 }
 
 func TestEveryPhraseIsTranslated(t *testing.T) {
-	needed := phrasesOfPackage(t, ".")
+	needed := phrasesOfPackage(t, ".", "kit")
 	maps.Copy(needed, phrasesOfPackage(t, "../../operations/alarm"))
 	for _, cause := range []string{metrics.JumpDeleted, metrics.JumpBeyond, metrics.JumpBack, metrics.JumpAhead} {
 		needed[cause] = true
@@ -85,11 +92,11 @@ func TestEveryPhraseIsTranslated(t *testing.T) {
 	}
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(needed)) {
-		if chineseTexts()[key] == "" {
+		if kit.ChineseTexts()[key] == "" {
 			problems = append(problems, "zh.json lacks: "+key)
 		}
 	}
-	for key := range chineseTexts() {
+	for key := range kit.ChineseTexts() {
 		if !needed[key] {
 			problems = append(problems, "no page uses: "+key)
 		}
@@ -115,7 +122,7 @@ func TestEveryAuditedActionHasAName(t *testing.T) {
 
 func TestTranslationsShowAllArguments(t *testing.T) {
 	verbs := regexp.MustCompile(`%[.\d]*[a-z]`)
-	for key := range chineseTexts() {
+	for key := range kit.ChineseTexts() {
 		var args []any
 		for i, verb := range verbs.FindAllString(key, -1) {
 			switch verb[len(verb)-1] {
@@ -127,7 +134,7 @@ func TestTranslationsShowAllArguments(t *testing.T) {
 				args = append(args, strconv.Itoa(7000+i))
 			}
 		}
-		got := chinese.T(phrase(key), args...)
+		got := kit.Chinese.T(kit.Phrase(key), args...)
 		require.NotContains(t, got, "%!")
 		for _, arg := range args {
 			require.Contains(t, got, fmt.Sprint(arg))
@@ -136,9 +143,9 @@ func TestTranslationsShowAllArguments(t *testing.T) {
 }
 
 func TestBrowserChoosesTheLanguage(t *testing.T) {
-	for wish, want := range map[string]language{
-		"": english, "de": english, "zh-CN,zh;q=0.9,en;q=0.8": chinese, "en-US,zh;q=0.5": english, "fr, en;q=0.2, ZH-tw;q=0.4": chinese, "zh;q=0": english,
+	for wish, want := range map[string]kit.Language{
+		"": kit.English, "de": kit.English, "zh-CN,zh;q=0.9,en;q=0.8": kit.Chinese, "en-US,zh;q=0.5": kit.English, "fr, en;q=0.2, ZH-tw;q=0.4": kit.Chinese, "zh;q=0": kit.English,
 	} {
-		require.Equal(t, want, languageOf(&http.Request{Header: http.Header{"Accept-Language": {wish}}}), wish)
+		require.Equal(t, want, kit.LanguageOf(&http.Request{Header: http.Header{"Accept-Language": {wish}}}), wish)
 	}
 }

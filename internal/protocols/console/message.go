@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
@@ -36,7 +37,7 @@ func (v *view) message() (*ui.Page, error) {
 		return nil, err
 	}
 	address := messageAt(m.Ref)
-	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: with(at("messages"), "topic", m.Topic)}}
+	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: kit.With(at("messages"), "topic", m.Topic)}}
 	group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix)
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
 		again := m.Compression == "" && v.maySend(m.Topic)
@@ -46,31 +47,31 @@ func (v *view) message() (*ui.Page, error) {
 		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly(), "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}
 	if m.State == letters.New {
-		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", with(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
+		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", kit.With(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
 	}
 	details := ui.Facts{
-		v.fact("Topic", text(m.Topic).To(v.existingAt("topic", m.Topic))), v.fact("Queue", text(queueName(m.Shard, m.Queue))), v.fact("Offset", number(m.Offset)),
-		v.fact("Tag", text(m.Tag)), v.fact("Keys", keysOf(&m)), v.fact("Stored at", text(stamp(m.Stored))),
-		v.fact("Size", text(size(float64(m.Size)))), v.fact("Offset ID", mono(m.OffsetID)),
+		v.Fact("Topic", kit.Text(m.Topic).To(v.existingAt("topic", m.Topic))), v.Fact("Queue", kit.Text(queueName(m.Shard, m.Queue))), v.Fact("Offset", kit.Number(m.Offset)),
+		v.Fact("Tag", kit.Text(m.Tag)), v.Fact("Keys", keysOf(&m)), v.Fact("Stored at", kit.Text(kit.Stamp(m.Stored))),
+		v.Fact("Size", kit.Text(kit.Size(float64(m.Size)))), v.Fact("Offset ID", kit.Mono(m.OffsetID)),
 	}
 	if m.State != "" {
-		details = append(details, v.fact("Dead letter", v.letterBadge(m.State).To(with(at("dead-letters", group), "state", string(m.State)))))
+		details = append(details, v.Fact("Dead letter", v.letterBadge(m.State).To(kit.With(at("dead-letters", group), "state", string(m.State)))))
 	}
 	viewers := ui.Links{
-		v.variant("Automatic", "as", ""), v.variant("Text", "as", "text"), v.variant("JSON", "as", "json"), v.variant("GBK", "as", "gbk"), v.variant("Hex", "as", "hex"),
+		v.Variant("Automatic", "as", ""), v.Variant("Text", "as", "text"), v.Variant("JSON", "as", "json"), v.Variant("GBK", "as", "gbk"), v.Variant("Hex", "as", "hex"),
 	}
 	content, charset := v.decoded(&m)
-	body, remark := v.body(content, v.param("as"))
-	p.Add(v.card("Body", viewers, body, charset, remark).With(v.link("Download", address+"/body")))
-	properties := v.card("Properties", v.properties(m.Properties), v.note("Long values are cut. The download has the whole message.")).
-		With(v.link("Download JSON", address+"/json"))
-	return p.Add(v.journey(m.Ref), ui.Columns{v.card("Details", details), properties}), nil
+	body, remark := v.body(content, v.Param("as"))
+	p.Add(v.Card("Body", viewers, body, charset, remark).With(v.Link("Download", address+"/body")))
+	properties := v.Card("Properties", v.Properties(m.Properties), v.Note("Long values are cut. The download has the whole message.")).
+		With(v.Link("Download JSON", address+"/json"))
+	return p.Add(v.journey(m.Ref), ui.Columns{v.Card("Details", details), properties}), nil
 }
 
 // decoded returns a body as the chosen viewer wants it: converted from GBK if the reader asks for that, or if it looks like GBK. The remark may be nil.
 func (v *view) decoded(m *manage.Message) (body []byte, remark ui.Block) {
-	converted := v.note("Converted from GBK. The download has the bytes as they were sent.")
-	switch viewer := v.param("as"); {
+	converted := v.Note("Converted from GBK. The download has the bytes as they were sent.")
+	switch viewer := v.Param("as"); {
 	case viewer == "gbk":
 		return gbk.Decode(m.Bytes()), converted
 	case viewer != "hex" && m.BodyGBK != "":
@@ -81,19 +82,19 @@ func (v *view) decoded(m *manage.Message) (body []byte, remark ui.Block) {
 
 // body shows the start of a body in a viewer, or in the one that suits it. The remark may be nil.
 func (v *view) body(body []byte, viewer string) (code ui.Code, remark ui.Block) {
-	cut := v.note("Only the start of %s is shown. The download has all of it.", size(float64(len(body))))
+	cut := v.Note("Only the start of %s is shown. The download has all of it.", kit.Size(float64(len(body))))
 	if viewer == "hex" || viewer == "" && (!utf8.Valid(body) || bytes.IndexByte(body, 0) >= 0) {
 		if len(body) > hexBytes {
 			remark = cut
 		}
-		return ui.Code(hex.Dump(head(body, hexBytes))), remark
+		return ui.Code(hex.Dump(kit.Head(body, hexBytes))), remark
 	}
 	if viewer != "text" && json.Valid(body) {
 		body = indented(body)
 	} else if viewer == "json" {
-		remark = v.note("This body is not JSON, and is shown as text.")
+		remark = v.Note("This body is not JSON, and is shown as text.")
 	}
-	shown, more := ui.Cut(textBytes, string(head(body, textBytes+1)))
+	shown, more := ui.Cut(textBytes, string(kit.Head(body, textBytes+1)))
 	if more {
 		remark = cut
 	}
@@ -113,7 +114,7 @@ func indented(body []byte) []byte {
 func (v *view) downloadBody() (*ui.Page, error) {
 	m, err := v.chosenMessage()
 	if err == nil {
-		_, _ = v.download("message-" + digits(m.Position) + ".bin").Write(m.Bytes()) // the browser notices
+		_, _ = v.download("message-" + kit.Digits(m.Position) + ".bin").Write(m.Bytes()) // the browser notices
 	}
 	return nil, err
 }
@@ -122,7 +123,7 @@ func (v *view) downloadBody() (*ui.Page, error) {
 func (v *view) downloadMessage() (*ui.Page, error) {
 	m, err := v.chosenMessage()
 	if err == nil {
-		_ = jsonout.Stream(v.download("message-"+digits(m.Position)+".json"), m, encodeIndented) // the browser notices
+		_ = jsonout.Stream(v.download("message-"+kit.Digits(m.Position)+".json"), m, encodeIndented) // the browser notices
 	}
 	return nil, err
 }
@@ -159,19 +160,19 @@ func (v *view) consumeNow() (*action, error) {
 		title: v.T("Consume directly"), subject: m.ID, back: messageAt(m.Ref),
 		effect: v.T("Runs the handler of one connected consumer on this message, and shows its result. No offset moves."),
 		undo:   v.T("What the handler does cannot be undone from here."),
-		fields: []ui.Field{v.field("Group", "group", "").Needed(), v.field("Member", "client", "").Hinting(v.T("A client ID. Leave it empty for any member."))},
+		fields: []ui.Field{v.Field("Group", "group", "").Needed(), v.Field("Member", "client", "").Hinting(v.T("A client ID. Leave it empty for any member."))},
 	}
 	a.do = func() error {
-		g, err := v.Manage.Group(v.ctx, v.caller, v.param("group"))
+		g, err := v.Manage.Group(v.ctx, v.caller, v.Param("group"))
 		if err != nil {
 			return err
 		}
-		member := v.param("client")
+		member := v.Param("client")
 		if member == "" && len(g.Clients) > 0 {
 			member = g.Clients[0].ID
 		}
 		result, err := v.Manage.ConsumeNow(v.ctx, v.caller, g.Name, member, m.Ref)
-		card := v.card("The consumer's answer", ui.Facts{v.fact("Member", mono(member)), v.fact("Result", mono(result.Result)), v.fact("Duration", v.age(result.Millis))})
+		card := v.Card("The consumer's answer", ui.Facts{v.Fact("Member", kit.Mono(member)), v.Fact("Result", kit.Mono(result.Result)), v.Fact("Duration", v.Age(result.Millis))})
 		if result.Remark != "" {
 			card.Blocks = append(card.Blocks, ui.Code(ui.Clip(textBytes, result.Remark)))
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
@@ -32,12 +33,12 @@ func (v *view) mayOwned(action admission.Action, owner string) bool {
 }
 
 // button is a link that is shown only if the caller's role allows its action.
-func (v *view) button(action admission.Action, tone ui.Tone, title phrase, address string) ui.Link {
+func (v *view) button(action admission.Action, tone ui.Tone, title kit.Phrase, address string) ui.Link {
 	return v.buttonIf(v.may(action), tone, title, address)
 }
 
 // buttonIf is a link that is shown only if its action is possible.
-func (v *view) buttonIf(possible bool, tone ui.Tone, title phrase, address string) ui.Link {
+func (v *view) buttonIf(possible bool, tone ui.Tone, title kit.Phrase, address string) ui.Link {
 	if !possible {
 		return ui.Link{}
 	}
@@ -45,9 +46,9 @@ func (v *view) buttonIf(possible bool, tone ui.Tone, title phrase, address strin
 }
 
 // createButton creates a topic or group. In a controlled environment it leads to an application instead.
-func (v *view) createButton(kind approval.Kind, title phrase) ui.Link {
+func (v *view) createButton(kind approval.Kind, title kit.Phrase) ui.Link {
 	if v.Approval.Environment().Mode == approval.Controlled {
-		return v.button(admission.Apply, ui.Accent, "Apply", with(at("applications", "new"), "kind", string(kind)))
+		return v.button(admission.Apply, ui.Accent, "Apply", kit.With(at("applications", "new"), "kind", string(kind)))
 	}
 	return v.button(admission.Create, ui.Accent, title, at(string(kind)+"s-new"))
 }
@@ -63,7 +64,7 @@ func (v *view) maySend(topic string) bool {
 }
 
 func (v *view) sendButton(topic string) ui.Link {
-	return v.buttonIf(v.maySend(topic), ui.Accent, "Send a message", with(at("messages", "send"), "topic", topic))
+	return v.buttonIf(v.maySend(topic), ui.Accent, "Send a message", kit.With(at("messages", "send"), "topic", topic))
 }
 
 // mayConsumeDirectly reports whether the caller may hand a message to a consumer, and one is connected.
@@ -79,8 +80,8 @@ func (v *view) mayConsumeDirectly() bool {
 }
 
 // scopedButton leads to a rule or silence for a kind and a subject, if the caller may set it.
-func (v *view) scopedButton(tone ui.Tone, title phrase, address string, kind alarm.Kind, subject string) ui.Link {
-	return v.buttonIf(v.Alarms.MayHandle(v.caller, kind, subject), tone, title, with(address, "kind", string(kind), "subject", subject))
+func (v *view) scopedButton(tone ui.Tone, title kit.Phrase, address string, kind alarm.Kind, subject string) ui.Link {
+	return v.buttonIf(v.Alarms.MayHandle(v.caller, kind, subject), tone, title, kit.With(address, "kind", string(kind), "subject", subject))
 }
 
 // ownScope is the subject for which the caller can set rules and silences: empty if for all, and otherwise the first group that the caller owns.
@@ -100,7 +101,7 @@ func (v *view) clientAt(group, id string) string {
 	if !v.may(admission.InspectClient) {
 		return ""
 	}
-	return with(at("clients", "consumer"), "group", group, "id", id)
+	return kit.With(at("clients", "consumer"), "group", group, "id", id)
 }
 
 // existingAt is subjectAt, or "" for a topic or group that does not exist any more.

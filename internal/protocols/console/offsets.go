@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
@@ -22,9 +23,9 @@ func (v *view) resetOffsets() (*action, error) {
 	} else if len(members) > 0 {
 		preset = members[0].Topic
 	}
-	choose := v.filters(v.field("Topic", "topic", preset).Needed(), v.field("New position", "to", "").Needed(), v.field("Shard", "shard", ""),
-		v.field("Queue", "queue", "").As("number"))
-	if len(members) > 0 || v.param("member") != "" {
+	choose := v.Filters(v.Field("Topic", "topic", preset).Needed(), v.Field("New position", "to", "").Needed(), v.Field("Shard", "shard", ""),
+		v.Field("Queue", "queue", "").As("number"))
+	if len(members) > 0 || v.Param("member") != "" {
 		choose.Fields = slices.Insert(choose.Fields, 1, v.memberChoice(members))
 	}
 	choose.Submit.Text = v.T("Dry run")
@@ -32,29 +33,29 @@ func (v *view) resetOffsets() (*action, error) {
 		title: v.T("Reset offsets"), subject: g.Name, back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
-		preview: []ui.Block{v.missing(g.Missing), panel(choose, ui.Note(v.placeHint()))},
+		preview: []ui.Block{v.missing(g.Missing), kit.Panel(choose, ui.Note(v.PlaceHint()))},
 	}
 	if len(members) > 0 {
 		a.effect = v.T("Moves one broadcast member, or all, in a topic. Going back delivers messages again, and going forward skips them. Absent members follow when they return.")
 		a.undo = v.T("Reset each member to its old offsets. The history shows them.")
 	}
-	if reset := v.chosenReset(v.place("to")); reset.To != "" && v.badInput == nil {
-		_, v.badInput = v.tryReset(a, reset)
+	if reset := v.chosenReset(v.Place("to")); reset.To != "" && v.BadInput == nil {
+		_, v.BadInput = v.tryReset(a, reset)
 	}
 	return a, nil
 }
 
 func (v *view) skipMessage() (*action, error) {
-	offset, err := strconv.ParseUint(v.param("offset"), 10, 62)
-	reset := v.chosenReset(digits(offset + 1))
+	offset, err := strconv.ParseUint(v.Param("offset"), 10, 62)
+	reset := v.chosenReset(kit.Digits(offset + 1))
 	if err != nil || reset.Queue == nil || reset.Shard == "" {
 		return nil, errorOf(v.notFound())
 	}
 	a := &action{
 		title: v.T("Skip message"), subject: v.name(), back: at("groups", v.name()), danger: true,
 		effect: v.T("Moves the group past offset %s of %s. Later messages of that queue may be delivered again. A thread that is stuck stays so until its consumer restarts.",
-			count(offset), reset.Topic),
-		undo: v.T("Reset the queue to offset %s, or send the message again. It is not deleted.", digits(offset)),
+			kit.Count(offset), reset.Topic),
+		undo: v.T("Reset the queue to offset %s, or send the message again. It is not deleted.", kit.Digits(offset)),
 	}
 	moves, err := v.tryReset(a, reset)
 	if err == nil && moves.Skipped != 1 {
@@ -64,7 +65,7 @@ func (v *view) skipMessage() (*action, error) {
 }
 
 func (v *view) chosenReset(to string) manage.Reset {
-	return manage.Reset{Topic: v.param("topic"), Member: v.param("member"), Shard: v.param("shard"), Queue: v.optional("queue"), To: to}
+	return manage.Reset{Topic: v.Param("topic"), Member: v.Param("member"), Shard: v.Param("shard"), Queue: v.Optional("queue"), To: to}
 }
 
 // tryReset makes a dry run. If that succeeds, the action shows its result and can be confirmed.
@@ -75,23 +76,23 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 	if err != nil {
 		return moves, err
 	}
-	t := v.table("Queue", "Old offset", "New offset")
-	t.Empty = v.empty("Nothing would change.", "")
-	for _, m := range paged(v, t, "page", cardRows, moves.Queues) {
-		from := number(m.From)
+	t := v.Table("Queue", "Old offset", "New offset")
+	t.Empty = v.Empty("Nothing would change.", "")
+	for _, m := range kit.Paged(v.Kit, t, "page", kit.CardRows, moves.Queues) {
+		from := kit.Number(m.From)
 		if m.From < 0 {
 			from.Text = ""
 		}
-		t.Add(text(queueName(m.Shard, m.Queue)), from, number(m.To))
+		t.Add(kit.Text(queueName(m.Shard, m.Queue)), from, kit.Number(m.To))
 	}
-	repeated := number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))
+	repeated := kit.Number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))
 	if len(moves.Members) > 0 {
-		repeated = number(moves.Repeated).Noting(v.T("Summed over the members below."))
+		repeated = kit.Number(moves.Repeated).Noting(v.T("Summed over the members below."))
 	}
 	sums := ui.Facts{
-		v.fact("Topic", text(reset.Topic)), v.fact("New position", text(reset.To)), v.fact("Skipped", number(moves.Skipped)), v.fact("Delivered again", repeated),
+		v.Fact("Topic", kit.Text(reset.Topic)), v.Fact("New position", kit.Text(reset.To)), v.Fact("Skipped", kit.Number(moves.Skipped)), v.Fact("Delivered again", repeated),
 	}
-	a.preview = append(a.preview, v.card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
+	a.preview = append(a.preview, v.Card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
 	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }
 	return moves, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
@@ -18,21 +19,21 @@ func (v *view) overview() (*ui.Page, error) {
 	}
 	all := &v.sample.Totals
 	tiles := ui.Tiles{
-		v.tile("Messages in", history.In, "", all.InRate, rate),
-		v.tile("Messages out", history.Out, "", all.OutRate, rate),
-		v.tile("Lag", history.Lag, "", float64(all.Lag), amount),
-		v.tile("Dead letters", history.DeadLetters, "", float64(all.DeadLetters), amount),
-		v.tile("Connections", history.Connections, "", float64(all.Connections), amount),
-		v.tile("Disk used", history.DiskUse, "", all.DiskUse, percent),
+		v.tile("Messages in", history.In, "", all.InRate, kit.Rate),
+		v.tile("Messages out", history.Out, "", all.OutRate, kit.Rate),
+		v.tile("Lag", history.Lag, "", float64(all.Lag), kit.Amount),
+		v.tile("Dead letters", history.DeadLetters, "", float64(all.DeadLetters), kit.Amount),
+		v.tile("Connections", history.Connections, "", float64(all.Connections), kit.Amount),
+		v.tile("Disk used", history.DiskUse, "", all.DiskUse, kit.Percent),
 	}
 	for i, address := range []string{"topics?sort=in", "groups?sort=out", "groups?sort=lag", "dead-letters", "clients", "nodes"} {
 		tiles[i].URL = root + address
 	}
-	p := &ui.Page{Title: v.T("Overview"), Refresh: refresh}
+	p := &ui.Page{Title: v.T("Overview"), Refresh: kit.Refresh}
 	return p.Add(v.health(firing), v.importNotice(), tiles,
 		ui.Columns{
-			v.card("Groups furthest behind", v.furthestBehind()).With(v.link("All groups", with(at("groups"), "sort", "age"))),
-			v.card("Busiest topics", v.busiest()).With(v.link("All topics", with(at("topics"), "sort", "in"))),
+			v.Card("Groups furthest behind", v.furthestBehind()).With(v.Link("All groups", kit.With(at("groups"), "sort", "age"))),
+			v.Card("Busiest topics", v.busiest()).With(v.Link("All topics", kit.With(at("topics"), "sort", "in"))),
 		},
 		ui.Columns{
 			v.firingCard(firing),
@@ -42,7 +43,7 @@ func (v *view) overview() (*ui.Page, error) {
 
 // health says in one sentence what is worst.
 func (v *view) health(firing firingAlarms) ui.Notice {
-	nodes := []ui.Link{v.link("Look at the nodes", at("nodes"))}
+	nodes := []ui.Link{v.Link("Look at the nodes", at("nodes"))}
 	full := slices.IndexFunc(v.sample.Replicas, func(r sample.Replica) bool { return r.DiskFull != "" })
 	switch {
 	case len(v.sample.Missing) > 0:
@@ -55,18 +56,18 @@ func (v *view) health(firing firingAlarms) ui.Notice {
 	case firing.total > 0:
 		worst := &firing.worst[0]
 		return ui.Notice{
-			Tone: alarmTone(worst), Title: v.counted(int64(firing.total), "%s alarm needs attention.", "%s alarms need attention."),
-			Text: v.alarmTitle(worst), Actions: []ui.Link{v.link("See cause and remedy", at("alarms", worst.ID))},
+			Tone: alarmTone(worst), Title: v.Counted(int64(firing.total), "%s alarm needs attention.", "%s alarms need attention."),
+			Text: v.alarmTitle(worst), Actions: []ui.Link{v.Link("See cause and remedy", at("alarms", worst.ID))},
 		}
 	case firing.silenced > 0:
 		return ui.Notice{
 			Tone: ui.Neutral, Title: v.T("No alarm needs attention."),
-			Text: v.counted(int64(firing.silenced), "%s alarm is firing, but silenced.", "%s alarms are firing, but silenced."),
+			Text: v.Counted(int64(firing.silenced), "%s alarm is firing, but silenced.", "%s alarms are firing, but silenced."),
 		}
 	case v.sample.At.IsZero():
 		return ui.Notice{Tone: ui.Neutral, Title: v.T("The first measurement is under way.")}
 	}
-	return ui.Notice{Tone: ui.Good, Title: v.T("All is well: every node answers, and no alarm is firing."), Text: v.T("Measured %s.", v.relative(v.sample.At))}
+	return ui.Notice{Tone: ui.Good, Title: v.T("All is well: every node answers, and no alarm is firing."), Text: v.T("Measured %s.", v.Relative(v.sample.At))}
 }
 
 // top picks the few items with the highest positive values. It leaves out what has been deleted since the sample.
@@ -76,26 +77,26 @@ func top[T any](items []T, value func(*T) float64, exists func(*T) bool) (best [
 		for place > 0 && value(best[place-1]) < x {
 			place--
 		}
-		if x > 0 && place < fewRows && exists(&items[i]) {
-			best = head(slices.Insert(best, place, &items[i]), fewRows)
+		if x > 0 && place < kit.FewRows && exists(&items[i]) {
+			best = kit.Head(slices.Insert(best, place, &items[i]), kit.FewRows)
 		}
 	}
 	return best
 }
 
 func (v *view) furthestBehind() *ui.Table {
-	t := v.table("Group", "Lag", "Oldest waiting")
-	t.Empty = v.empty("No group is behind.", "")
+	t := v.Table("Group", "Lag", "Oldest waiting")
+	t.Empty = v.Empty("No group is behind.", "")
 	lagAge := func(g *sample.Group) float64 { return g.LagAge.Seconds() + float64(min(g.Lag, 1)) }
 	for _, g := range top(v.sample.Groups, lagAge, func(g *sample.Group) bool { return v.Manage.HasGroup(g.Name) }) {
-		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), amount), v.oldestWaiting(g))
+		t.Add(groupLink(g.Name), v.trend(history.GroupLag, g.Name, float64(g.Lag), kit.Amount), v.oldestWaiting(g))
 	}
 	return t
 }
 
 func (v *view) busiest() *ui.Table {
-	t := v.table("Topic", "Messages in", "Messages out")
-	t.Empty = v.empty("Nothing is being sent right now.", sendCommand("Greetings"))
+	t := v.Table("Topic", "Messages in", "Messages out")
+	t.Empty = v.Empty("Nothing is being sent right now.", sendCommand("Greetings"))
 	inRate := func(s *sample.Topic) float64 {
 		if s.InRate == 0 || message.IsSystemTopic(s.Name) {
 			return 0
@@ -103,7 +104,7 @@ func (v *view) busiest() *ui.Table {
 		return s.InRate
 	}
 	for _, s := range top(v.sample.Topics, inRate, func(s *sample.Topic) bool { return v.Manage.HasTopic(s.Name) }) {
-		t.Add(topicLink(s.Name), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate))
+		t.Add(topicLink(s.Name), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate))
 	}
 	return t
 }

@@ -15,16 +15,18 @@ import (
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
 func viewOf(form url.Values) *view {
-	return &view{language: english, r: &http.Request{Form: form, URL: &url.URL{Path: root, RawQuery: form.Encode()}}}
+	r := &http.Request{Form: form, URL: &url.URL{Path: root, RawQuery: form.Encode()}}
+	return &view{Kit: kit.New(r, time.Now), r: r}
 }
 
 func TestNumbers(t *testing.T) {
 	require.Equal(t, []string{"-123", "-1,234,567", "0", "< 0.1", "2.5", "1,000", "1.5 KiB", "90 s", "3 min", "2.5 h"}, []string{
-		count(-123), count(-1234567), amount(0), amount(0.01), amount(2.5), amount(999.6), size(1536), english.duration(90), english.duration(170), english.duration(9000),
+		kit.Count(-123), kit.Count(-1234567), kit.Amount(0), kit.Amount(0.01), kit.Amount(2.5), kit.Amount(999.6), kit.Size(1536), kit.English.Duration(90), kit.English.Duration(170), kit.English.duration(9000),
 	})
 }
 
@@ -45,11 +47,11 @@ func TestDifference(t *testing.T) {
 
 func TestPairsAreAChange(t *testing.T) {
 	v := viewOf(url.Values{"p": {"same=1\r\n\r\nnew = a=b"}, "bad": {"x"}})
-	require.Equal(t, map[string]string{"new": "a=b", "gone": ""}, v.pairs("p", map[string]string{"same": "1", "gone": "2"}))
-	require.Empty(t, v.pairs("absent", map[string]string{"stays": "1"}))
-	require.NoError(t, v.badInput)
-	v.pairs("bad", nil)
-	require.ErrorContains(t, v.badInput, "name=value")
+	require.Equal(t, map[string]string{"new": "a=b", "gone": ""}, v.Pairs("p", map[string]string{"same": "1", "gone": "2"}))
+	require.Empty(t, v.Pairs("absent", map[string]string{"stays": "1"}))
+	require.NoError(t, v.BadInput)
+	v.Pairs("bad", nil)
+	require.ErrorContains(t, v.BadInput, "name=value")
 }
 
 func TestViewers(t *testing.T) {
@@ -72,14 +74,14 @@ func TestViewers(t *testing.T) {
 }
 
 func TestSortingAndPaging(t *testing.T) {
-	orders := []order[string]{{"name", nil}, {"size", func(s string) float64 { return float64(len(s)) }}}
+	orders := []kit.Order[string]{{Name: "name", Value: nil}, {Name: "size", Value: func(s string) float64 { return float64(len(s)) }}}
 	for query, want := range map[string]string{
 		"": "a bbb", "sort=-name": "dd c", "sort=size": "bbb dd", "sort=size&page=2": "a c", "sort=x&page=99999999999999999999": "c dd", "page=-1": "a bbb",
 	} {
 		form, _ := url.ParseQuery(query)
 		v := viewOf(form)
-		table := v.table("Name", "Size")
-		require.Equal(t, want, strings.Join(paged(v, table, "page", 2, sorted(v, table, []string{"a", "bbb", "c", "dd"}, orders)), " "), query)
+		table := v.Table("Name", "Size")
+		require.Equal(t, want, strings.Join(kit.Paged(v.Kit, table, "page", 2, kit.Sorted(v.Kit, table, []string{"a", "bbb", "c", "dd"}, orders)), " "), query)
 	}
 }
 
@@ -88,7 +90,7 @@ func TestHealthIsNotGoodWithoutEvidence(t *testing.T) {
 		"first measurement": {}, "broker-b": {Missing: []string{"broker-b"}}, "node-2": {Down: map[string]string{"node-2": "refused"}},
 		"disk": {Replicas: []sample.Replica{{DiskFull: "read-only"}}},
 	} {
-		n := (&view{sample: s}).health(firingAlarms{})
+		n := (&view{Kit: &kit.Kit{}, sample: s}).health(firingAlarms{})
 		require.Contains(t, n.Title, want)
 		require.NotEqual(t, ui.Good, n.Tone)
 	}
@@ -122,5 +124,5 @@ func TestNumbersThatMoveHaveCharts(t *testing.T) {
 func TestManualGivesTheLimitsOfBodies(t *testing.T) {
 	manual, err := os.ReadFile("../../../docs/console.md")
 	require.NoError(t, err)
-	require.Contains(t, string(manual), size(textBytes)+", or "+size(hexBytes)+" in hex")
+	require.Contains(t, string(manual), kit.Size(textBytes)+", or "+kit.Size(hexBytes)+" in hex")
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -12,7 +13,7 @@ const suggestedTopics = 30
 
 // topicField is the input "topic", with a list to pick from.
 func (v *view) topicField() ui.Field {
-	f := v.field("Topic", "topic", "")
+	f := v.Field("Topic", "topic", "")
 	names, _ := v.Manage.SuggestTopics(v.caller, "", suggestedTopics) // a name can still be typed
 	for _, name := range names {
 		f.Suggestions = append(f.Suggestions, ui.Option{Value: name})
@@ -23,7 +24,7 @@ func (v *view) topicField() ui.Field {
 
 // suggestTopics answers the script of a topic picker.
 func (v *view) suggestTopics() (*ui.Page, error) {
-	names, err := v.Manage.SuggestTopics(v.caller, v.param("q"), suggestedTopics)
+	names, err := v.Manage.SuggestTopics(v.caller, v.Param("q"), suggestedTopics)
 	if err == nil {
 		v.w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(v.w).Encode(names) // the browser notices
@@ -32,13 +33,13 @@ func (v *view) suggestTopics() (*ui.Page, error) {
 }
 
 // placeField is an input for [view.place], with common ages to pick from and a calendar.
-func (v *view) placeField(label phrase, name string) ui.Field {
-	f := v.field(label, name, "")
+func (v *view) placeField(label kit.Phrase, name string) ui.Field {
+	f := v.Field(label, name, "")
 	for _, age := range []struct {
 		text   string
 		length time.Duration
 	}{{"15m", 15 * time.Minute}, {"3h", 3 * time.Hour}, {"24h", 24 * time.Hour}, {"7d", 7 * 24 * time.Hour}} {
-		f.Suggestions = append(f.Suggestions, ui.Option{Value: age.text, Text: v.T("%s ago", v.duration(age.length.Seconds()))})
+		f.Suggestions = append(f.Suggestions, ui.Option{Value: age.text, Text: v.T("%s ago", v.Duration(age.length.Seconds()))})
 	}
 	f.Calendar = v.T("Pick a time")
 	return f

@@ -8,16 +8,17 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-var channels = map[string]phrase{
+var channels = map[string]kit.Phrase{
 	notify.Webhook: "Webhook", notify.Email: "E-mail", notify.Alertmanager: "Alertmanager", notify.Slack: "Slack",
 	notify.DingTalk: "DingTalk", notify.Feishu: "Feishu", notify.WeCom: "WeCom",
 }
 
 func receiversAt(verb, name string) string {
-	return with(at("alarms", "receivers", verb), "receiver", name)
+	return kit.With(at("alarms", "receivers", verb), "receiver", name)
 }
 
 // receiverRow is a receiver with what waits for it.
@@ -61,14 +62,14 @@ func (v *view) receivers() (*ui.Page, error) {
 	}
 	if len(usable) == 0 {
 		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("This server may send no notifications"), Facts: ui.Facts{
-			v.fact("Next step", prose(v.T("Start every node with the hosts of receivers in `alarm-allow`, or with `alarm-mail-server`."))),
+			v.Fact("Next step", kit.Prose(v.T("Start every node with the hosts of receivers in `alarm-allow`, or with `alarm-mail-server`."))),
 		}})
 	}
-	t := v.table("Receiver", "Channel", "Alarms", "Deliveries", "Last error", "Actions")
-	t.Empty = v.empty("There are no receivers. A receiver gets alarms by chat, e-mail, webhook or Alertmanager.", "metaq alarm receiver set NAME CHANNEL ADDRESS")
-	for _, r := range paged(v, t, "page", pageRows, rows) {
-		name, scope, blocked := text(r.Name).Noting(strings.TrimSuffix(r.Address, "/…")), text(v.T("All")), v.Alarms.CheckReceiver(r.Name)
-		channel, state, problem := text(v.named(channels, r.Channel)), v.deliveries(r.backlog), r.backlog.Error
+	t := v.Table("Receiver", "Channel", "Alarms", "Deliveries", "Last error", "Actions")
+	t.Empty = v.Empty("There are no receivers. A receiver gets alarms by chat, e-mail, webhook or Alertmanager.", "metaq alarm receiver set NAME CHANNEL ADDRESS")
+	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, rows) {
+		name, scope, blocked := kit.Text(r.Name).Noting(strings.TrimSuffix(r.Address, "/…")), kit.Text(v.T("All")), v.Alarms.CheckReceiver(r.Name)
+		channel, state, problem := kit.Text(v.Named(channels, r.Channel)), v.deliveries(r.backlog), r.backlog.Error
 		if r.HasSecret {
 			channel.Note = v.T("With a secret")
 		}
@@ -82,31 +83,31 @@ func (v *view) receivers() (*ui.Page, error) {
 			state.Text, state.Tone, problem = v.T("Blocked by the settings"), ui.Bad, blocked.Error()
 		}
 		changeable := !r.isUser && v.may(admission.ChangeReceivers)
-		t.Add(name, channel, scope, state, prose(problem), buttons(
+		t.Add(name, channel, scope, state, kit.Prose(problem), kit.Buttons(
 			v.buttonIf(blocked == nil && v.mayOwned(admission.HandleAlarm, r.Owner), "", "Send a test", receiversAt("test", r.Name)),
 			v.buttonIf(changeable && slices.Contains(usable, r.Channel), "", "Edit", receiversAt("edit", r.Name)),
 			v.buttonIf(changeable, "", "Delete", receiversAt("delete", r.Name))))
 	}
-	return p.Add(panel(t)), nil
+	return p.Add(kit.Panel(t)), nil
 }
 
 func (v *view) deliveries(b alarm.Backlog) ui.Cell {
 	switch {
 	case b.Waiting == 0:
-		return v.badge(ui.Good, "Nothing waits")
+		return v.Badge(ui.Good, "Nothing waits")
 	case b.Error == "":
-		return ui.Cell{Text: v.T("Sending, %s waiting", count(b.Waiting)), Tone: ui.Neutral}
+		return ui.Cell{Text: v.T("Sending, %s waiting", kit.Count(b.Waiting)), Tone: ui.Neutral}
 	}
-	c := ui.Cell{Text: v.T("Failing, %s waiting", count(b.Waiting)), Tone: ui.Bad}
+	c := ui.Cell{Text: v.T("Failing, %s waiting", kit.Count(b.Waiting)), Tone: ui.Bad}
 	if !b.NextAttempt.IsZero() {
-		c.Note = v.T("Next attempt: %s", stamp(b.NextAttempt))
+		c.Note = v.T("Next attempt: %s", kit.Stamp(b.NextAttempt))
 	}
 	return c
 }
 
 // chosenReceiver is the receiver that the address names, for a caller who may change it.
 func (v *view) chosenReceiver() (alarm.Receiver, error) {
-	name := v.param("receiver")
+	name := v.Param("receiver")
 	list, err := v.Alarms.Receivers(v.caller)
 	if err = cmp.Or(err, v.Manage.Admit(v.caller, admission.ChangeReceivers, admission.Alarm.Named(name))); err != nil {
 		return alarm.Receiver{}, err
@@ -120,33 +121,33 @@ func (v *view) chosenReceiver() (alarm.Receiver, error) {
 
 func (v *view) enteredReceiver(name string) alarm.Receiver {
 	return alarm.Receiver{
-		Name: name, Channel: v.param("channel"), Address: v.param("address"), Secret: v.param("secret"), HasSecret: !v.on("remove-secret"),
-		Owner: v.param("owner"), OnlyCritical: v.on("critical"),
+		Name: name, Channel: v.Param("channel"), Address: v.Param("address"), Secret: v.Param("secret"), HasSecret: !v.On("remove-secret"),
+		Owner: v.Param("owner"), OnlyCritical: v.On("critical"),
 	}
 }
 
-func (v *view) secretField(hint phrase) ui.Field {
-	f := v.password("Secret", "secret", "new-password").Hinting(v.T(hint))
+func (v *view) secretField(hint kit.Phrase) ui.Field {
+	f := v.Password("Secret", "secret", "new-password").Hinting(v.T(hint))
 	f.Required = false
 	return f
 }
 
 func (v *view) receiverScopeFields(old alarm.Receiver) []ui.Field {
 	return []ui.Field{
-		v.field("Owner", "owner", old.Owner).Hinting(v.T("The receiver gets only this user's alarms. Leave it empty for all alarms.")),
-		v.toggle("Only critical", "critical", old.OnlyCritical),
+		v.Field("Owner", "owner", old.Owner).Hinting(v.T("The receiver gets only this user's alarms. Leave it empty for all alarms.")),
+		v.Toggle("Only critical", "critical", old.OnlyCritical),
 	}
 }
 
 func (v *view) addReceiver() (*action, error) {
-	r := v.enteredReceiver(v.param("name"))
+	r := v.enteredReceiver(v.Param("name"))
 	return &action{
 		title: v.T("Add receiver"), back: at("alarms", "receivers"),
 		effect: v.T("Sends alarms to this address, also those that fire already."), undo: v.T("Delete the receiver."),
 		fields: append([]ui.Field{
-			v.field("Name", "name", "").Needed().Hinting(v.T("Lower-case letters, digits, - and _.")),
-			v.choice("Channel", "channel", "", v.options(channels, v.Alarms.UsableChannels()...)...),
-			v.field("Address", "address", "").Needed().Hinting(v.T("An e-mail address, or a URL whose host is in the setting alarm-allow. Only the host of a URL is shown later.")),
+			v.Field("Name", "name", "").Needed().Hinting(v.T("Lower-case letters, digits, - and _.")),
+			v.Choice("Channel", "channel", "", v.NamedOptions(channels, v.Alarms.UsableChannels()...)...),
+			v.Field("Address", "address", "").Needed().Hinting(v.T("An e-mail address, or a URL whose host is in the setting alarm-allow. Only the host of a URL is shown later.")),
 			v.secretField("Optional: the signing secret of a webhook, DingTalk or Feishu, or the token of Alertmanager."),
 		}, v.receiverScopeFields(alarm.Receiver{})...),
 		do: func() error { return v.Alarms.AddReceiver(v.ctx, v.caller, r) },
@@ -155,18 +156,18 @@ func (v *view) addReceiver() (*action, error) {
 
 func (v *view) editReceiver() (*action, error) {
 	old, err := v.chosenReceiver()
-	r, fields := v.enteredReceiver(old.Name), []ui.Field{v.field("Address", "address", "").Hinting(v.T("Leave it empty to keep %s", old.Address))}
+	r, fields := v.enteredReceiver(old.Name), []ui.Field{v.Field("Address", "address", "").Hinting(v.T("Leave it empty to keep %s", old.Address))}
 	switch {
 	case old.HasSecret:
-		fields = append(fields, v.secretField("Leave it empty to keep the secret. A new address needs it again."), v.toggle("Remove the secret", "remove-secret", false))
+		fields = append(fields, v.secretField("Leave it empty to keep the secret. A new address needs it again."), v.Toggle("Remove the secret", "remove-secret", false))
 	case notify.TakesSecret(old.Channel):
 		fields = append(fields, v.secretField("The receiver has no secret yet."))
 	}
 	if !r.HasSecret && r.Secret != "" {
-		v.reject("Either enter a new secret, or remove the secret.")
+		v.Reject("Either enter a new secret, or remove the secret.")
 	}
 	return &action{
-		title: v.T("Change receiver"), subject: old.Name + " · " + v.named(channels, old.Channel), back: at("alarms", "receivers"),
+		title: v.T("Change receiver"), subject: old.Name + " · " + v.Named(channels, old.Channel), back: at("alarms", "receivers"),
 		effect: v.T("Notifications that wait go to the changed receiver too."), undo: v.T("Enter the old values again. The history has neither secrets nor the paths of URLs."),
 		fields: append(fields, v.receiverScopeFields(old)...),
 		do:     func() error { return v.Alarms.ChangeReceiver(v.ctx, v.caller, r) },
@@ -174,7 +175,7 @@ func (v *view) editReceiver() (*action, error) {
 }
 
 func (v *view) testReceiver() (*action, error) {
-	name := v.param("receiver")
+	name := v.Param("receiver")
 	return &action{
 		title: v.T("Send a test"), subject: name, back: at("alarms", "receivers"),
 		effect: v.T("Sends a test notification now. If the receiver accepts it, waiting notifications follow."), undo: v.T("A notification cannot be taken back."),

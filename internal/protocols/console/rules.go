@@ -5,10 +5,11 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/operations/alarm"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-var units = map[string]phrase{"messages": "Messages", "seconds": "Seconds", "per second": "Messages per second", "percent": "Percent", "bytes": "Bytes"}
+var units = map[string]kit.Phrase{"messages": "Messages", "seconds": "Seconds", "per second": "Messages per second", "percent": "Percent", "bytes": "Bytes"}
 
 func unitOf(kind alarm.Kind) string {
 	for _, k := range alarm.Kinds() {
@@ -24,27 +25,27 @@ func (v *view) rules() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Kind", "Subject", "Severity", "Threshold", "Fires after", "Actions")
+	t := v.Table("Kind", "Subject", "Severity", "Threshold", "Fires after", "Actions")
 	own := v.ownScope()
-	for _, r := range paged(v, t, "page", pageRows, list) {
-		severity, reset := ui.Cell{Text: v.named(severities, r.Severity), Tone: alarmTone(&alarm.Alarm{Severity: r.Severity})}, ui.Link{}
+	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
+		severity, reset := ui.Cell{Text: v.Named(severities, r.Severity), Tone: alarmTone(&alarm.Alarm{Severity: r.Severity})}, ui.Link{}
 		if r.Disabled {
-			severity = v.badge(ui.Neutral, "Disabled")
+			severity = v.Badge(ui.Neutral, "Disabled")
 		}
 		if !r.Default {
 			reset = v.scopedButton("", "Reset rule", at("alarms", "rules", "reset"), r.Kind, r.Subject)
 		}
-		t.Add(text(v.named(alarmKinds, string(r.Kind))), text(cmp.Or(r.Subject, v.T("All"))), severity, figure(v.quantity(r.Threshold, unitOf(r.Kind))),
-			figure(v.duration(float64(r.ForSeconds))), buttons(reset, v.scopedButton("", "Edit", at("alarms", "rules", "edit"), r.Kind, cmp.Or(r.Subject, own))))
+		t.Add(kit.Text(v.Named(alarmKinds, string(r.Kind))), kit.Text(cmp.Or(r.Subject, v.T("All"))), severity, kit.Figure(v.quantity(r.Threshold, unitOf(r.Kind))),
+			kit.Figure(v.Duration(float64(r.ForSeconds))), kit.Buttons(reset, v.scopedButton("", "Edit", at("alarms", "rules", "edit"), r.Kind, cmp.Or(r.Subject, own))))
 	}
-	return v.alarmsPage().Add(panel(t)), nil
+	return v.alarmsPage().Add(kit.Panel(t)), nil
 }
 
 func (v *view) editRule() (*action, error) {
 	list, err := v.Alarms.Rules(v.caller)
 	r := alarm.Rule{
-		Kind: alarm.Kind(v.param("kind")), Subject: v.param("subject"), Threshold: v.decimal("threshold"), ForSeconds: int(v.whole("for")),
-		Severity: v.param("severity"), Disabled: v.on("disabled"),
+		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
+		Severity: v.Param("severity"), Disabled: v.On("disabled"),
 	}
 	var old alarm.Rule
 	for _, known := range list { // that for all subjects comes first
@@ -57,21 +58,21 @@ func (v *view) editRule() (*action, error) {
 	}
 	fields := []ui.Field{v.subjectField()}
 	if unit := unitOf(r.Kind); unit != "" {
-		fields = append(fields, v.field("Threshold", "threshold", strconv.FormatFloat(old.Threshold, 'f', -1, 64)).Needed().Hinting(v.named(units, unit)))
+		fields = append(fields, v.Field("Threshold", "threshold", strconv.FormatFloat(old.Threshold, 'f', -1, 64)).Needed().Hinting(v.Named(units, unit)))
 	}
 	return &action{
-		title: v.T("Change rule"), subject: v.named(alarmKinds, string(r.Kind)), back: at("alarms", "rules"),
+		title: v.T("Change rule"), subject: v.Named(alarmKinds, string(r.Kind)), back: at("alarms", "rules"),
 		effect: v.T("Sets when this alarm fires for the subject. Of several rules, the most specific one counts."), undo: v.T("Reset the rule."),
-		fields: append(fields, v.numberField("Fires after", "for", int64(old.ForSeconds)).Hinting(v.T("Seconds")),
-			v.choice("Severity", "severity", old.Severity, v.options(severities, alarm.Warning, alarm.Critical)...), v.toggle("Disabled", "disabled", old.Disabled)),
+		fields: append(fields, v.NumberField("Fires after", "for", int64(old.ForSeconds)).Hinting(v.T("Seconds")),
+			v.Choice("Severity", "severity", old.Severity, v.NamedOptions(severities, alarm.Warning, alarm.Critical)...), v.Toggle("Disabled", "disabled", old.Disabled)),
 		do: func() error { return v.Alarms.SetRule(v.ctx, v.caller, r) },
 	}, nil
 }
 
 func (v *view) resetRule() (*action, error) {
-	kind, subject := v.param("kind"), v.param("subject")
+	kind, subject := v.Param("kind"), v.Param("subject")
 	return &action{
-		title: v.T("Reset rule"), subject: v.named(alarmKinds, kind) + " " + subject, back: at("alarms", "rules"),
+		title: v.T("Reset rule"), subject: v.Named(alarmKinds, kind) + " " + subject, back: at("alarms", "rules"),
 		effect: v.T("Removes this rule. A more general one, or the default, counts again."), undo: v.T("Enter the old values again. The history shows them."),
 		do: func() error { return v.Alarms.ResetRule(v.ctx, v.caller, alarm.Kind(kind), subject) },
 	}, nil

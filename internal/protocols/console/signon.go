@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/operations/signon"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 )
@@ -21,8 +22,8 @@ func (v *view) beginSignOn() (*ui.Page, error) {
 	if v.SignOn == nil {
 		return v.notFound()
 	}
-	if v.ExternalURL != "" && v.param("moved") == "" { // the cookie has to be set where the browser will return
-		return v.redirect(v.ExternalURL + with(at("sign-on"), "next", v.next(), "moved", "1"))
+	if v.ExternalURL != "" && v.Param("moved") == "" { // the cookie has to be set where the browser will return
+		return v.redirect(v.ExternalURL + kit.With(at("sign-on"), "next", v.next(), "moved", "1"))
 	}
 	secret := signon.NewSecret()
 	address, err := v.SignOn.Begin(v.ctx, v.attempt(secret))
@@ -42,7 +43,7 @@ func (v *view) finishSignOn() (*ui.Page, error) {
 	if v.SignOn == nil {
 		return v.notFound()
 	}
-	secret, next, _ := strings.Cut(cookie(v.r, signOnCookie), ":")
+	secret, next, _ := strings.Cut(kit.Cookie(v.r, signOnCookie), ":")
 	next, _ = url.QueryUnescape(next) // what is malformed leads to the overview
 	query := v.r.URL.Query()
 	v.r.Form.Set("next", next)

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/message"
 )
@@ -37,36 +38,36 @@ func (v *view) topics() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := v.table("Topic", "Messages in", "Messages out", "Stored", "Size", "Queues", "Owner")
-	t.Empty = v.empty("There are no topics yet. Create one here or on the command line.", "metaq topic create orders", "q", "show")
-	list = sorted(v, t, list, []order[*sample.Topic]{
-		{"name", nil},
-		{"in", func(s *sample.Topic) float64 { return s.InRate }},
-		{"out", func(s *sample.Topic) float64 { return s.OutRate }},
-		{"stored", func(s *sample.Topic) float64 { return float64(s.Stored) }},
-		{"size", func(s *sample.Topic) float64 { return float64(s.Size.Bytes) }},
-		{"queues", func(s *sample.Topic) float64 { return float64(s.Queues) }},
+	t := v.Table("Topic", "Messages in", "Messages out", "Stored", "Size", "Queues", "Owner")
+	t.Empty = v.Empty("There are no topics yet. Create one here or on the command line.", "metaq topic create orders", "q", "show")
+	list = kit.Sorted(v.Kit, t, list, []kit.Order[*sample.Topic]{
+		{Name: "name", Value: nil},
+		{Name: "in", Value: func(s *sample.Topic) float64 { return s.InRate }},
+		{Name: "out", Value: func(s *sample.Topic) float64 { return s.OutRate }},
+		{Name: "stored", Value: func(s *sample.Topic) float64 { return float64(s.Stored) }},
+		{Name: "size", Value: func(s *sample.Topic) float64 { return float64(s.Size.Bytes) }},
+		{Name: "queues", Value: func(s *sample.Topic) float64 { return float64(s.Queues) }},
 	})
-	for _, s := range paged(v, t, "page", pageRows, list) {
-		owner := text(v.Approval.Owner(approval.Topic, s.Name))
+	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
+		owner := kit.Text(v.Approval.Owner(approval.Topic, s.Name))
 		if v.sample.Topic(s.Name) == nil {
-			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), figure(""), figure(""), figure(""), figure(""), figure(""), owner)
+			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
 			continue
 		}
-		t.Add(topicLink(s.Name).Noting(v.warningNote(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, rate), v.trend(history.TopicOut, s.Name, s.OutRate, rate),
-			v.trend(history.TopicStored, s.Name, float64(s.Stored), amount), figure(storedSize(s.Size)), number(s.Queues), owner)
+		t.Add(topicLink(s.Name).Noting(v.warningNote(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate),
+			v.trend(history.TopicStored, s.Name, float64(s.Stored), kit.Amount), kit.Figure(storedSize(s.Size)), kit.Number(s.Queues), owner)
 	}
-	p := v.livePage("Topics", "What is sent where, and how fast.")
+	p := v.LivePage("Topics", "What is sent where, and how fast.")
 	p.Actions = []ui.Link{v.createButton(approval.Topic, "Create topic")}
-	show := v.choice("Show", "show", "", v.option("All", ""), v.option("Active", "active"), v.option("Idle", "idle"), v.option("Mine", "mine"),
-		v.option("System topics", "system"))
-	return p.Add(v.missing(v.sample.Missing), panel(v.filters(v.field("Name", "q", ""), show, v.hidden("sort")), t)), nil
+	show := v.Choice("Show", "show", "", v.Option("All", ""), v.Option("Active", "active"), v.Option("Idle", "idle"), v.Option("Mine", "mine"),
+		v.Option("System topics", "system"))
+	return p.Add(v.missing(v.sample.Missing), kit.Panel(v.Filters(v.Field("Name", "q", ""), show, v.Hidden("sort")), t)), nil
 }
 
 // chosenTopics are the topics that exist now and pass the filters, with their last measurements.
 func (v *view) chosenTopics() (list []*sample.Topic, err error) {
 	all, err := v.Manage.Names(v.ctx, v.caller)
-	names, show := all.Topics, v.param("show")
+	names, show := all.Topics, v.Param("show")
 	if show == "system" {
 		names = nil
 		for _, s := range v.sample.Topics {
@@ -75,7 +76,7 @@ func (v *view) chosenTopics() (list []*sample.Topic, err error) {
 			}
 		}
 	}
-	for _, name := range containing(names, v.param("q")) {
+	for _, name := range kit.Containing(names, v.Param("q")) {
 		s := v.sample.Topic(name)
 		if s == nil {
 			s = &sample.Topic{Name: name}
@@ -95,29 +96,29 @@ func (v *view) topic() (*ui.Page, error) {
 		return nil, err
 	}
 	s := cmp.Or(v.sample.Topic(t.Name), &sample.Topic{})
-	p := &ui.Page{Title: t.Name, Parent: v.link("Topics", at("topics")), Refresh: refresh, Actions: []ui.Link{
-		v.link("Browse messages", with(at("messages"), "topic", t.Name)),
-		v.link("Live tail", with(at("messages", "tail"), "topic", t.Name)),
+	p := &ui.Page{Title: t.Name, Parent: v.Link("Topics", at("topics")), Refresh: kit.Refresh, Actions: []ui.Link{
+		v.Link("Browse messages", kit.With(at("messages"), "topic", t.Name)),
+		v.Link("Live tail", kit.With(at("messages", "tail"), "topic", t.Name)),
 		v.sendButton(t.Name),
 	}}
 	config := append(ui.Facts{
-		v.fact("Owner", v.owner(approval.Topic, t.Name)),
-		v.fact("Shards", text(digits(len(t.Shards))+": "+strings.Join(t.Shards, ", "))),
+		v.Fact("Owner", v.owner(approval.Topic, t.Name)),
+		v.Fact("Shards", kit.Text(kit.Digits(len(t.Shards))+": "+strings.Join(t.Shards, ", "))),
 	}, v.topicFacts(&t)...)
-	bytes := v.tile("Size", history.TopicBytes, t.Name, float64(t.Bytes), size)
+	bytes := v.tile("Size", history.TopicBytes, t.Name, float64(t.Bytes), kit.Size)
 	bytes.Value = storedSize(t.Size)
 	p.Add(v.missing(t.Missing)).Add(v.sendWarnings(t.Warnings)...).Add(
 		ui.Tiles{
-			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, rate),
-			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, rate),
-			v.tile("Data in", history.TopicInBytes, t.Name, s.InByteRate, throughput),
-			v.tile("Stored", history.TopicStored, t.Name, float64(t.Messages), amount),
+			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, kit.Rate),
+			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, kit.Rate),
+			v.tile("Data in", history.TopicInBytes, t.Name, s.InByteRate, kit.Throughput),
+			v.tile("Stored", history.TopicStored, t.Name, float64(t.Messages), kit.Amount),
 			bytes,
 		},
-		ui.Columns{v.card("Who subscribes", v.subscribers(&t)), v.card("Who sends", v.senders(&t))},
-		v.card("Queues", v.topicQueues(&t)))
+		ui.Columns{v.Card("Who subscribes", v.subscribers(&t)), v.Card("Who sends", v.senders(&t))},
+		v.Card("Queues", v.topicQueues(&t)))
 	if len(t.Shards) > 1 {
-		p.Add(v.card("Shards", v.topicShards(&t)))
+		p.Add(v.Card("Shards", v.topicShards(&t)))
 	}
 	return p.Add(v.configuration("topic", t.Name, config)), nil
 }
@@ -128,34 +129,34 @@ func (v *view) topicFacts(t *manage.Topic) ui.Facts {
 		return nil
 	}
 	return append(ui.Facts{
-		v.fact("Write queues", number(t.Config.WriteQueues)), v.fact("Read queues", number(t.Config.ReadQueues)),
-		v.fact("Writable", v.yesNo(t.Config.Writable)), v.fact("Readable", v.yesNo(t.Config.Readable)), v.fact("Ordered", v.yesNo(t.Config.Ordered)),
-	}, v.properties(t.Config.Attributes)...)
+		v.Fact("Write queues", kit.Number(t.Config.WriteQueues)), v.Fact("Read queues", kit.Number(t.Config.ReadQueues)),
+		v.Fact("Writable", v.YesNo(t.Config.Writable)), v.Fact("Readable", v.YesNo(t.Config.Readable)), v.Fact("Ordered", v.YesNo(t.Config.Ordered)),
+	}, v.Properties(t.Config.Attributes)...)
 }
 
 func (v *view) topicShards(topic *manage.Topic) *ui.Table {
-	t := v.table("Shard", "Size", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
+	t := v.Table("Shard", "Size", "Write queues", "Read queues", "Writable", "Readable", "Attributes")
 	for _, shard := range topic.Shards {
-		c, name := topic.ConfigOn(shard), text(shard)
+		c, name := topic.ConfigOn(shard), kit.Text(shard)
 		if v.mayEditTopic(topic.Name) {
-			name = name.To(with(at("topics", topic.Name, "edit"), "shard", shard))
+			name = name.To(kit.With(at("topics", topic.Name, "edit"), "shard", shard))
 		}
 		var attributes []string
 		for _, key := range slices.Sorted(maps.Keys(c.Attributes)) {
 			attributes = append(attributes, key+"="+c.Attributes[key])
 		}
-		bytes := figure("")
+		bytes := kit.Figure("")
 		if s, known := topic.ShardSizes[shard]; known {
 			bytes.Text = storedSize(s)
 		}
-		t.Add(name, bytes, number(c.WriteQueues), number(c.ReadQueues), v.yesNo(c.Writable), v.yesNo(c.Readable), text(strings.Join(attributes, " ")))
+		t.Add(name, bytes, kit.Number(c.WriteQueues), kit.Number(c.ReadQueues), v.YesNo(c.Writable), v.YesNo(c.Readable), kit.Text(strings.Join(attributes, " ")))
 	}
 	return t
 }
 
 // shardField lets the reader restrict a change to one shard.
 func (v *view) shardField() ui.Field {
-	return v.field("Shard", "shard", "").Hinting(v.T("Only on this shard. Leave it empty for all shards."))
+	return v.Field("Shard", "shard", "").Hinting(v.T("Only on this shard. Leave it empty for all shards."))
 }
 
 // configuration shows that of a topic or a group beside its history.
@@ -165,73 +166,73 @@ func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
 		edit, remove = v.mayEditTopic(name), remove && !v.Manage.ReservedTopics()(name)
 	}
 	return ui.Columns{
-		v.card("Configuration", facts).With(v.buttonIf(edit, "", "Edit", address+"/edit"), v.buttonIf(remove, ui.Bad, "Delete", address+"/delete")),
+		v.Card("Configuration", facts).With(v.buttonIf(edit, "", "Edit", address+"/edit"), v.buttonIf(remove, ui.Bad, "Delete", address+"/delete")),
 		v.recentChanges("History", kind, name),
 	}
 }
 
 func (v *view) subscribers(topic *manage.Topic) *ui.Table {
-	t := v.table("Group", "Members", "Lag", "Oldest waiting")
-	t.Empty = v.empty("No group consumes this topic. A group appears when its first consumer connects, or when it is given offsets.",
+	t := v.Table("Group", "Members", "Lag", "Oldest waiting")
+	t.Empty = v.Empty("No group consumes this topic. A group appears when its first consumer connects, or when it is given offsets.",
 		"metaq group create trial && "+subscribeCommand("trial", topic.Name))
-	for _, name := range paged(v, t, "groups", cardRows, topic.Groups) {
+	for _, name := range kit.Paged(v.Kit, t, "groups", kit.CardRows, topic.Groups) {
 		g := cmp.Or(v.sample.Group(name), &sample.Group{})
 		if i := slices.IndexFunc(g.Topics, func(s sample.Subscription) bool { return s.Topic == topic.Name }); i >= 0 {
 			s, subject := &g.Topics[i], history.Subscription(name, topic.Name)
-			t.Add(groupLink(name), number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), amount),
-				v.trend(history.SubscriptionLagAge, subject, s.LagAge.Seconds(), v.duration))
+			t.Add(groupLink(name), kit.Number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), kit.Amount),
+				v.trend(history.SubscriptionLagAge, subject, s.LagAge.Seconds(), v.Duration))
 		} else {
-			t.Add(groupLink(name).Noting(v.T("Not measured yet")), figure(""), figure(""), figure(""))
+			t.Add(groupLink(name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""))
 		}
 	}
 	return t
 }
 
 func (v *view) senders(topic *manage.Topic) *ui.Table {
-	t := v.table("Hosts of the newest messages")
-	t.Empty = v.empty("This topic has no messages.", sendCommand(topic.Name))
-	for _, host := range paged(v, t, "senders", cardRows, topic.Senders) {
-		t.Add(mono(host).To(with(at("clients"), "kind", "producer", "q", host)))
+	t := v.Table("Hosts of the newest messages")
+	t.Empty = v.Empty("This topic has no messages.", sendCommand(topic.Name))
+	for _, host := range kit.Paged(v.Kit, t, "senders", kit.CardRows, topic.Senders) {
+		t.Add(kit.Mono(host).To(kit.With(at("clients"), "kind", "producer", "q", host)))
 	}
 	return t
 }
 
-func queueName(shard string, queue int32) string { return shard + " / " + digits(queue) }
+func queueName(shard string, queue int32) string { return shard + " / " + kit.Digits(queue) }
 
 // queueAt is the page with the messages of a queue from a place on.
 func queueAt(topic, shard string, queue int32, from string) string {
-	return with(at("messages"), "topic", topic, "shard", shard, "queue", digits(queue), "from", from)
+	return kit.With(at("messages"), "topic", topic, "shard", shard, "queue", kit.Digits(queue), "from", from)
 }
 
 func (v *view) topicQueues(topic *manage.Topic) *ui.Table {
-	t := v.table("Queue", "Stored", "First offset", "Next offset", "Last message")
-	t.Empty = v.empty("This topic has no messages.", "")
-	for _, q := range paged(v, t, "queues", cardRows, topic.Queues) {
-		t.Add(text(queueName(q.Shard, q.Queue)).To(queueAt(topic.Name, q.Shard, q.Queue, "")), number(q.Max-q.Min), number(q.Min), number(q.Max),
-			figure(v.relative(q.LastStored)))
+	t := v.Table("Queue", "Stored", "First offset", "Next offset", "Last message")
+	t.Empty = v.Empty("This topic has no messages.", "")
+	for _, q := range kit.Paged(v.Kit, t, "queues", kit.CardRows, topic.Queues) {
+		t.Add(kit.Text(queueName(q.Shard, q.Queue)).To(queueAt(topic.Name, q.Shard, q.Queue, "")), kit.Number(q.Max-q.Min), kit.Number(q.Min), kit.Number(q.Max),
+			kit.Figure(v.Relative(q.LastStored)))
 	}
-	t.Summary = strings.TrimSpace(t.Summary + " " + v.leftOut(topic.QueuesOmitted))
+	t.Summary = strings.TrimSpace(t.Summary + " " + v.LeftOut(topic.QueuesOmitted))
 	return t
 }
 
 func (v *view) createTopic() (*action, error) {
-	name, change := v.param("name"), manage.TopicChange{Queues: v.optional("queues"), Attributes: v.pairs("attributes", nil), Shard: v.param("shard")}
-	if kind := v.param("type"); kind != "" {
+	name, change := v.Param("name"), manage.TopicChange{Queues: v.Optional("queues"), Attributes: v.Pairs("attributes", nil), Shard: v.Param("shard")}
+	if kind := v.Param("type"); kind != "" {
 		attributes := map[string]string{sending.AttributeMessageType: kind}
 		maps.Copy(attributes, change.Attributes)
 		if change.Attributes = attributes; attributes[sending.AttributeMessageType] != kind {
-			v.reject("The attribute message.type contradicts the message type.")
+			v.Reject("The attribute message.type contradicts the message type.")
 		}
 	}
-	types := append([]ui.Option{v.option("All", "")}, v.options(nil, sending.TopicTypes...)...)
+	types := append([]ui.Option{v.Option("All", "")}, v.NamedOptions(nil, sending.TopicTypes...)...)
 	return &action{
 		title: v.T("Create topic"), back: at("topics"), then: at("topics", name),
 		effect: v.T("Creates an empty topic. Producers can send to it at once."), undo: v.T("Delete the topic."),
 		fields: []ui.Field{
-			v.field("Name", "name", "").Needed(),
-			v.numberField("Queues", "queues", 8).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
-			v.choice("Message type", "type", "", types...).Hinting(v.T("gRPC clients can send only messages of this type.")),
-			v.pairsField("Attributes", "attributes", nil), v.shardField(),
+			v.Field("Name", "name", "").Needed(),
+			v.NumberField("Queues", "queues", 8).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
+			v.Choice("Message type", "type", "", types...).Hinting(v.T("gRPC clients can send only messages of this type.")),
+			v.PairsField("Attributes", "attributes", nil), v.shardField(),
 		},
 		do: func() error { return errorOf(v.Manage.CreateTopic(v.ctx, v.caller, name, change)) },
 	}, nil
@@ -239,20 +240,20 @@ func (v *view) createTopic() (*action, error) {
 
 func (v *view) editTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
-	shard := v.param("shard")
+	shard := v.Param("shard")
 	t.Config = t.ConfigOn(shard)
 	change := manage.TopicChange{
-		WriteQueues: v.optional("write-queues"), ReadQueues: v.optional("read-queues"), Writable: v.flag("writable"), Readable: v.flag("readable"),
-		Attributes: v.pairs("attributes", t.Config.Attributes), Shard: shard,
+		WriteQueues: v.Optional("write-queues"), ReadQueues: v.Optional("read-queues"), Writable: v.Flag("writable"), Readable: v.Flag("readable"),
+		Attributes: v.Pairs("attributes", t.Config.Attributes), Shard: shard,
 	}
 	return &action{
 		title: v.T("Change topic"), subject: t.Name, back: at("topics", t.Name),
 		effect: v.T("Changes the topic at once. With another number of queues, order keys move to other queues. A shorter retention deletes messages for good."),
 		undo:   v.T("Enter the old values again. The history shows them."),
 		fields: []ui.Field{
-			v.numberField("Write queues", "write-queues", int64(t.Config.WriteQueues)), v.numberField("Read queues", "read-queues", int64(t.Config.ReadQueues)),
-			v.toggle("Writable", "writable", t.Config.Writable), v.toggle("Readable", "readable", t.Config.Readable),
-			v.pairsField("Attributes", "attributes", t.Config.Attributes), v.shardField(),
+			v.NumberField("Write queues", "write-queues", int64(t.Config.WriteQueues)), v.NumberField("Read queues", "read-queues", int64(t.Config.ReadQueues)),
+			v.Toggle("Writable", "writable", t.Config.Writable), v.Toggle("Readable", "readable", t.Config.Readable),
+			v.PairsField("Attributes", "attributes", t.Config.Attributes), v.shardField(),
 		},
 		do: func() error { return errorOf(v.Manage.UpdateTopic(v.ctx, v.caller, t.Name, change)) },
 	}, err
@@ -262,9 +263,9 @@ func (v *view) deleteTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	a := &action{
 		title: v.T("Delete topic"), subject: t.Name, back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
-		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", count(t.Messages), count(len(t.Groups))),
+		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", kit.Count(t.Messages), kit.Count(len(t.Groups))),
 		undo:   v.T("This cannot be undone. To only stop producers, edit the topic and make it not writable."),
-		do:     func() error { return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.param("shard")) },
+		do:     func() error { return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.Param("shard")) },
 	}
 	if len(t.Shards) > 1 {
 		a.fields = []ui.Field{v.shardField()}

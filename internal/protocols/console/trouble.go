@@ -5,13 +5,10 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
-
-func (v *view) invalid(format phrase, args ...any) error {
-	return &refusal.Error{Reason: refusal.InvalidParameter, Text: v.T(format, args...)}
-}
 
 // fail shows an error that concerns the whole request, and sets its status.
 func (v *view) fail(err error) ui.Block {
@@ -25,15 +22,15 @@ func (v *view) trouble(err error) ui.Block {
 	title, next := v.advice(p.Status)
 	n := ui.Notice{Tone: ui.Bad, Title: title, Text: p.Cause}
 	if p.Limit != "" {
-		n.Facts = append(n.Facts, v.fact("Limit", text(p.Limit)))
+		n.Facts = append(n.Facts, v.Fact("Limit", kit.Text(p.Limit)))
 	}
 	if p.Setting != "" {
-		n.Facts = append(n.Facts, v.fact("Setting", mono(p.Setting)))
+		n.Facts = append(n.Facts, v.Fact("Setting", kit.Mono(p.Setting)))
 	}
 	if refusal.Of(err).Next != "" || p.Setting != "" { // the server knows better than the status
 		next = p.Next
 	}
-	n.Facts = append(n.Facts, v.fact("Next step", prose(next)))
+	n.Facts = append(n.Facts, v.Fact("Next step", kit.Prose(next)))
 	if p.Status == http.StatusInternalServerError && v.r.Context().Err() == nil {
 		v.Log.Warn("a request of the console failed", "path", v.r.URL.Path, "error", err)
 	}
@@ -63,10 +60,10 @@ func (v *view) missing(shards []string, tables ...*ui.Table) ui.Block {
 		return nil
 	}
 	for _, t := range tables {
-		t.Empty = v.empty("The shards that answered have nothing to show.", "metaq cluster status")
+		t.Empty = v.Empty("The shards that answered have nothing to show.", "metaq cluster status")
 	}
 	return ui.Notice{
 		Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("These shards did not answer: %s", strings.Join(shards, ", ")),
-		Actions: []ui.Link{v.link("Nodes", at("nodes"))},
+		Actions: []ui.Link{v.Link("Nodes", at("nodes"))},
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
@@ -14,7 +15,7 @@ func (v *view) sendWarnings(w sample.SendWarnings) (notices []ui.Block) {
 		notices = append(notices, ui.Notice{
 			Tone: ui.Warn, Title: v.largeBodies(w),
 			Text: v.T("The largest had %s. Large bodies slow down the other messages of a shard: compress them, or store them elsewhere and send a reference. The count starts again when a leader restarts or changes.",
-				size(float64(w.LargestBody))),
+				kit.Size(float64(w.LargestBody))),
 		})
 	}
 	if w.AmbiguousTags > 0 {
@@ -40,17 +41,17 @@ func (v *view) warningNote(w sample.SendWarnings) string {
 }
 
 func (v *view) ambiguousTags(w sample.SendWarnings) string {
-	return v.T("Ambiguous tags: %s", count(w.AmbiguousTags))
+	return v.T("Ambiguous tags: %s", kit.Count(w.AmbiguousTags))
 }
 
 func (v *view) largeBodies(w sample.SendWarnings) string {
-	return v.T("Bodies above %s: %s", size(sending.LargeBody), count(w.LargeBodies))
+	return v.T("Bodies above %s: %s", kit.Size(sending.LargeBody), kit.Count(w.LargeBodies))
 }
 
 // storedSize writes the bytes of a topic, and marks an estimate.
 func storedSize(s sample.Size) string {
 	if s.Estimated {
-		return "≈ " + size(float64(s.Bytes))
+		return "≈ " + kit.Size(float64(s.Bytes))
 	}
-	return size(float64(s.Bytes))
+	return kit.Size(float64(s.Bytes))
 }

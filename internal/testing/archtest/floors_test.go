@@ -138,7 +138,8 @@ var floors = []room{
 	{path: "internal/operations/journey", floor: 6, step: 14},
 	{path: "internal/operations/importer", floor: 6, step: 15, onlyBy: "cmd"},
 	{path: "internal/protocols/httpapi", floor: 6, step: 15},
-	{path: "internal/protocols/console/ui", floor: 6, step: 15, onlyBy: "internal/protocols/console"},
+	{path: "internal/protocols/console/ui", floor: 6, step: 14, onlyBy: "internal/protocols/console"},
+	{path: "internal/protocols/console/kit", floor: 6, step: 15, onlyBy: "internal/protocols/console"},
 	{path: "internal/protocols/console", floor: 6, step: 16},
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},

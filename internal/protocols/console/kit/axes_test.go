@@ -1,4 +1,4 @@
-package console
+package kit
 
 import (
 	"testing"
@@ -16,19 +16,19 @@ func TestAxesEndAtRoundValues(t *testing.T) {
 		peak      float64
 		top, half string
 	}{
-		{history.Messages, amount, 0, "2", "1"},
-		{history.Count, amount, 3, "4", "2"},
-		{history.Messages, amount, 1000, "1,000", "500"},
-		{history.Messages, amount, 1001, "2,000", "1,000"},
-		{history.MessagesPerSecond, rate, 0.3, "1/s", "0.5/s"},
-		{history.MessagesPerSecond, rate, 81, "100/s", "50/s"},
-		{history.Bytes, size, 1010, "1 KiB", "512 B"},
-		{history.BytesPerSecond, throughput, 5 << 20, "6 MiB/s", "3 MiB/s"},
-		{history.Seconds, english.duration, 150, "4 min", "2 min"},
-		{history.Seconds, english.duration, 5 * 86400, "6 days", "3 days"},
-		{history.Share, percent, 0.2, "100%", "50%"},
+		{history.Messages, Amount, 0, "2", "1"},
+		{history.Count, Amount, 3, "4", "2"},
+		{history.Messages, Amount, 1000, "1,000", "500"},
+		{history.Messages, Amount, 1001, "2,000", "1,000"},
+		{history.MessagesPerSecond, Rate, 0.3, "1/s", "0.5/s"},
+		{history.MessagesPerSecond, Rate, 81, "100/s", "50/s"},
+		{history.Bytes, Size, 1010, "1 KiB", "512 B"},
+		{history.BytesPerSecond, Throughput, 5 << 20, "6 MiB/s", "3 MiB/s"},
+		{history.Seconds, English.Duration, 150, "4 min", "2 min"},
+		{history.Seconds, English.Duration, 5 * 86400, "6 days", "3 days"},
+		{history.Share, Percent, 0.2, "100%", "50%"},
 	} {
-		top := axisTop(c.peak, c.unit)
+		top := AxisTop(c.peak, c.unit)
 		require.Equal(t, []string{c.top, c.half}, []string{c.format(top), c.format(top / 2)})
 	}
 }
@@ -38,6 +38,6 @@ func TestTimeAxisIsAsPreciseAsItsRangeNeeds(t *testing.T) {
 	for reach, want := range map[time.Duration][]string{
 		time.Minute: {"13:59:00", "13:59:30", "14:00:00"}, time.Hour: {"13:00", "13:30", "14:00"}, 24 * time.Hour: {"01-08 14:00", "02:00", "14:00"},
 	} {
-		require.Equal(t, want, timeLabels(end.Add(-reach).UnixMilli(), end.UnixMilli()))
+		require.Equal(t, want, TimeLabels(end.Add(-reach).UnixMilli(), end.UnixMilli()))
 	}
 }

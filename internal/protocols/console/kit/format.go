@@ -1,0 +1,88 @@
+package kit
+
+import (
+	"math"
+	"strconv"
+	"strings"
+	"time"
+)
+
+type Integer interface {
+	~int | ~int32 | ~int64 | ~uint64
+}
+
+// Digits writes a number as forms and addresses take it.
+func Digits[N Integer](n N) string { return strconv.FormatInt(int64(n), 10) }
+
+// Count writes a number with separators of thousands.
+func Count[N Integer](n N) string {
+	s := Digits(n)
+	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+// Amount rounds a measured value, but never to zero.
+func Amount(x float64) string {
+	switch {
+	case x >= 100:
+		return Count(int64(math.Round(x)))
+	case x > 0 && x < 0.1:
+		return "< 0.1"
+	}
+	return strings.TrimSuffix(strconv.FormatFloat(x, 'f', 1, 64), ".0")
+}
+
+func Rate(perSecond float64) string { return Amount(perSecond) + "/s" }
+
+func Size(bytes float64) string {
+	units := []string{" B", " KiB", " MiB", " GiB", " TiB"}
+	for bytes >= 1024 && len(units) > 1 {
+		bytes, units = bytes/1024, units[1:]
+	}
+	return Amount(bytes) + units[0]
+}
+
+func Throughput(bytesPerSecond float64) string { return Size(bytesPerSecond) + "/s" }
+
+func Milliseconds(seconds float64) string { return Amount(1000*seconds) + " ms" }
+
+func Percent(share float64) string { return Amount(math.Round(100*share)) + "%" }
+
+// Duration writes seconds in the largest unit of which there are at least two.
+func (l Language) Duration(seconds float64) string {
+	switch {
+	case seconds < 10:
+		return l.T("%s s", Amount(max(seconds, 0)))
+	case seconds < 120:
+		return l.T("%s s", Amount(math.Round(seconds)))
+	case seconds < 2*3600:
+		return l.T("%s min", Amount(math.Round(seconds/60)))
+	case seconds < 2*86400:
+		return l.T("%s h", Amount(seconds/3600))
+	}
+	return l.T("%s days", Amount(math.Round(seconds/86400)))
+}
+
+// Relative says how far a time is from now.
+func (k *Kit) Relative(t time.Time) string {
+	seconds := math.Round(k.now().Sub(t).Seconds())
+	switch {
+	case t.IsZero():
+		return ""
+	case seconds == 0:
+		return k.T("just now")
+	case seconds < 0:
+		return k.T("in %s", k.Duration(-seconds))
+	}
+	return k.T("%s ago", k.Duration(seconds))
+}
+
+// Stamp writes a time in the server's zone, which the footer names.
+func Stamp(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format(time.DateTime)
+}

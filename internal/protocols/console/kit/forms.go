@@ -1,0 +1,160 @@
+package kit
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// Param is a field of the form or a parameter of the address.
+func (k *Kit) Param(name string) string { return strings.TrimSpace(k.r.Form.Get(name)) }
+
+func (k *Kit) Reject(format Phrase, args ...any) {
+	if k.BadInput == nil {
+		k.BadInput = k.Invalid(format, args...)
+	}
+}
+
+// Optional reads a whole number; nil if the field is empty. See Kit.BadInput.
+func (k *Kit) Optional(name string) *int32 {
+	if k.Param(name) == "" {
+		return nil
+	}
+	n, err := strconv.ParseUint(k.Param(name), 10, 31)
+	if err != nil {
+		k.Reject("%s: %.40q is not a whole number from 0 to 2147483647.", name, k.Param(name))
+	}
+	return new(int32(n))
+}
+
+// Whole is optional with 0 for an empty field.
+func (k *Kit) Whole(name string) int64 {
+	if n := k.Optional(name); n != nil {
+		return int64(*n)
+	}
+	return 0
+}
+
+func (k *Kit) Decimal(name string) float64 {
+	x, err := strconv.ParseFloat(cmp.Or(k.Param(name), "0"), 64)
+	if err != nil {
+		k.Reject("%s: %.40q is not a number.", name, k.Param(name))
+	}
+	return x
+}
+
+// Flag reads a toggle; nil if the form lacks it.
+func (k *Kit) Flag(name string) *bool {
+	if k.Param(name) == "" {
+		return nil
+	}
+	yes, err := strconv.ParseBool(k.Param(name))
+	if err != nil {
+		k.Reject("%s: %.40q is neither true nor false.", name, k.Param(name))
+	}
+	return &yes
+}
+
+func (k *Kit) On(name string) bool {
+	yes := k.Flag(name)
+	return yes != nil && *yes
+}
+
+// Place reads a place in a queue. Beside what the use cases take, it takes times as pages show them.
+func (k *Kit) Place(name string) string {
+	for _, layout := range []string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, k.Param(name), time.Local); err == nil {
+			return t.Format(time.RFC3339)
+		}
+	}
+	return k.Param(name)
+}
+
+func (k *Kit) PlaceHint() string {
+	return k.T("A position is earliest, latest, an offset, an age such as 90m, or a time such as %s.", k.now().Local().Format("2006-01-02 15:04"))
+}
+
+// Pairs reads lines of name=value as a change of old: what is unchanged is left out, and what is gone has the value "".
+func (k *Kit) Pairs(field string, old map[string]string) map[string]string {
+	if !k.r.Form.Has(field) {
+		return nil
+	}
+	changed := map[string]string{}
+	for name := range old {
+		changed[name] = ""
+	}
+	for line := range strings.Lines(k.Param(field)) {
+		if name, value, ok := strings.Cut(line, "="); ok {
+			changed[strings.TrimSpace(name)] = strings.TrimSpace(value)
+		} else if line = strings.TrimSpace(line); line != "" {
+			k.Reject("%s: %.40q does not have the form name=value.", field, line)
+		}
+	}
+	maps.DeleteFunc(changed, func(name, value string) bool { return old[name] == value })
+	return changed
+}
+
+// Field is an input that keeps what the reader has entered.
+func (k *Kit) Field(label Phrase, name, preset string) ui.Field {
+	if k.r.Form.Has(name) {
+		preset = k.r.Form.Get(name)
+	}
+	return ui.Field{Label: k.T(label), Name: name, Value: preset}
+}
+
+func (k *Kit) NumberField(label Phrase, name string, preset int64) ui.Field {
+	return k.Field(label, name, Digits(preset)).As("number").Needed()
+}
+
+func (k *Kit) PairsField(label Phrase, name string, preset map[string]string) ui.Field {
+	var lines []string
+	for _, key := range slices.Sorted(maps.Keys(preset)) {
+		lines = append(lines, key+"="+preset[key])
+	}
+	return k.Field(label, name, strings.Join(lines, "\n")).As("textarea").Hinting(k.T("One name=value on each line."))
+}
+
+// Password is an input that is never filled in.
+func (k *Kit) Password(label Phrase, name, autocomplete string) ui.Field {
+	return ui.Field{Label: k.T(label), Name: name, Type: "password", Autocomplete: autocomplete, Required: true}
+}
+
+func (k *Kit) Hidden(name string) ui.Field {
+	return ui.Field{Name: name, Value: k.Param(name), Type: "hidden"}
+}
+
+func (k *Kit) Choice(label Phrase, name, preset string, options ...ui.Option) ui.Field {
+	f := k.Field(label, name, preset)
+	f.Options = options
+	return f
+}
+
+func (k *Kit) Option(title Phrase, value string) ui.Option {
+	return ui.Option{Value: value, Text: k.T(title)}
+}
+
+// NamedOptions offers values under their translated names.
+func (k *Kit) NamedOptions(names map[string]Phrase, values ...string) (list []ui.Option) {
+	for _, value := range values {
+		list = append(list, ui.Option{Value: value, Text: k.Named(names, value)})
+	}
+	return list
+}
+
+// AnyOf is a filter by one of some values.
+func (k *Kit) AnyOf(label Phrase, name string, names map[string]Phrase, values ...string) ui.Field {
+	return k.Choice(label, name, "", append([]ui.Option{k.Option("All", "")}, k.NamedOptions(names, values...)...)...)
+}
+
+func (k *Kit) Toggle(label Phrase, name string, preset bool) ui.Field {
+	return k.Choice(label, name, strconv.FormatBool(preset), k.Option("Yes", "true"), k.Option("No", "false"))
+}
+
+func (k *Kit) Filters(fields ...ui.Field) ui.Form {
+	return ui.Form{Fields: fields, Submit: k.Link("Search", "")}
+}

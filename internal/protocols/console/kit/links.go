@@ -1,0 +1,36 @@
+package kit
+
+import (
+	"net/url"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// With sets parameters of an address, given as names and values. An empty value removes one.
+func With(address string, pairs ...string) string {
+	path, query, _ := strings.Cut(address, "?")
+	values, _ := url.ParseQuery(query) // what cannot be read is dropped
+	for i := 0; i < len(pairs); i += 2 {
+		if values.Del(pairs[i]); pairs[i+1] != "" {
+			values.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return strings.TrimSuffix(path+"?"+values.Encode(), "?")
+}
+
+// Here is the address of this page with other parameters.
+func (k *Kit) Here(pairs ...string) string { return With(k.r.URL.RequestURI(), pairs...) }
+
+func (k *Kit) Link(title Phrase, address string) ui.Link {
+	return ui.Link{Text: k.T(title), URL: address}
+}
+
+func (k *Kit) Tab(title Phrase, address string) ui.Link {
+	return ui.Link{Text: k.T(title), URL: address, Current: address == k.r.URL.EscapedPath()}
+}
+
+// Variant is a tab that sets a parameter of this page.
+func (k *Kit) Variant(title Phrase, name, value string) ui.Link {
+	return ui.Link{Text: k.T(title), URL: k.Here(name, value, "cursor", ""), Current: k.Param(name) == value}
+}
