@@ -190,8 +190,12 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		pc.doubt = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
+	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
+	if spooled { // another node may have a leader
+		p.c.routes.Soon(pc.topic)
+	}
 	return Sent{
-		ID: pc.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,
+		Spooled: spooled, ID: pc.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,
 		Queue: Queue{Topic: pc.m.Topic, Broker: pc.to.Name, ID: int(h.QueueId)}, Unsafe: answer.Code != protocol.RespSuccess,
 	}, nil
 }

@@ -159,6 +159,8 @@ type Sent struct {
 	Handle string
 	// Unsafe says that the message is stored, but that the server did not get it to its disk or its replicas in time.
 	Unsafe bool
+	// Spooled says that the topic is available and the node reaches no leader: the message waits on that node's disk, with the Offset -1.
+	Spooled bool
 }
 
 // Delivery is a message that was received. Its bytes may be kept, and must not be changed.

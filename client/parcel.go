@@ -233,7 +233,9 @@ func (pc *parcel) spread() []Sent {
 	ids := strings.Split(pc.sent.OffsetID, ",")
 	for i, part := range pc.parts {
 		all[i] = pc.sent
-		all[i].ID, all[i].OffsetID, all[i].Offset = part.id, "", pc.sent.Offset+int64(i)
+		if all[i].ID, all[i].OffsetID = part.id, ""; !pc.sent.Spooled {
+			all[i].Offset += int64(i)
+		}
 		if i < len(ids) {
 			all[i].OffsetID = ids[i]
 		}

@@ -135,7 +135,9 @@ func fillSent(sent []Sent, q Queue, answer *protocol.Command) error {
 	q.ID = r.QueueId
 	for i := range sent {
 		s := &sent[i]
-		s.Queue, s.Offset, s.Status = q, r.QueueOffset+int64(i), protocol.RespName(answer.Code)
+		if s.Queue, s.Offset, s.Status = q, r.QueueOffset, protocol.RespName(answer.Code); s.Offset >= 0 { // a spooled message has none
+			s.Offset += int64(i)
+		}
 		if i < len(ids) {
 			s.OffsetID = ids[i]
 		}

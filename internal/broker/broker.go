@@ -37,6 +37,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sampling"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/broker/timers"
@@ -115,6 +116,7 @@ type Broker struct {
 	Audit    *audit.Trail
 	Importer *importing.Service
 	Breakers *breaker.Service
+	Spooled  *spooled.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -218,6 +220,7 @@ func (b *Broker) assemble(o *Options) {
 	st.Gates.Add(b.throttle)
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
 	b.sending.Held = b.Breakers.Holds
+	b.Spooled = spooled.New(st, reg, b.Records, b.sending, m)
 	b.letters = letters.NewLedger(st, b.Records)
 	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters, b.Breakers)
 	b.replies = replies.New(st, b.Clients, b.sending, m)

@@ -29,6 +29,12 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 	}
 }
 
+// Available says whether a topic may take sends for a shard that has no leader. It works on any replica.
+func (l *Loop) Available(topic []byte, shard string) bool {
+	_, yes := l.b.sending.AvailableOn(topic, shard)
+	return yes
+}
+
 // store is Send for a request that has passed admission and limits.
 func (l *Loop) store(c *Caller, r *sending.Request, to Reply) {
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host

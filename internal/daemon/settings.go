@@ -60,6 +60,7 @@ type Settings struct {
 	Zone, Region           string
 	Learner                bool
 	SnapshotBytesPerSecond int64 // 0 = no limit
+	SpoolBytes             int64 // 0 = nothing is spooled
 	RetentionFollowerWait  time.Duration
 
 	// Retention.

@@ -131,6 +131,10 @@ var Table = append([]Setting{
 		Help:    "How long retention keeps segments for a replica that lacks them. It does not wait above `disk-max-use`.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionFollowerWait }, 0, 365*24*time.Hour),
 	}, {
+		Name: "spool-bytes", Group: "Cluster", Default: "1GiB", Unit: "bytes, 0 = none", Reloadable: true,
+		Help:    "How much a node keeps on its disk for [available topics](disasters.md#availability-or-consistency) while it reaches no leader.",
+		binding: size(func(s *Settings) *int64 { return &s.SpoolBytes }, 0, 1<<40),
+	}, {
 		Name: "spare-processor", Group: "Cluster", Default: "true",
 		Help:    "On Linux, a node of a cluster gives Go's scheduler one more processor, which [saves wake-ups](performance.md#the-spare-processor). The node then reads its container's processor limit only at its start.",
 		binding: toggle(func(s *Settings) *bool { return &s.SpareProcessor }),

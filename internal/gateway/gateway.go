@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/leader"
 )
 
@@ -17,6 +18,8 @@ type Options struct {
 	Host func(shard string) netip.AddrPort
 	// Settle waits a moment for all shards to have what the control shard has. It may be nil.
 	Settle func(context.Context)
+	// Spool takes the sends to available topics while no leader is in reach. It may be nil.
+	Spool spooled.Keeper
 }
 
 // Gateway opens sessions, and serves those of all nodes at the shards that this node leads. Any goroutine may use it.

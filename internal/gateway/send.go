@@ -52,6 +52,7 @@ func (g *Gateway) handleSends() {
 
 // Send stores a message or a batch in a shard, which [Route.Choose] may have named. If the leader dies, the next one looks for the message in its log,
 // and stores it only if it is missing. If no leader can tell, the error is one of [refusal.OutcomeUnknown].
+// A send to an available topic that reaches no leader goes into the node's spool.
 func (s *Session) Send(ctx context.Context, shard string, r *sending.Request) (sent sending.Sent, err error) {
 	to, err := s.target(shard)
 	if err != nil {
@@ -62,6 +63,9 @@ func (s *Session) Send(ctx context.Context, shard string, r *sending.Request) (s
 	}
 	ctx, cancel := context.WithTimeout(ctx, leader.CallTime)
 	defer cancel()
+	if s.spoolsNow(ctx, to.Shard, r) {
+		return s.spool(ctx, to.Shard, r)
+	}
 	done, err := s.gateway.sending.enter(ctx, to, r)
 	if err != nil {
 		return sent, err
@@ -72,6 +76,9 @@ func (s *Session) Send(ctx context.Context, shard string, r *sending.Request) (s
 		sent, err = send.attempt(ctx, l)
 		return err
 	})
+	if refusal.NotExecuted(err) && send.unknown == nil && s.spools(to.Shard, r) {
+		return s.spool(ctx, to.Shard, r)
+	}
 	return sent, err
 }
 

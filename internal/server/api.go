@@ -45,18 +45,19 @@ func (n *Server) openAPI() {
 	n.closers = append(n.closers, n.router.Close)
 	leader.Handle(n.router, sampleOp, n.serveSample)
 	n.openPeople()
-	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle})
+	n.openSpool()
+	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool})
 	n.grpc = grpcapi.New(grpcapi.Options{Gateway: gate, Advertise: n.advertisedGRPC(), RequireTLS: n.requiresTLS(), Log: log})
 	n.closers = append(n.closers, n.grpc.Close)
 	messages := messaging.New(gate, n.manage)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
-		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits,
+		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Spool: n.spool,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,
-		Current:                 func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }, Console: pages, History: past,
+		Current:                 func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() || n.spool.Isolated() }, Console: pages, History: past,
 
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: log,
 	})

@@ -79,6 +79,7 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	if n.cluster != nil {
 		node.Name = n.cluster.Self().Address
 	}
+	node.Spool = n.spool.Sample()
 	for _, l := range n.connections().Listeners {
 		node.Connections += l.Open
 	}

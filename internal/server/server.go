@@ -29,6 +29,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/signon"
+	"github.com/metaqio/metaq/internal/operations/spooling"
 	"github.com/metaqio/metaq/internal/protocols/classic"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
@@ -38,6 +39,7 @@ import (
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/spool"
 	"github.com/metaqio/metaq/internal/transport/certificate"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -109,6 +111,8 @@ type Server struct {
 	signOn      *signon.Provider // nil without oidc-issuer
 	approval    *approval.Service
 	api         *httpapi.API
+	spoolFiles  *spool.Spool
+	spool       *spooling.Service
 	monitor
 
 	closers []func() error // of what is open, in the order in which it was opened
@@ -287,6 +291,7 @@ func (n *Server) doorOptions(shard string) classic.Options {
 	o.Access = func() *access.Service { return n.access } // the door is made first
 	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
+		o.Spool, o.Shard = spoolKeeper{n}, shard
 		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
 	}
 	return o
@@ -322,12 +327,12 @@ func (n *Server) open(data string) (err error) {
 	}
 	door := n.doorOptions(s.Shard)
 	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
-	door.API = n.serveClassicAPI
+	door.API, door.RefreshRoute = n.serveClassicAPI, n.refreshRoute
 	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
 	door.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
 	n.door = classic.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
-	if err := n.openAlarms(); err != nil {
+	if err := errors.Join(n.openAlarms(), n.openSpoolFiles(data)); err != nil {
 		return err
 	}
 	n.openHTTP()
@@ -376,6 +381,7 @@ func (n *Server) run(ctx context.Context) error {
 	if n.cluster != nil {
 		g.Add("cluster", n.cluster.Run)
 		g.Add("shards", n.host.Run)
+		g.Add("spool", n.spool.Run)
 	}
 	g.Add("grpc", n.grpc.Run) // it stops while the shards still serve its last calls
 	if n.cluster != nil {

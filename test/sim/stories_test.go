@@ -25,6 +25,7 @@ var stories = []struct {
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
 	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
 	{"ChangingKeys", withUsers, (*world).playChangingKeys},
+	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
 }
 
 func TestOrdinaryOperationsStopNothing(t *testing.T) {

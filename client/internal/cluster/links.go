@@ -175,7 +175,9 @@ func (l *Links) CallInto(ctx context.Context, addr string, code int32, h Header,
 		return err
 	}
 	if route, ok := into.(*routeAnswer); ok {
-		route.replicated, into = answer.Replicated(), &route.TopicRouteData
+		*route = routeAnswer{replicated: answer.Replicated()}
+		_, route.cutOff = answer.Ext.Get(protocol.FieldCutOff)
+		into = &route.TopicRouteData
 	}
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
 		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)

@@ -54,11 +54,16 @@ func LocalAddress(server string) string {
 func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) error {
 	start := r.first.Load()
 	var problems []error
+	var fallback *routeAnswer // of a node that reaches no leader
 	for i := range r.servers {
 		at := (int(start) + i) % len(r.servers)
 		try, cancel := context.WithTimeout(ctx, r.links.o.Timeout/time.Duration(len(r.servers)))
 		err := r.links.CallInto(try, r.servers[at], code, h, nil, into)
 		cancel()
+		if route, ok := into.(*routeAnswer); ok && err == nil && route.cutOff {
+			fallback = cmp.Or(fallback, new(*route))
+			continue
+		}
 		if err == nil || errors.Is(err, ErrNoTopic) {
 			r.first.Store(int32(at))
 			return err
@@ -69,6 +74,10 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 		if problems = append(problems, err); ctx.Err() != nil {
 			break
 		}
+	}
+	if route, ok := into.(*routeAnswer); ok && fallback != nil {
+		*route = *fallback
+		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNoServer, errors.Join(problems...))
 }

@@ -176,6 +176,7 @@ func (r *Routes) ask(topic string, q *question) {
 type routeAnswer struct {
 	protocol.TopicRouteData
 	replicated []string // see protocol.FieldReplicated
+	cutOff     bool     // see protocol.FieldCutOff
 }
 
 // fetch asks the name servers where a topic is, and if it is nowhere, where the template lies from which it would be made.

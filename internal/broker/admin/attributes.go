@@ -37,6 +37,7 @@ var topicAttributes = map[string]attribute{
 	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}, fixed: true},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
 	sending.AttributeTagPolicy:        {values: []string{sending.TagsLenient, sending.TagsStrict}},
+	sending.AttributeConsistency:      {values: []string{sending.Strict, sending.Available}},
 	"reserve.time":                    {min: -1, max: 1<<63 - 1, stored: storedCount(time.Hour)},
 	lite.AttributeExpiration:          {min: -1, max: 43200, stored: storedCount(time.Minute)},
 	sending.AttributeShard:            {text: true},

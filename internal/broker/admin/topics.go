@@ -131,7 +131,7 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && before[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", name)
 	}
-	return t, cmp.Or(checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(t))
+	return t, cmp.Or(checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(t), sending.CheckConsistency(t))
 }
 
 // changeOf returns the change from one row to another, or nil if they are equal. It fails if some node could not read the new row.
@@ -141,6 +141,11 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 	}
 	if row.Shards != nil {
 		if err := a.f.Store.RequireFormat(ctx, entry.FormatShardTopics); err != nil {
+			return nil, err
+		}
+	}
+	if edited != nil && edited.Attributes[sending.AttributeConsistency] == sending.Available {
+		if err := a.f.Store.RequireFormat(ctx, sending.AvailableFormat); err != nil {
 			return nil, err
 		}
 	}

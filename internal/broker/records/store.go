@@ -69,6 +69,11 @@ func (s *Store) Write(ctx context.Context, changes ...Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
+	return s.WriteWith(ctx, new(shard.Batch), changes...)
+}
+
+// WriteWith is Write in one entry with the messages of a batch, which has no Done.
+func (s *Store) WriteWith(ctx context.Context, batch *shard.Batch, changes ...Change) error {
 	for _, c := range changes {
 		if err := c.check(); err != nil {
 			return err
@@ -83,7 +88,8 @@ func (s *Store) Write(ctx context.Context, changes ...Change) error {
 		return context.Cause(ctx)
 	}
 	tx := s.store.NewTx()
-	tx.Begin(&shard.Batch{Done: func(*shard.Batch) { <-s.writing }})
+	batch.Done = func(*shard.Batch) { <-s.writing }
+	tx.Begin(batch)
 	for _, c := range changes {
 		if c.expect != nil && *c.expect != s.version(&c.put) {
 			tx.Pause()

@@ -26,6 +26,7 @@ type destination struct {
 	odd    bool // sends to it are checked further: see oddDestination
 	ruled  bool // it has rules
 	warned bool // the log has told of an unnameable tag in it
+	trial  bool // nothing is stored or counted: see Service.Try
 	rules  rules
 	keys   key.Hash      // of its messages' keys
 	lights bool          // its messages stand in the light queues that they name
@@ -209,7 +210,7 @@ func (s *Service) isDead(r *Request, g *entry.Group) string {
 
 func (p *Pass) chooseQueue(r *Request, d *destination) (int32, error) {
 	n := max(d.topic.WriteQueues, d.topic.ReadQueues)
-	if r.QueueID >= n && r.internal && n > 0 {
+	if r.QueueID >= n && (r.internal || r.accepted != 0) && n > 0 {
 		return r.QueueID % n, nil // the topic has shrunk while the message was delayed
 	}
 	if r.QueueID >= n {

@@ -2,6 +2,7 @@ package sending
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -46,12 +47,12 @@ func (p *Pass) sendTimed(r *Request, d *destination, queueID int32, info *scanne
 	if err != nil {
 		return Ticket{}, err
 	}
-	if n := p.timers.Len(); park.on() && n >= p.tx.Config.MaxTimers && !r.internal && r.Reconsumed == 0 { // retries are no new messages
+	if n := p.timers.Len(); park.on() && n >= p.tx.Config.MaxTimers && !r.internal && r.Reconsumed == 0 && r.accepted == 0 { // only new messages
 		return Ticket{}, refusal.New(refusal.Busy, "[OVERLOAD]system busy: %d messages wait for their time, the limit is %d (max-timers)", n, p.tx.Config.MaxTimers)
 	}
 	ticket, err := p.add(r, d, queueID, info, &park)
-	if err == nil && park.on() && !r.internal {
-		p.meters.Stats.Timings.Observe(metrics.Delay, time.Duration(park.due-p.store.Now())*time.Millisecond, 1)
+	if err == nil && park.on() && !r.internal && !d.trial {
+		p.meters.Stats.Timings.Observe(metrics.Delay, time.Duration(max(park.due-p.store.Now(), 0))*time.Millisecond, 1)
 	}
 	return ticket, err
 }
@@ -60,13 +61,14 @@ func (p *Pass) sendTimed(r *Request, d *destination, queueID int32, info *scanne
 // of those the first in the order seconds, milliseconds, absolute time counts.
 func (p *Pass) parkingOf(r *Request, info *scanned) (parking, error) {
 	now := p.store.Now()
+	start := min(cmp.Or(r.accepted, now), now) // of a delay
 	if info.delay > 0 {
 		if info.timer != 0 { // it does not count, and is not to be seen
 			r.Properties = withoutTimer(r.Properties)
 			*info = scan(r.Properties)
 		}
 		level := min(int(info.delay), len(p.tx.Config.DelayLevels))
-		return p.park(message.TopicSchedule, int32(level-1), now+p.tx.Config.DelayLevels[level-1].Milliseconds())
+		return p.park(message.TopicSchedule, int32(level-1), start+p.tx.Config.DelayLevels[level-1].Milliseconds())
 	}
 	text := r.Properties[info.timerAt : info.timerAt+info.timerLen]
 	n, err := strconv.ParseInt(string(text), 10, 64)
@@ -81,9 +83,9 @@ func (p *Pass) parkingOf(r *Request, info *scanned) (parking, error) {
 	limit := p.tx.Config.MaxTimer.Milliseconds()
 	switch info.timer { // nothing overflows: what is past is past, and what is too far is too far
 	case 1:
-		due = now + min(max(n, 0), limit/1000+1)*1000
+		due = start + min(max(n, 0), limit/1000+1)*1000
 	case 2:
-		due = now + min(max(n, 0), limit+1)
+		due = start + min(max(n, 0), limit+1)
 	}
 	if due <= now {
 		return parking{}, nil

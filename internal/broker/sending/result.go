@@ -40,6 +40,7 @@ type Sent struct {
 	Key       []byte              // unique key; of several messages, that of the request, if it has one
 	Handle    []byte              // by which a timed message can be recalled; empty for others
 	Host      netip.AddrPort      // in their ids, if an earlier leader has stored them; else not valid
+	Spooled   bool                `cbor:",omitempty"` // they wait on one node's disk for a leader, and have neither offset nor positions
 }
 
 // Clone copies a result with everything that it refers to.

@@ -38,6 +38,7 @@ type Request struct {
 	Prepared message.Position // of the half message that is committed; 0: none is
 	lean     bool             // there is no room for informative properties
 	keyless  bool             // there is no space for a generated unique key
+	accepted int64            // ms, when a spool has taken it; 0: none has
 	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 

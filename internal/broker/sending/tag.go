@@ -41,7 +41,7 @@ func checkTag(r *Request, d *destination, tag []byte) error {
 
 // noteAmbiguous counts an accepted message with an ambiguous tag for its topic.
 func (p *Pass) noteAmbiguous(r *Request, d *destination, tag []byte) {
-	if r.internal || r.Reconsumed > 0 { // a copy was counted when its original was sent
+	if r.internal || r.Reconsumed > 0 || d.trial { // a copy was counted when its original was sent
 		return
 	}
 	if d.exampleTag == "" {

@@ -133,6 +133,8 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ReplicaBehind:       replica(sample.Replica{Behind: 1}),
 		ReplicaFailed:       replica(sample.Replica{Failure: "input/output error", Behind: 1}),
 		Certificate:         {At: time.Unix(0, 0), Certificates: map[string]time.Time{"n": time.Unix(0, 0).AddDate(0, 0, 29), "m": time.Unix(0, 0).AddDate(0, 0, 31)}},
+		Spooled:             {Spools: map[string]sample.Spool{"n": {Waiting: 1}, "m": {Kept: 1}}},
+		SpoolRefused:        {At: time.Unix(3600, 0), Spools: map[string]sample.Spool{"n": {Refused: 1, RefusedAt: time.Unix(3599, 0)}, "m": {Refused: 1, RefusedAt: time.Unix(0, 0)}}},
 		ImportStalled:       {},
 		Expiry:              {},
 		NewSubscription:     {},

@@ -75,6 +75,9 @@ func (fs *findings) examine(s *sample.Sample) {
 	for node, why := range s.Down {
 		fs.check(NodeDown, node, 1).say("Node %s does not answer: %s", node, why)
 	}
+	for node, spool := range s.Spools {
+		fs.spool(node, spool, s.At)
+	}
 	for node, ends := range s.Certificates {
 		fs.check(Certificate, node, oneIf(ends.Sub(s.At) < certificateNotice)).say("The certificate of node %s is valid until %s", node, ends.UTC().Format(time.RFC3339))
 	}

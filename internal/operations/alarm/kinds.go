@@ -35,6 +35,8 @@ const (
 	NodeDown             Kind = "node-down"
 	ReplicaBehind        Kind = "replica-behind"
 	ReplicaFailed        Kind = "replica-failed"
+	Spooled              Kind = "spooled"
+	SpoolRefused         Kind = "spool-refused"
 	Certificate          Kind = "certificate"
 	AccessDenied         Kind = "access-denied"
 	Expiry               Kind = "expiry"
@@ -118,6 +120,10 @@ var kinds = []KindInfo{
 		"Run `metaq cluster status`, and check the node's disk and network.", 0, 120, Warning},
 	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
 		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, start the node with an empty data folder.", 0, 0, Critical},
+	{Spooled, ofNode, "messages", "Messages of available topics are only on this node's disk, and no consumer gets them yet.",
+		"Connect the node with the others again, and keep its data folder; see `metaq cluster spools`.", 0, 30, Critical},
+	{SpoolRefused, ofNode, "messages", "Spooled messages were acknowledged, and have not entered their topic.",
+		"Run `metaq cluster spools`: it names the causes, and the topic that has the refused messages.", 0, 0, Critical},
 	{Certificate, ofNode, "", "The node's TLS certificate ends within 30 days, or has ended. Clients that verify it then cannot connect.",
 		"Replace the files of `tls-cert-file` and `tls-key-file`; the node reads them without a restart.", 0, 0, Warning},
 	{Expiry, ofApplication, "", "An application, or a topic or group on trial, is about to end.",

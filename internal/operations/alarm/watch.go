@@ -98,7 +98,7 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 		fs.check(ReceiverFailing, b.Receiver, oneIf(b.Error != "")).say("Receiver %s fails (%d waiting): %s", b.Receiver, b.Waiting, b.Error)
 	}
 	if w.alone {
-		maps.DeleteFunc(fs.found, func(k key, _ *finding) bool { return k.kind != NoLeader && k.kind != DiskFull })
+		maps.DeleteFunc(fs.found, func(k key, _ *finding) bool { return k.kind != NoLeader && k.kind != DiskFull && k.kind != Spooled })
 	}
 	w.found = len(fs.found)
 	return fs.found

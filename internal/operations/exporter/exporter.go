@@ -15,6 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
@@ -43,6 +44,8 @@ type Options struct {
 	CertificateExpires func() time.Time
 	// Memory is the budget of the node's requests. It may be nil.
 	Memory *memory.Budget
+	// Spool reports the node's spool. It may be nil.
+	Spool func() sample.Spool
 	// History reports the size of the files with the history of the charts, and the errors of the disk. It may be nil.
 	History func() (diskBytes, errors int64)
 	// Version and Started describe the process.

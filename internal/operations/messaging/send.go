@@ -38,6 +38,8 @@ type Sent struct {
 	Queue  int32  `json:"queue"`
 	Offset int64  `json:"offset" doc:"A delayed message gets another one when it is due."`
 	Handle string `json:"recall_handle,omitempty" doc:"By which a delayed message can be recalled."`
+
+	Spooled bool `json:"spooled,omitempty" doc:"The message waits on one node's disk for a leader. Position and offset are then -1."`
 }
 
 // properties encodes those of a message. Its fields win over Properties.
@@ -144,5 +146,8 @@ func withUniqueKey(properties []byte) []byte {
 
 // sentOf is the result for one message of a request.
 func sentOf(shard string, s *sending.Sent, i int) Sent {
-	return Sent{manage.Ref{Shard: shard, Position: int64(s.Positions[i])}, string(s.Key), s.Queue, int64(s.Offset) + int64(i), string(s.Handle)}
+	if s.Spooled {
+		return Sent{Ref: manage.Ref{Shard: shard, Position: -1}, ID: string(s.Key), Queue: s.Queue, Offset: -1, Spooled: true}
+	}
+	return Sent{manage.Ref{Shard: shard, Position: int64(s.Positions[i])}, string(s.Key), s.Queue, int64(s.Offset) + int64(i), string(s.Handle), false}
 }

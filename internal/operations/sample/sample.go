@@ -16,6 +16,7 @@ type Sample struct {
 	Missing  []string          // shards whose leader did not answer: their part of each number is missing
 	Down     map[string]string // nodes that did not answer, and why
 
+	Spools       map[string]Spool     // of the nodes that have used theirs
 	Certificates map[string]time.Time // when they end, by node
 	Producers    map[string][]string  // the authenticated users of each producer group, sorted
 
@@ -37,6 +38,7 @@ type Node struct {
 	Error       string // why it did not answer
 	Connections int64
 	Readings    []*Reading
+	Spool       Spool
 
 	CertificateExpires time.Time // zero without a certificate from a file
 }
@@ -60,6 +62,7 @@ func (s *Sample) Group(name string) *Group {
 // Merge sums what the nodes say of the named shards. The sample before tells which replicas are behind.
 func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample {
 	s := &Sample{At: at, Missing: slices.Sorted(slices.Values(shards)), Down: map[string]string{}, Certificates: map[string]time.Time{}}
+	s.Spools = map[string]Spool{}
 	reached := map[string]int64{}
 	for _, r := range before.Replicas {
 		reached[r.Shard] = max(reached[r.Shard], r.Applied)
@@ -70,6 +73,9 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 		}
 		if !n.CertificateExpires.IsZero() {
 			s.Certificates[n.Name] = n.CertificateExpires
+		}
+		if n.Spool != (Spool{}) {
+			s.Spools[n.Name] = n.Spool
 		}
 		s.Totals.Connections += n.Connections
 		for _, reading := range n.Readings {

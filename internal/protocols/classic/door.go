@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -61,6 +62,11 @@ type Options struct {
 	Followers func(context.Context) []protocol.HAConnectionInfo
 	// OlderDetail finds protocol.FieldDetail for a refusal of a leader whose release sets none; may be nil.
 	OlderDetail func(*protocol.Command) string
+	// Spool takes the sends to available topics for Shard, the door's, while no leader is in reach; may be nil.
+	Spool spooled.Keeper
+	Shard string
+	// RefreshRoute says whether a topic is available, and then brings its route in NameServer up to this node's replica. It is set for the control shard.
+	RefreshRoute func(topic string) bool
 	// Hold is how long a request then waits for a leader, for the answer of one that was replaced, or for the next to settle it; 2 s when zero.
 	Hold time.Duration
 	// Started is when the process began.

@@ -38,6 +38,8 @@ type proxy struct {
 	bytes  int        // that it keeps
 	held   bool       // they are too many, and the session is not read
 
+	spooling int // sends that wait for the node's spool
+
 	doubts
 	beat   lastBeat
 	signIn signIn
@@ -52,6 +54,7 @@ type pending struct {
 	oneWay       bool
 	direct       bool  // it was served as it came, and nobody refers to its frame
 	inDoubt      bool  // it is a send that a leader may have stored
+	needsLeader  bool  // serveAlone has passed over it
 	bound        bound // of its records
 	bounced      int
 	number       uint64
@@ -105,6 +108,8 @@ func (p *proxy) serve(c *protocol.Command) {
 	if p.local == nil || !p.leaving.IsZero() || w.loop.Term() != p.to.Term {
 		if p.enqueue(p.keep(c, false)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
 			p.advance()
+		} else {
+			p.serveCutOff()
 		}
 		return
 	}
@@ -229,6 +234,7 @@ func (p *proxy) advance() {
 	p.expire()
 	if !p.attached() && !p.closed && leader.ID != 0 && (len(p.queue) > 0 || p.beat.counts(p.w.d.b)) {
 		if same && time.Now().Before(p.rest) {
+			p.serveCutOff()
 			p.later()
 			return
 		}
@@ -239,6 +245,9 @@ func (p *proxy) advance() {
 	}
 	if p.attached() {
 		p.asked, p.earlier = 0, nil
+	}
+	if len(p.queue) > 0 {
+		p.serveCutOff()
 	}
 	if len(p.queue) > 0 || !p.leaving.IsZero() {
 		p.later()
@@ -376,11 +385,12 @@ func (p *proxy) expire() {
 			p.giveUp(errFateUnknown)
 			return
 		}
-		r := p.dequeue()
-		p.refuse(r, refusal.ErrNoLeader)
-		lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
+		if r := p.dequeue(); !p.serveAlone(r) {
+			p.refuse(r, refusal.ErrNoLeader)
+			lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
+		}
 	}
-	if lost && p.sent.empty() { // official clients keep to a name server as long as its connection lasts
+	if lost && p.sent.empty() && p.spooling == 0 { // official clients keep to a name server as long as its connection lasts
 		p.giveUp(remoting.ErrClosed)
 	}
 }

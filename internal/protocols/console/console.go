@@ -22,6 +22,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/operations/signon"
+	"github.com/metaqio/metaq/internal/operations/spooling"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
@@ -44,6 +45,7 @@ type Options struct {
 	Approval  *approval.Service
 	Alarms    *alarm.Service
 	Limits    *limiting.Service
+	Spool     *spooling.Service // may be nil
 	Samples   *sample.Feed
 	History   *history.History
 	Cluster   string

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -20,6 +21,14 @@ func at(segments ...string) string {
 }
 
 func messageAt(ref manage.Ref) string { return at("messages", ref.Shard, kit.Digits(ref.Position)) }
+
+// sentTo is where a message that was just sent can be seen.
+func sentTo(sent messaging.Sent) string {
+	if sent.Spooled {
+		return at("nodes")
+	}
+	return messageAt(sent.Ref)
+}
 
 // subjectAt is the page of what an alarm, an application or a change is about, or "".
 func subjectAt(kind, name string) string {

@@ -179,7 +179,7 @@ func (v *view) send() (*action, error) {
 	}
 	a.do = func() error {
 		sent, err := v.Messaging.Send(v.ctx, v.caller, topic, out)
-		a.then = messageAt(sent.Ref)
+		a.then = sentTo(sent)
 		return err
 	}
 	return a, nil

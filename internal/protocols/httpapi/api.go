@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
+	"github.com/metaqio/metaq/internal/operations/spooling"
 	"github.com/metaqio/metaq/internal/protocols/problem"
 )
 
@@ -37,6 +38,7 @@ type Options struct {
 	Approval  *approval.Service // may be nil
 	Alarms    *alarm.Service    // may be nil
 	Limits    *limiting.Service // may be nil
+	Spool     *spooling.Service // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

@@ -21,6 +21,7 @@ func (a *API) register(r routes) {
 	a.limitRoutes(r)
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
+	a.spoolRoutes(r)
 	a.definitionRoutes(r)
 	a.importRoutes(r)
 	a.importDataRoutes(r)

@@ -187,6 +187,7 @@ var routeRules = map[string]routeRule{
 	"PATCH /settings":           {action: admission.Configure, resource: admission.Cluster, classic: true},
 	"PUT /environment":          {action: admission.Configure, resource: admission.Cluster},
 	"GET /cluster":              {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
+	"GET /cluster/spools":       {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"POST /cluster/move-leader": {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/add":         {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/promote":     {action: admission.Operate, resource: admission.Cluster, anyNode: true},

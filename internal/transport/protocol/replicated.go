@@ -7,6 +7,10 @@ const (
 	// FieldReplicated, in the answer with a route or with all brokers, names those that move to another address within seconds when their node fails,
 	// with commas between them.
 	FieldReplicated = "metaqReplicated"
+	// FieldSpooled, in the answer to a send, says that the message waits on one node for a leader.
+	FieldSpooled = "metaqSpooled"
+	// FieldCutOff, in the answer with a route, says that its node reaches no leader: another one may know a better route.
+	FieldCutOff = "metaqCutOff"
 	// FieldDetail tells refusals apart that have one code.
 	FieldDetail = "metaqDetail"
 	// FieldRetryAfter, in a refusal by a rate limit, is the milliseconds after which the request would pass.

@@ -1,0 +1,36 @@
+package console
+
+import (
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+)
+
+// spools is the card of the partitions in which nodes have kept messages, if there were any.
+func (v *view) spools() ui.Block {
+	if v.Spool == nil {
+		return nil
+	}
+	r, err := v.Spool.Report(v.ctx, v.caller)
+	if err != nil {
+		return v.trouble(err)
+	}
+	if len(r.Partitions) == 0 {
+		return nil
+	}
+	t := v.Table("First message", "Nodes", "Kept on the node", "Entered the topic", "Refused by the leader", "Damaged data", "Not delivered yet")
+	for _, p := range kit.Paged(v.Kit, t, "spools", kit.CardRows, r.Partitions) {
+		refused := kit.Number(p.Refused)
+		if p.Refused > 0 {
+			refused = refused.To(kit.With(at("messages"), "topic", spooled.RefusedTopic)).Noting(strings.Join(p.Refusals(), "; "))
+		}
+		t.Add(v.When(p.Began), kit.Mono(strings.Join(p.Nodes, " ")), kit.Number(p.Kept), kit.Number(p.Delivered), refused, kit.Number(p.Lost), kit.Number(p.Waiting))
+	}
+	card := v.Card("Messages kept during partitions", t)
+	if len(r.Unreported) > 0 {
+		card.Blocks = append(card.Blocks, ui.Notice{Tone: ui.Warn, Title: v.T("These nodes have not reported, and may have more messages: %s", strings.Join(r.Unreported, ", "))})
+	}
+	return card
+}

@@ -1,0 +1,18 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/operations/spooling"
+)
+
+func (a *API) spoolRoutes(r routes) {
+	if a.opts.Spool == nil {
+		return
+	}
+	route(r, "GET /cluster/spools", "get-spools", "Show what nodes have kept for available topics while they reached no leader",
+		func(ctx context.Context, c *broker.Caller, _ *none) (spooling.Report, error) {
+			return a.opts.Spool.Report(ctx, c)
+		})
+}
