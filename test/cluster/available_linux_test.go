@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"bufio"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -43,7 +45,7 @@ func TestAvailableTopicsTakeSendsOnBothSides(t *testing.T) {
 	admin("topic", "create", "strict", "--queues", "1")
 	var acked sync.Map // bodies
 	minority, majority := javaBeside(alone, g), javaBeside(others[0], g)
-	for _, send := range []sendFunc{minority, majority} {
+	for _, send := range []javaSend{minority, majority} {
 		eventually(t, func() error { return send(topic, []byte("before")) })
 		eventually(t, func() error { return send("strict", []byte("before")) })
 	}
@@ -111,14 +113,38 @@ func (n *node) spools() (r spooling.Report) {
 	return r
 }
 
+// javaSend sends one message at a time. Any status but SEND_OK is its error.
+type javaSend func(topic string, body []byte) error
+
 // javaBeside starts a producer in the namespace of a node, with all nodes as its name servers.
-func javaBeside(n *node, g group) sendFunc {
-	java := []string{"java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", os.Getenv("METAQ_JAVA_CLASSPATH"), "metaq.interop.SendDriver"}
-	return driver(slices.Concat(n.program[:2], java)...)(n.t.(*testing.T), g, topic)
+func javaBeside(n *node, g group) javaSend {
+	cmd := command(n.t.Context(), n.program[0], n.program[1], "java", "-Xmx200m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.home="+n.dir,
+		"-cp", os.Getenv("METAQ_JAVA_CLASSPATH"), "metaq.interop.SendDriver")
+	cmd.Env = append(cmd.Env, "NAMESRV_ADDR="+g.addresses())
+	in, inErr := cmd.StdinPipe()
+	out, err := cmd.StdoutPipe()
+	require.NoError(n.t, errors.Join(inErr, err, cmd.Start()))
+	n.t.Cleanup(func() { cmd.Wait() })
+	lines := bufio.NewScanner(out)
+	return func(topic string, body []byte) error {
+		if err := json.NewEncoder(in).Encode(map[string]any{"call": 1, "op": "send", "message": map[string]any{"topic": topic, "body": body}}); err != nil {
+			return err
+		}
+		for lines.Scan() {
+			var answer struct {
+				Call  int
+				Error string
+			}
+			if json.Unmarshal(lines.Bytes(), &answer) == nil && answer.Call == 1 { // other lines are the log of the client
+				return errorUnless(answer.Error == "", answer.Error)
+			}
+		}
+		return errors.New("the Java client has ended")
+	}
 }
 
 // sendUntilSteady sends until 300 messages in a row have the wanted answer. Those before may fail: the producer's route is from before the partition.
-func sendUntilSteady(t *testing.T, side string, send sendFunc, want string, cut time.Time, acked *sync.Map) {
+func sendUntilSteady(t *testing.T, side string, send javaSend, want string, cut time.Time, acked *sync.Map) {
 	const steady = 300
 	since := time.Now()
 	for i, row := 0, 0; row < steady; i++ {
