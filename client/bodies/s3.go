@@ -4,15 +4,14 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/metaqio/metaq/internal/base/bucket"
 )
 
 // Bucket keeps each body in an object of a bucket.
@@ -35,23 +34,16 @@ func S3(address, accessKey, secretKey string) (*Bucket, error) {
 //   - style=virtual or style=path sets the form. https://bucket.host needs the first, unless host begins with s3, oss, cos or obs.
 //   - region=NAME is the region to sign for. Without it, an Amazon host tells, or the service is asked once.
 func NewBucket(address string, opts ...Option) (*Bucket, error) {
-	at, err := locate(address)
-	if err != nil {
-		return nil, fmt.Errorf("address of bucket: %w", err)
-	}
-	o := options{s3: minio.Options{Secure: at.secure, Region: at.region, BucketLookup: minio.BucketLookupPath}}
-	if at.virtual {
-		o.s3.BucketLookup = minio.BucketLookupDNS
-	}
+	var o options
 	WithKeys(nil)(&o)
 	for _, set := range opts {
 		set(&o)
 	}
-	s3, err := minio.New(at.endpoint, &o.s3)
+	s3, name, err := bucket.Open(address, o.s3)
 	if err != nil {
-		return nil, fmt.Errorf("address of bucket: %w", err)
+		return nil, err
 	}
-	return &Bucket{s3, at.bucket}, nil
+	return &Bucket{s3, name}, nil
 }
 
 // plainKey is a name that every service keeps as it is, even one that makes files of objects.
@@ -62,13 +54,9 @@ func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, e
 	if !plainKey.MatchString(id) {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
 	}
-	_, err = b.s3.PutObject(ctx, b.name, id, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{
-		DisableMultipart:     true, // parts of an interrupted upload would stay, and cost
-		DisableContentSha256: true, // it comes as aws-chunked, which some services refuse
-		SendContentMd5:       true, // so the service checks the body; buckets with Object Lock demand it
-	})
+	_, err = b.s3.PutObject(ctx, b.name, id, bytes.NewReader(body), int64(len(body)), bucket.Whole)
 	if err != nil {
-		return "", fmt.Errorf("store body in bucket %s: %w", b.name, explain(err, "s3:PutObject"))
+		return "", fmt.Errorf("store body in bucket %s: %w", b.name, bucket.Explain(err, "s3:PutObject"))
 	}
 	return id, nil
 }
@@ -77,7 +65,7 @@ func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, e
 func (b *Bucket) Get(ctx context.Context, ref string) ([]byte, error) {
 	body, err := b.read(ctx, ref)
 	if err != nil {
-		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, explain(err, "s3:GetObject, and s3:ListBucket to learn that a body is gone"))
+		return nil, fmt.Errorf("read body from bucket %s: %w", b.name, bucket.Explain(err, "s3:GetObject, and s3:ListBucket to learn that a body is gone"))
 	}
 	return body, nil
 }
@@ -86,31 +74,5 @@ func (b *Bucket) read(ctx context.Context, ref string) ([]byte, error) {
 	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve it
 		return nil, fmt.Errorf("the reference %q leads out of the bucket", ref)
 	}
-	object, _, _, err := minio.Core{Client: b.s3}.GetObject(ctx, b.name, ref, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, err
-	}
-	body, err := io.ReadAll(object)
-	return body, errors.Join(err, object.Close())
-}
-
-// explain adds the remedy to the error of a request that needs some permissions, and decides whether a body is gone for good.
-func explain(err error, needs string) error {
-	if errors.Is(err, fs.ErrNotExist) { // a file with keys or certificates, not the body
-		return errors.New(err.Error())
-	}
-	switch answer := minio.ToErrorResponse(err); answer.Code {
-	case minio.NoSuchKey:
-		if answer.XMLName.Local == "" { // the library has made the code up
-			return errors.New("404 Not Found, but not from S3: check the address, and proxies on the way")
-		}
-		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
-	case minio.AccessDenied:
-		return fmt.Errorf("%w (the keys need %s)", err, needs)
-	case minio.AuthorizationHeaderMalformed, minio.InvalidRegion, "PermanentRedirect":
-		return fmt.Errorf("%w (check the host, and give the bucket's region in the address: ?region=NAME)", err)
-	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
-		return fmt.Errorf("%w (add ?style=virtual to the address)", err)
-	}
-	return err
+	return bucket.Read(ctx, b.s3, b.name, ref)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/alarmcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/approvalcmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/backupcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/benchcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
@@ -47,6 +48,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		approvalcmd.NewApply(),
 		approvalcmd.NewApprove(),
 		accesscmd.NewAudit(),
+		backupcmd.New(),
 		benchcmd.New(),
 		clustercmd.New(),
 		newCompletion(),

@@ -55,6 +55,9 @@ func openData(fsys vfs.FS, dir string) (_ *DataDir, err error) {
 		return nil, fmt.Errorf("find data folder: %w", err)
 	}
 	defer func() { err = Explain(abs, err) }()
+	if err := checkRestored(fsys, abs); err != nil {
+		return nil, err
+	}
 	// Looked at before anything is written, so that a newer folder stays as it is.
 	if _, err := readNode(fsys, abs); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err

@@ -162,6 +162,13 @@ func (d *DataDir) Raise(format int) error {
 	return nil
 }
 
+// Format is that of the folder now.
+func (d *DataDir) Format() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.Node.Format
+}
+
 // replaceFile puts a file in the place of another, or of none; whatever happens, one of the two is there, whole.
 func replaceFile(fsys vfs.FS, path string, content []byte) error {
 	beside := path + ".new"
@@ -179,7 +186,11 @@ func replaceFile(fsys vfs.FS, path string, content []byte) error {
 	if err != nil {
 		return errors.Join(err, fsys.Remove(beside))
 	}
-	dir, err := fsys.OpenDir(filepath.Dir(path))
+	return syncDir(fsys, filepath.Dir(path))
+}
+
+func syncDir(fsys vfs.FS, path string) error {
+	dir, err := fsys.OpenDir(path)
 	if err != nil {
 		return err
 	}

@@ -51,9 +51,10 @@ func (n *Server) openAPI() {
 	n.closers = append(n.closers, n.grpc.Close)
 	messages := messaging.New(gate, n.manage)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
+	n.backups = n.openBackups()
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
-		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Spool: n.spool,
+		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,

@@ -39,6 +39,9 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 			return fmt.Errorf("data folder %s is that of node %s of a cluster, and alone would diverge from the others: start it with --join; nothing was changed",
 				folder, n.place.Self.Address)
 		}
+		if err := n.checkRestored(folder); err != nil {
+			return err
+		}
 		return n.open(folder)
 	}
 	ln := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })]

@@ -19,7 +19,7 @@ func (n *Server) openConsole(messages *messaging.Service, limits *limiting.Servi
 	past := &n.history.History
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return n.api.Caller(r) },
-		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Limits: limits, Samples: &n.samples, History: past,
+		Manage:   n.manage, Messaging: messages, Access: n.access, Approval: n.approval, Alarms: n.alarms, Limits: limits, Backups: n.backups, Samples: &n.samples, History: past,
 		Cluster: n.broker.Config().Cluster, Version: n.opts.Version, Now: n.opts.Now, Log: daemon.Throttle(n.log, refusedEvery),
 		Spool: n.spool, SignOn: n.signOn, ExternalURL: strings.TrimRight(n.opts.Settings.ExternalURL, "/"),
 	}

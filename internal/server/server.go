@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/signon"
 	"github.com/metaqio/metaq/internal/operations/spooling"
@@ -110,6 +111,7 @@ type Server struct {
 	access      *access.Service
 	signOn      *signon.Provider // nil without oidc-issuer
 	approval    *approval.Service
+	backups     *backup.Service
 	api         *httpapi.API
 	spoolFiles  *spool.Spool
 	spool       *spooling.Service

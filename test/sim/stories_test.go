@@ -26,6 +26,7 @@ var stories = []struct {
 	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
 	{"ChangingKeys", withUsers, (*world).playChangingKeys},
 	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
+	{"BackupDuringCrashes", withUsers, (*world).playBackup},
 }
 
 func TestOrdinaryOperationsStopNothing(t *testing.T) {

@@ -43,6 +43,8 @@ const (
 	ChangeKeys     // of the resource's owner
 	ChangeAccount  // e-mail address, password, sessions and tokens
 	CreateToken    // the resource's name is the token's scope
+
+	BackUp // read the logs, with all messages and the stored form of all keys
 )
 
 // requirement is a row of the role table.
@@ -98,6 +100,8 @@ var requirements = [...]requirement{
 	ChangeKeys:     {role: Administrator, owner: Developer, ownerToken: Administrator, verbs: update},
 	ChangeAccount:  {role: Administrator, owner: Viewer, ownerToken: Developer},
 	CreateToken:    {role: Viewer}, // and the token's scope
+
+	BackUp: {role: Administrator},
 }
 
 // Administrative reports whether producers and consumers can do without the action.

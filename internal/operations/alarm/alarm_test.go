@@ -18,6 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
@@ -136,6 +137,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		Spooled:             {Spools: map[string]sample.Spool{"n": {Waiting: 1}, "m": {Kept: 1}}},
 		SpoolRefused:        {At: time.Unix(3600, 0), Spools: map[string]sample.Spool{"n": {Refused: 1, RefusedAt: time.Unix(3599, 0)}, "m": {Refused: 1, RefusedAt: time.Unix(0, 0)}}},
 		ImportStalled:       {},
+		BackupAge:           {},
 		Expiry:              {},
 		NewSubscription:     {},
 		SharedProducerGroup: {Producers: map[string][]string{"shared": {"a", "b"}, "own": {"a"}}},
@@ -156,11 +158,15 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		if k.Kind == ReceiverFailing {
 			w.queue("r").err = "refused"
 		}
+		backup := backups.Table.Delete(backups.Key)
+		if k.Kind == BackupAge {
+			backup = backups.Table.Put(backups.Key, backups.Status{Begun: time.Now().Add(-27 * time.Hour)})
+		}
 		stalled := importing.Imports.Delete("east")
 		if k.Kind == ImportStalled {
 			stalled = importing.Imports.Put("east", importing.Import{Reported: time.Now().Add(-time.Hour)})
 		}
-		require.NoError(t, s.records.Write(t.Context(), stalled))
+		require.NoError(t, s.records.Write(t.Context(), stalled, backup))
 		found := slices.Collect(maps.Values(w.find(signals[k.Kind])))
 		require.Len(t, found, 1, k.Kind)
 		require.Equal(t, k.Kind, found[0].rule.Kind)

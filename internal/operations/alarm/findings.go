@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -216,6 +217,15 @@ func (fs *findings) imported(i *importing.Import, now time.Time) {
 		f.say("The importer of broker %s has not reported for %v (lag %d)", i.Shard, silence, i.Progress.Lag)
 	} else {
 		f.say("The import of broker %s has made no progress for %v: %s", i.Shard, silence, i.Progress.Problem)
+	}
+}
+
+// backup checks the age of the newest backup or, without one, of the first attempt.
+func (fs *findings) backup(control string, newest *backups.Backup, age time.Duration) {
+	if f := fs.check(BackupAge, control, age.Seconds()); newest == nil {
+		f.say("No backup has been completed since the first attempt, %v ago", age.Round(time.Minute))
+	} else {
+		f.say("The newest backup is %v old: %s in %s", age.Round(time.Minute), newest.ID, newest.Place)
 	}
 }
 

@@ -26,6 +26,7 @@ const (
 	RefusedSends         Kind = "refused-sends"
 	NoLeader             Kind = "no-leader"
 	ImportStalled        Kind = "import-stalled"
+	BackupAge            Kind = "backup-age"
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
 	SlowSync             Kind = "slow-sync"
@@ -102,6 +103,8 @@ var kinds = []KindInfo{
 		"Run `metaq cluster status`, and start the missing nodes.", 0, 30, Critical},
 	{ImportStalled, ofShard, "seconds", "The import of a broker makes no progress, so the source may delete messages before they are copied.",
 		"See `metaq import rocketmq status`; remove the cause and run `follow` or `switch` again, or abandon the import.", 600, 0, Warning},
+	{BackupAge, ofShard, "seconds", "The newest backup is old, so a disaster or a mistake would lose more than planned.",
+		"Run `metaq backup create`, and look at the job that should have done so. Disable the rule if you have stopped making backups.", 26 * 3600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
 		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",

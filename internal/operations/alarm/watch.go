@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/operations/alarm/notify"
 	"github.com/metaqio/metaq/internal/operations/sample"
@@ -92,6 +93,9 @@ func (w *watch) find(s *sample.Sample) map[key]*finding {
 	}
 	for row := range importing.Imports.Ascend(w.records, "") {
 		fs.imported(&row.Value, w.records.Now())
+	}
+	if status, age, ok := backups.Read(w.records); ok {
+		fs.backup(w.opts.Broker.Config().Name, status.Newest, age)
 	}
 	w.examineApplications(&fs, s)
 	for _, b := range w.backlogs() {

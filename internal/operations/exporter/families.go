@@ -64,7 +64,8 @@ const (
 
 // families are all metrics, in the order of the documentation.
 var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), topicFamilies(),
-	latencyFamilies(), connectionFamilies(), grpcFamilies(), floodFamilies(), importFamilies(), processFamilies(), historyFamilies(), spoolFamilies(), memoryFamilies(),
+	latencyFamilies(), connectionFamilies(), grpcFamilies(), floodFamilies(), importFamilies(), backupFamilies(),
+	processFamilies(), historyFamilies(), spoolFamilies(), memoryFamilies(),
 	rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.

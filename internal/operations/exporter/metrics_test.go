@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/pulling"
@@ -85,7 +86,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
 	e.opts.Brokers, e.opts.GRPC = slices.Values(brokers), oneCall{}
 	e.opts.Control = brokers[0]
-	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{})))
+	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{}), backups.Table.Put(backups.Key, backups.Status{})))
 	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
 	text := ask(e).Body.String()
 	all := text + scrapeOfAFlood(t)

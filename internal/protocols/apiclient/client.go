@@ -2,11 +2,13 @@ package apiclient
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -23,6 +25,8 @@ type Client struct {
 	Token   string        // may be empty
 	Timeout time.Duration // of each request; 0: none
 	TLS     *tls.Config   // nil: plain text, unless Address is an https URL
+	// DialTimeout bounds connecting, if not half of Timeout.
+	DialTimeout time.Duration
 	// AccessKey and SecretKey are a credential in place of Token.
 	AccessKey, SecretKey string
 	// Classic sends requests inside the classic protocol. Without a credential they then have the rights of its administration.
@@ -34,6 +38,9 @@ func (c *Client) DropCredential() { c.Token, c.AccessKey, c.SecretKey = "", "", 
 
 // Bytes is the body of a request that is sent as it is.
 type Bytes []byte
+
+// Reading takes the place of a result, and reads the body of the answer itself.
+type Reading func(body io.Reader) error
 
 // Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
@@ -71,7 +78,7 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 		return fmt.Errorf("TLS was asked for, but the address begins with %s://: leave that out", r.URL.Scheme)
 	}
 	r.Header.Set("Content-Type", "application/json")
-	dialer := net.Dialer{Timeout: c.Timeout / 2} // so that it fails as a dial, and the next address is tried
+	dialer := net.Dialer{Timeout: cmp.Or(c.DialTimeout, c.Timeout/2)} // so that it fails as a dial, and the next address is tried
 	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, TLSClientConfig: c.TLS}}
 	switch {
 	case c.Classic:
@@ -95,6 +102,9 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	}
 	if out == nil || answer.StatusCode == http.StatusNoContent {
 		return nil
+	}
+	if read, ok := out.(Reading); ok {
+		return read(answer.Body)
 	}
 	return json.NewDecoder(answer.Body).Decode(out)
 }

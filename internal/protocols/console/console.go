@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -46,6 +47,7 @@ type Options struct {
 	Alarms    *alarm.Service
 	Limits    *limiting.Service
 	Spool     *spooling.Service // may be nil
+	Backups   *backup.Service   // may be nil
 	Samples   *sample.Feed
 	History   *history.History
 	Cluster   string

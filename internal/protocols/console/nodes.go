@@ -26,7 +26,7 @@ func (v *view) nodes() (*ui.Page, error) {
 			Facts: ui.Facts{v.Fact("Next step", kit.Mono("metaq cluster status"))},
 		})
 	}
-	return p.Add(v.imports(), v.spools(), v.Card("Replicas", v.replicas()), v.Card("Settings", v.Filters(v.Field("Name", "q", "")), v.settings())), nil
+	return p.Add(v.imports(), v.spools(), v.Card("Replicas", v.replicas()), v.backups(), v.Card("Settings", v.Filters(v.Field("Name", "q", "")), v.settings())), nil
 }
 
 func (v *view) replicas() *ui.Table {

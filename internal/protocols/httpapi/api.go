@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/manage"
@@ -39,6 +40,7 @@ type Options struct {
 	Alarms    *alarm.Service    // may be nil
 	Limits    *limiting.Service // may be nil
 	Spool     *spooling.Service // may be nil
+	Backups   *backup.Service   // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

@@ -22,6 +22,7 @@ func (a *API) register(r routes) {
 	a.serverRoutes(r)
 	a.clusterRoutes(r)
 	a.spoolRoutes(r)
+	a.backupRoutes(r)
 	a.definitionRoutes(r)
 	a.importRoutes(r)
 	a.importDataRoutes(r)

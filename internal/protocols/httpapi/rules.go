@@ -158,6 +158,13 @@ var routeRules = map[string]routeRule{
 	"POST /groups/{group}/breaker/close": {action: admission.Change, resource: admission.Group},
 	"PUT /degradation":                   {action: admission.Operate, resource: admission.Cluster},
 
+	// Backups. The bytes of a shard do not pass the control shard's leader.
+	"GET /backups":              {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /backups":             {action: admission.BackUp, resource: admission.Cluster},
+	"POST /backups/cut":         {action: admission.BackUp, resource: admission.Cluster},
+	"POST /backups/{shard}/log": {action: admission.BackUp, resource: admission.Cluster, anyNode: true},
+	"GET /backups/{shard}/base": {action: admission.BackUp, resource: admission.Cluster, repeatable: true, anyNode: true},
+
 	// Definitions and imports.
 	"GET /definitions":              {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /definitions":             {action: admission.Configure, resource: admission.Cluster},

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/sample"
 )
@@ -46,6 +47,8 @@ var validBodies = map[string]string{
 	"POST /receivers":                               `{"name":"r","channel":"webhook","address":"no URL"}`,
 	"PUT /degradation":                              `{"step":"auto"}`,
 	"PUT /environment":                              `{"mode":"open"}`,
+	"POST /backups":                                 `{"id":"x","time":"2020-01-01T00:00:00Z","place":"x","bytes":1}`,
+	"POST /backups/{shard}/log":                     `{"from":0,"to":0}`,
 	"POST /imports":                                 `{"shard":"x","nameservers":["x"],"cluster":"x","address":"x"}`,
 	"POST /imports/{shard}/skip":                    `{"queues":[]}`,
 	"POST /imports/{shard}/offsets":                 `{"offsets":[]}`,
@@ -78,6 +81,7 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	o.Access = access.New(r.b, access.Options{})
 	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
 	o.Limits = &limiting.Service{Catalog: r.b, Manage: o.Manage, Access: o.Access, Samples: new(sample.Feed)}
+	o.Backups = backup.New(o.Router, backup.Options{Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }})
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
 		for method := range methods {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	iofs "io/fs"
+	"log/slog"
 	"maps"
 	"slices"
 	"strconv"
@@ -250,4 +251,9 @@ func syncDir(fs vfs.FS, dir string) error {
 		return err
 	}
 	return errors.Join(d.Sync(), d.Close())
+}
+
+// WriteKV makes the file of a name server that has only a key-value configuration.
+func WriteKV(fs vfs.FS, dir string, kv map[string]map[string]string) error {
+	return (&Server{fs: fs, dir: dir, log: slog.New(slog.DiscardHandler)}).save(kv, map[string]string{})
 }

@@ -14,17 +14,18 @@ var keptKey = []byte{0, 'k'}
 
 const keptSize = 10
 
-func keyOfKept(pos message.Position) []byte {
+// KeptKey is the key of the record that is kept for a position.
+func KeptKey(pos message.Position) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, keptSize), keptKey...), uint64(pos))
 }
 
 // Keep stores the record at a position of the log, which is about to go there.
-func (b *Batch) Keep(pos message.Position, record []byte) { b.Set(keyOfKept(pos), record) }
+func (b *Batch) Keep(pos message.Position, record []byte) { b.Set(KeptKey(pos), record) }
 
 // Release says that a record is not needed any more, wherever it is. Nearly all still lie in the log, and cost nothing.
 func (b *Batch) Release(pos message.Position) {
 	if int64(pos) < b.store.kept.Load() {
-		b.Delete(keyOfKept(pos))
+		b.Delete(KeptKey(pos))
 		b.Set(keyOfReleased(pos), nil) // for the copy, see again.go
 	}
 }
@@ -40,7 +41,7 @@ func (s *Store) CommitKept(b *Batch, before message.Position) error {
 
 // Kept appends the record that was at a position of the log to dst; found is false when it was not kept.
 func (r Reader) Kept(dst []byte, pos message.Position) (record []byte, found bool, err error) {
-	err = r.Get(keyOfKept(pos), func(b []byte) error {
+	err = r.Get(KeptKey(pos), func(b []byte) error {
 		dst, found = append(dst, b...), true
 		return nil
 	})

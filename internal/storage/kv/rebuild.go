@@ -60,7 +60,7 @@ func (b *Batch) SetCopied(before message.Position) {
 
 // EachKept calls f with the kept records between two positions, in order, until it returns false. They are valid until it returns.
 func (r Reader) EachKept(from, to message.Position, f func(pos message.Position, record []byte) (more bool)) error {
-	return r.Scan(keyOfKept(from), keyOfKept(to), func(k, v []byte) bool {
+	return r.Scan(KeptKey(from), KeptKey(to), func(k, v []byte) bool {
 		return f(message.Position(binary.BigEndian.Uint64(k[len(keptKey):])), v)
 	})
 }
@@ -74,10 +74,10 @@ func (r Reader) EachReleased(f func(pos message.Position)) error {
 }
 
 // Unkeep removes a kept record from a copy, and ForgetReleased the note in the store that it was copied from.
-func (b *Batch) Unkeep(pos message.Position) { b.Delete(keyOfKept(pos)) }
+func (b *Batch) Unkeep(pos message.Position) { b.Delete(KeptKey(pos)) }
 
 // UnkeepFrom removes the kept records from a position on from a copy.
-func (b *Batch) UnkeepFrom(pos message.Position) { b.DeleteRange(keyOfKept(pos), PrefixEnd(keptKey)) }
+func (b *Batch) UnkeepFrom(pos message.Position) { b.DeleteRange(KeptKey(pos), PrefixEnd(keptKey)) }
 
 // ForgetReleased removes the note that a kept record was released.
 func (b *Batch) ForgetReleased(pos message.Position) { b.Delete(keyOfReleased(pos)) }

@@ -66,3 +66,11 @@ const seceded = math.MaxUint64
 func Secede(fs vfs.FS, statePath string, id uint64) error {
 	return replica{id: id, since: seceded, members: Members{Voters: []uint64{id}}}.write(fs, statePath+membersSuffix)
 }
+
+// ForgetMembers undoes [Secede], so that the replica can be opened without a network.
+func ForgetMembers(fs vfs.FS, statePath string) error {
+	if err := fs.Remove(statePath + membersSuffix); !errors.Is(err, iofs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

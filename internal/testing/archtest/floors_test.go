@@ -33,6 +33,7 @@ var floors = []room{
 	{path: "internal/base/gbk", floor: 0},
 	{path: "internal/base/disk", floor: 0},
 	{path: "internal/base/pagecache", floor: 0},
+	{path: "internal/base/bucket", floor: 0},
 	{path: "client/sqldb", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
@@ -41,6 +42,7 @@ var floors = []room{
 	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"}, // tests only
 
 	{path: "internal/base/compress", floor: 1},
+	{path: "internal/base/place", floor: 1},
 	{path: "client/internal/namespace", floor: 1},
 	{path: "internal/storage/entry", floor: 1},
 	{path: "internal/transport/protocol", floor: 1},
@@ -98,6 +100,7 @@ var floors = []room{
 	{path: "internal/broker/throttle", floor: 5, step: 4},
 	{path: "internal/testing/storetest", floor: 5, step: 4, onlyBy: "nobody"}, // tests only
 	{path: "internal/broker/audit", floor: 5, step: 5},
+	{path: "internal/broker/backups", floor: 5, step: 5},
 	{path: "internal/broker/breaker", floor: 5, step: 5},
 	{path: "internal/broker/letters", floor: 5, step: 5},
 	{path: "internal/broker/sending", floor: 5, step: 5},
@@ -132,6 +135,8 @@ var floors = []room{
 	{path: "internal/protocols/apiclient", floor: 6, step: 12},
 	{path: "internal/operations/manage", floor: 6, step: 12},
 	{path: "internal/operations/alarm/notify", floor: 6, step: 11},
+	{path: "internal/operations/backup", floor: 6, step: 12},
+	{path: "internal/operations/backup/archive", floor: 6, step: 13, onlyBy: "cmd internal/server/restore"},
 	{path: "internal/operations/messaging", floor: 6, step: 14},
 	{path: "internal/operations/alarm", floor: 6, step: 14},
 	{path: "internal/operations/limiting", floor: 6, step: 14},
@@ -147,6 +152,7 @@ var floors = []room{
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/server/legacy", floor: 7, step: 30, onlyBy: "internal/server"},
+	{path: "internal/server/restore", floor: 7, step: 31, onlyBy: "cmd test"},
 	{path: "internal/server", floor: 7, step: 31},
 	{path: "internal/operations/doctor", floor: 7, onlyBy: "cmd"},
 
@@ -178,7 +184,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/base/disk", "internal/base/pagecache", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/operations/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		by:  []string{"internal/base/disk", "internal/base/pagecache", "internal/base/place", "internal/server/restore", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/operations/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},
@@ -187,7 +193,7 @@ var owners = []owner{
 		why: "rooms count with atomics and export plain statistics; exporter alone turns them into metrics, and client/prom those of clients",
 	},
 	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/operations/exporter"}, why: "a client that wants no spans should not compile them"},
-	{module: "github.com/minio/minio-go/v7", by: []string{"client/bodies", "test/client/bodies"}, why: "who stores no bodies in S3 should not compile its client"},
+	{module: "github.com/minio/minio-go/v7", by: []string{"internal/base/bucket", "internal/base/place", "client/bodies", "test/client/bodies", "test/cluster"}, why: "who stores no bodies in S3 should not compile its client"},
 	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
 	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},
 	{module: "github.com/jackc/pgx/v5", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},

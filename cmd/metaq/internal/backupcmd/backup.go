@@ -1,0 +1,83 @@
+package backupcmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/operations/backup/archive"
+)
+
+// Progress is shown so often on a terminal, and otherwise printed so often.
+const livePeriod, printPeriod = 100 * time.Millisecond, 30 * time.Second
+
+// New makes the command.
+func New() *cobra.Command {
+	cmd := cli.Parent(&cobra.Command{
+		Use: "backup", Short: "Back up a running server or cluster, and restore it", GroupID: cli.GroupAdmin,
+		Long: "A place is a folder on this machine, or an S3 bucket: https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+	})
+	cmd.AddCommand(newCreate(), newList(), newVerify(), newRestore())
+	return cmd
+}
+
+// placeFlag adds the flag that names a place. The result opens the place, and calls run with a context that a signal ends.
+func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
+	address := cmd.Flags().String(name, "", "the `PLACE` of the backups: a folder, or https://HOST/BUCKET/PREFIX")
+	cmd.Args = cli.Args(cobra.NoArgs)
+	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
+		p, err := place.Open(*address, os.Getenv)
+		if err != nil {
+			return cli.Usagef("--%s: %w", name, err)
+		}
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		line, shown := cli.NewStatusLine(cmd), time.Now()
+		defer line.Clear()
+		return run(ctx, &archive.Archive{Place: p, Progress: func(done, total int64) {
+			switch since := time.Since(shown); {
+			case line.Live() && since > livePeriod:
+				line.Set("%s %s %s of %s", doing, cli.Bar(float64(done)/float64(max(total, 1))), size(done), size(total))
+			case since > printPeriod:
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s of %s\n", doing, size(done), size(total))
+			default:
+				return
+			}
+			shown = time.Now()
+		}}, line)
+	}
+}
+
+func size(bytes int64) string {
+	n, unit := float64(bytes)/(1<<10), 0
+	for ; n >= 1<<10 && unit < 4; unit++ {
+		n /= 1 << 10
+	}
+	return fmt.Sprintf("%.1f %ciB", n, "KMGTP"[unit])
+}
+
+func moment(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") }
+
+// summary is a backup as the commands print it.
+type summary struct {
+	ID          string    `json:"id"`
+	Time        time.Time `json:"time,omitzero"`
+	Since       time.Time `json:"since,omitzero"`
+	Shards      int       `json:"shards"`
+	Bytes       int64     `json:"bytes"`
+	StoredBytes int64     `json:"stored_bytes"`
+	Problem     string    `json:"problem,omitempty"`
+}
+
+func summarize(m *archive.Manifest) summary {
+	s := summary{ID: m.ID(), Time: m.Time, Since: m.Since(), Shards: len(m.Shards)}
+	s.Bytes, s.StoredBytes = m.Size()
+	return s
+}

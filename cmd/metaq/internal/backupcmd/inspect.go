@@ -1,0 +1,78 @@
+package backupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/backup/archive"
+)
+
+func newList() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List the backups in a place, and the times that each can restore", Example: "  metaq backup list --from /backup/metaq"}
+	format, in := cli.OutputFlag(cmd), placeFlag(cmd, "from", "reading")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return in(func(ctx context.Context, a *archive.Archive, _ *cli.StatusLine) error {
+			ids, err := a.IDs(ctx)
+			if err != nil {
+				return err
+			}
+			list, g := []summary{}, cli.Grid{Header: []any{"BACKUP", "RESTORES FROM", "TO", "SHARDS", "SIZE", "STORED", "PROBLEM"}}
+			for _, id := range ids {
+				m, err := a.Read(ctx, id)
+				if errors.Is(err, archive.ErrDamaged) {
+					list = append(list, summary{ID: id, Problem: err.Error()})
+					g.Add(id, "-", "-", "-", "-", "-", err.Error())
+					continue
+				} else if err != nil {
+					return err
+				}
+				s, since := summarize(m), "the beginning"
+				if list = append(list, s); !s.Since.IsZero() {
+					since = moment(s.Since)
+				}
+				g.Add(id, since, moment(s.Time), s.Shards, size(s.Bytes), size(s.StoredBytes), "-")
+			}
+			if m := a.Unfinished(ctx); m != nil && (len(ids) == 0 || m.ID() > ids[len(ids)-1]) {
+				cli.Done(cmd, "a backup of %s is unfinished: it still runs, or `metaq backup create` goes on with it", moment(m.Time))
+			}
+			return cli.Print(cmd, *format, list, g)
+		})
+	}
+	return cmd
+}
+
+func newVerify() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "verify", Short: "Read backups and check every byte",
+		Example: "  metaq backup verify --from /backup/metaq\n  metaq backup verify --from /backup/metaq --backup 20261130T020000.000Z",
+	}
+	format, in := cli.OutputFlag(cmd), placeFlag(cmd, "from", "verifying")
+	ids := cmd.Flags().StringArray("backup", nil, "check only the backup with this `ID`; may be repeated")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return in(func(ctx context.Context, a *archive.Archive, line *cli.StatusLine) error {
+			verdicts, err := a.Verify(ctx, *ids...)
+			if line.Clear(); err != nil {
+				return err
+			}
+			damaged, g := 0, cli.Grid{Header: []any{"BACKUP", "RESULT"}}
+			for _, v := range verdicts {
+				if damaged += min(len(v.Problems), 1); len(v.Problems) == 0 {
+					g.Add(v.ID, "whole")
+				}
+				for _, problem := range v.Problems {
+					g.Add(v.ID, problem)
+				}
+			}
+			if err := cli.Print(cmd, *format, verdicts, g); err != nil || damaged == 0 {
+				return err
+			}
+			return fmt.Errorf("%d of %s are damaged: delete the files named above and run `metaq backup create`, which copies again what the server still has",
+				damaged, cli.Counted(len(verdicts), "backup"))
+		})
+	}
+	return cmd
+}

@@ -1,0 +1,68 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// Open makes a client for an address, and returns the bucket's name. It makes no request. The address decides TLS, region and the form of requests.
+func Open(address string, o minio.Options) (s3 *minio.Client, name string, err error) {
+	at, err := locate(address)
+	if err == nil {
+		o.Secure, o.Region, o.BucketLookup = at.secure, at.region, minio.BucketLookupPath
+		if at.virtual {
+			o.BucketLookup = minio.BucketLookupDNS
+		}
+		s3, err = minio.New(at.endpoint, &o)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("address of bucket: %w", err)
+	}
+	return s3, at.bucket, nil
+}
+
+// Whole are the options that store an object in one request.
+var Whole = minio.PutObjectOptions{
+	DisableMultipart:     true, // parts of an interrupted upload would stay, and cost
+	DisableContentSha256: true, // it comes as aws-chunked, which some services refuse
+	SendContentMd5:       true, // so the service checks the body; buckets with Object Lock demand it
+}
+
+// Read returns the content of an object.
+func Read(ctx context.Context, s3 *minio.Client, bucket, key string) ([]byte, error) {
+	object, _, _, err := minio.Core{Client: s3}.GetObject(ctx, bucket, key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(object)
+	return content, errors.Join(err, object.Close())
+}
+
+// InHost says whether a host name begins with a bucket.
+func InHost(host string) bool { return bucketHost.MatchString(host) }
+
+// Explain adds the remedy to the error of a request that needs some permissions, and decides whether an object is gone for good.
+func Explain(err error, needs string) error {
+	if errors.Is(err, fs.ErrNotExist) { // a file with keys or certificates, not the object
+		return errors.New(err.Error())
+	}
+	switch answer := minio.ToErrorResponse(err); answer.Code {
+	case minio.NoSuchKey:
+		if answer.XMLName.Local == "" { // the library has made the code up
+			return errors.New("404 Not Found, but not from S3: check the address, and proxies on the way")
+		}
+		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	case minio.AccessDenied:
+		return fmt.Errorf("%w (the keys need %s)", err, needs)
+	case minio.AuthorizationHeaderMalformed, minio.InvalidRegion, "PermanentRedirect":
+		return fmt.Errorf("%w (check the host, and give the bucket's region in the address: ?region=NAME)", err)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden", "VirtualHostDomainRequired":
+		return fmt.Errorf("%w (add ?style=virtual to the address)", err)
+	}
+	return err
+}

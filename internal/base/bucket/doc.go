@@ -1,0 +1,2 @@
+// Package bucket reads the address of an S3 bucket, and explains the errors of its service.
+package bucket

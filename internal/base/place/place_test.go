@@ -1,0 +1,62 @@
+package place
+
+import (
+	"io/fs"
+	"net"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+)
+
+func keys(string) string { return "static" }
+
+func TestAFolderKeepsWhatWasPutOverAPowerCut(t *testing.T) {
+	disk, ctx := vfs.NewCrashableMem(), t.Context()
+	p := Folder(disk, "root")
+	for _, name := range []string{"a/b/2", "a/b/1", "a/b/3", "a/b/deeper/4"} {
+		require.NoError(t, p.Put(ctx, name, []byte(name)))
+	}
+	require.NoError(t, p.Delete(ctx, "a/b/3"))
+	p = Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "root")
+	files, err := p.List(ctx, "a/b")
+	require.NoError(t, err)
+	require.Len(t, files, 2)
+	content, err := p.Get(ctx, files[0].Name)
+	require.NoError(t, err)
+	require.Equal(t, "a/b/1", string(content))
+	_, err = p.Get(ctx, "a/b/3")
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
+
+func TestWrongAddressesAreExplained(t *testing.T) {
+	for address, want := range map[string]string{
+		"":                              "name a folder",
+		"s3://bucket/prefix":            "https://HOST/BUCKET/PREFIX",
+		"http://k:secret@127.0.0.1/bkt": "not in its address",
+		"http://127.0.0.1":              "names no bucket",
+		"http://127.0.0.1/bkt/a/../b":   "one of dots",
+		"http://bkt.s3.test/prefix":     "seems to begin with a bucket",
+	} {
+		_, err := Open(address, keys)
+		require.ErrorContains(t, err, want, address)
+		require.NotContains(t, err.Error(), "secret")
+	}
+	_, err := Open("http://127.0.0.1/bkt", func(string) string { return "" })
+	require.ErrorContains(t, err, "AWS_ACCESS_KEY_ID")
+}
+
+func TestAnUnreachableBucketIsNotAnEmptyOne(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer ln.Close()
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			c.Close()
+		}
+	}()
+	p, err := Open("http://"+ln.Addr().String()+"/bkt/prefix", keys)
+	require.NoError(t, err)
+	_, err = p.List(t.Context(), "backups")
+	require.ErrorContains(t, err, "/bkt/prefix cannot be reached; check its address")
+}

@@ -1,0 +1,93 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/message"
+)
+
+// Cut is the whole cluster at one moment.
+type Cut struct {
+	Series  string                       `json:"series"`
+	Time    time.Time                    `json:"time"`
+	Cluster string                       `json:"cluster"`
+	Format  int                          `json:"format" doc:"The data format that the logs need."`
+	Names   map[string]map[string]string `json:"names,omitempty" doc:"The name server's key-value configuration, of a single server."`
+	Shards  []ShardCut                   `json:"shards" doc:"The control shard first."`
+}
+
+// ShardCut is the part of a shard's log that belongs to a cut.
+type ShardCut struct {
+	Name         string           `json:"name"`
+	Start        message.Position `json:"start"`
+	End          message.Position `json:"end"`
+	SegmentBytes int64            `json:"segment_bytes"`
+	RingBytes    int64            `json:"ring_bytes"`
+}
+
+// moment is a position in a log, and a time in ms.
+type moment struct {
+	Position message.Position
+	Time     int64
+}
+
+type cutResult struct {
+	Shard  ShardCut
+	Format int
+}
+
+var (
+	markOp = leader.Op[struct{}, moment]{Name: "backup-mark", Repeatable: true}
+	cutOp  = leader.Op[moment, cutResult]{Name: "backup-cut", Repeatable: true}
+)
+
+// mark says where the committed log ends now.
+func mark(_ context.Context, s leader.Shard, _ struct{}) (moment, error) {
+	return moment{s.Shard().Applied(), s.Records.Now().UnixMilli()}, nil
+}
+
+// cut moves a mark forward to a time.
+func (s *Service) cut(_ context.Context, at leader.Shard, m moment) (cutResult, error) {
+	log := at.Shard().Log()
+	end, err := at.Shard().EndAt(m.Position, m.Time)
+	return cutResult{ShardCut{at.Name, log.Start(), end, log.SegmentBytes(), log.RingBytes()}, s.opts.Format()}, err
+}
+
+// Cut ends all logs at one time, without stopping any: the latest of the leaders' clocks. No log ends before what it had acknowledged when Cut began,
+// and no entry is included without the entries of other shards that may have caused it, as far as the clocks agree.
+func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error) {
+	if err := s.admit(c); err != nil {
+		return cut, err
+	}
+	if cut.Series, err = s.series(ctx); err != nil {
+		return cut, err
+	}
+	shards := s.router.Shards()
+	marks, errs := leader.Each(shards, func(name string) (moment, error) {
+		return markOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, struct{}{})
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return cut, err
+	}
+	latest := slices.MaxFunc(marks, func(a, b moment) int { return cmp.Compare(a.Time, b.Time) }).Time
+	results, errs := leader.Each(shards, func(name string) (cutResult, error) {
+		return cutOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, moment{marks[slices.Index(shards, name)].Position, latest})
+	})
+	if err := cmp.Or(errs...); err != nil {
+		return cut, err
+	}
+	if !slices.Equal(shards, s.router.Shards()) {
+		return cut, refusal.New(refusal.Unavailable, "a shard has just been added or removed")
+	}
+	cut.Time, cut.Cluster, cut.Names = time.UnixMilli(latest).UTC(), s.router.Catalog().Config().Cluster, s.opts.Names()
+	for _, r := range results {
+		cut.Shards, cut.Format = append(cut.Shards, r.Shard), max(cut.Format, r.Format)
+	}
+	return cut, nil
+}

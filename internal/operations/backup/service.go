@@ -1,0 +1,98 @@
+package backup
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/leader"
+)
+
+// Options are what a node keeps outside its logs.
+type Options struct {
+	Format func() int                          // of the data folder
+	Names  func() map[string]map[string]string // the name server's key-value configuration, unless the log has it
+}
+
+// Service has the use cases. All but [Service.Log] and [Service.Base] run at the control shard's leader.
+type Service struct {
+	router *leader.Router
+	opts   Options
+}
+
+// New makes the service, before the router serves.
+func New(r *leader.Router, o Options) *Service {
+	s := &Service{r, o}
+	leader.Handle(r, markOp, mark)
+	leader.Handle(r, cutOp, s.cut)
+	leader.Handle(r, logOp, readLog)
+	leader.Handle(r, baseOp, writeBase)
+	return s
+}
+
+func (s *Service) admit(c *broker.Caller) error {
+	return s.router.Catalog().Admit(c, admission.BackUp, admission.Cluster.Any())
+}
+
+// Status is the newest backup with its age.
+type Status struct {
+	backups.Status
+	AgeSeconds *int64 `json:"age_seconds,omitempty" doc:"Of the newest backup."`
+}
+
+// Status tells of the newest backup.
+func (s *Service) Status(c *broker.Caller) (Status, error) {
+	control := s.router.Catalog()
+	if err := control.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+		return Status{}, err
+	}
+	status, age, _ := backups.Read(control.Records)
+	if status.Newest == nil {
+		return Status{Status: status}, nil
+	}
+	return Status{status, new(int64(age / time.Second))}, nil
+}
+
+// series returns the identity of the cluster's backups, and draws it for the first one.
+func (s *Service) series(ctx context.Context) (string, error) {
+	for store := s.router.Catalog().Records; ; {
+		if row, ok := backups.Table.Get(store, backups.Key); ok {
+			return row.Value.Series, nil
+		}
+		first := backups.Status{Series: rand.Text(), Begun: store.Now()}
+		if err := store.Write(ctx, backups.Table.Put(backups.Key, first).If(0)); err != nil && !errors.Is(err, records.ErrConflict) {
+			return "", err
+		}
+	}
+}
+
+// Finish notes that a backup is complete. An older backup than the newest changes nothing.
+func (s *Service) Finish(ctx context.Context, c *broker.Caller, b backups.Backup) error {
+	if err := s.admit(c); err != nil {
+		return err
+	}
+	const clockDifference = time.Hour // a wrong time far ahead would silence the alarm
+	for control := s.router.Catalog(); ; {
+		row, ok := backups.Table.Get(control.Records, backups.Key)
+		switch {
+		case !ok:
+			return refusal.New(refusal.IllegalOperation, "no backup has begun: use `metaq backup create`")
+		case b.Time.After(control.Records.Now().Add(clockDifference)):
+			return refusal.New(refusal.InvalidParameter, "the backup's time %s is in the future: synchronize the clocks of the nodes", b.Time.Format(time.RFC3339))
+		case row.Value.Newest != nil && !b.Time.After(row.Value.Newest.Time):
+			return nil
+		}
+		row.Value.Newest = &b
+		change := audit.Change{Action: "back up", Kind: "cluster", Name: control.Config().Cluster, After: b}
+		if err := control.Audit.Record(ctx, c, change, backups.Table.Put(backups.Key, row.Value).If(row.Version)); !errors.Is(err, records.ErrConflict) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,3 @@
+// Package restore makes a data folder from a backup. It writes each shard's log and base, folds the views, and makes one new node the only member
+// of all shards. The control shard comes first, because its layout says which other shards there were at the time.
+package restore
