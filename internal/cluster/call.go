@@ -26,6 +26,7 @@ const (
 	opAdd        = "add"
 	opReplace    = "replace"
 	opRebalance  = "rebalance"
+	opSwitchover = "switchover"
 
 	opRecoverShard = "recover-shard"
 	opAddShard     = "add-shard"
@@ -36,7 +37,7 @@ var errNoLeader = errors.New("the cluster has no leader, or that is changing: tr
 
 type request struct {
 	Op        string `json:"op"`
-	Node      string `json:"node,omitempty"` // the address of the one that it is about
+	Node      string `json:"node,omitempty"` // the address of the one that it is about; of a switchover, the region
 	By        string `json:"by,omitempty"`   // the address of its replacement
 	Shard     string `json:"shard,omitempty"`
 	Shards    int    `json:"shards,omitempty"`
@@ -185,6 +186,7 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		if n.opts.Disk != nil {
 			own.Disk = n.opts.Disk()
 		}
+		own.Lags = n.StandbyLags()
 		return own, nil
 	case len(own.Voters) == 0:
 		return nil, errStarting
@@ -223,6 +225,8 @@ func (n *Node) command(ctx context.Context, r request) (outcome string, err erro
 		return n.add(ctx, r)
 	case opReplace:
 		return n.replace(ctx, r)
+	case opSwitchover:
+		return n.switchOver(ctx, r)
 	case opRebalance:
 		return n.rebalance(ctx, r)
 	case opRecoverShard:

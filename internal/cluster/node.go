@@ -89,6 +89,8 @@ type Node struct {
 	copied   map[string]int64  // bytes of the copies that are under way, by shard
 	feeds    map[*feed]SnapshotStatus
 	problems map[string]string // that were logged last, by address
+
+	lastHeard map[uint64]*state // of each node, also after it has gone down
 }
 
 // New makes a node. It has to be given its connections ([Node.Accept]) from now on.
@@ -108,6 +110,7 @@ func New(o Options) *Node {
 		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes), credentials: newCredentials(o.Secret, o.TLS),
 	}
 	n.handlers = map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch, purposeBeat: n.receiveBeats}
+	n.lastHeard = map[uint64]*state{}
 	n.replicas.Store(new([]*Replica))
 	n.published.Store(new(make(chan struct{})))
 	if n.join.Store(new([]string)); !n.discovers() {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/storage/raftlog"
@@ -18,6 +19,7 @@ const (
 // outbox holds the messages of a route.
 type outbox struct {
 	filled chan struct{}
+	far    atomic.Bool // the receiver is in another region, so all messages linger: large pieces compress better, and wake the writer less often
 
 	mu       sync.Mutex // guards the following
 	messages []raftlog.Message
@@ -60,7 +62,7 @@ func (o *outbox) put(m raftlog.Message) {
 	if o.queued+o.taken < maxQueued {
 		o.messages, o.queued = append(o.messages, m), o.queued+weight(&m)
 	}
-	if !m.CanWait() || o.queued >= lingerBytes {
+	if !m.CanWait() && !o.far.Load() || o.queued >= lingerBytes {
 		o.wake()
 	} else if !o.lingers {
 		o.lingers = true

@@ -61,6 +61,8 @@ func (r *Replica) Attach(s *shard.Shard) {
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeSnapshot, r.serveSnapshot)
 	r.handle(purposeResume, r.serveResume)
+	r.handle(purposeRaft+compressed, func(from uint64, c net.Conn) { r.receive(from, decompressing(c)) })
+	r.handle(purposeResume+compressed, func(to uint64, c net.Conn) { r.serveResume(to, compressing(c)) })
 	n := r.node
 	defer n.Refresh()
 	n.mu.Lock()
@@ -81,9 +83,9 @@ func (r *Replica) Close() {
 	n := r.node
 	n.mu.Lock()
 	n.replicas.Store(new(slices.DeleteFunc(slices.Clone(n.attached()), func(other *Replica) bool { return other == r })))
-	delete(n.handlers, r.purpose(purposeRaft))
-	delete(n.handlers, r.purpose(purposeSnapshot))
-	delete(n.handlers, r.purpose(purposeResume))
+	for _, kind := range []string{purposeRaft, purposeSnapshot, purposeResume, purposeRaft + compressed, purposeResume + compressed} {
+		delete(n.handlers, r.purpose(kind))
+	}
 	n.mu.Unlock()
 	n.Refresh()
 	r.halt()

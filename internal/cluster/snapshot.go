@@ -117,18 +117,23 @@ func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) erro
 	n, purpose, had := r.node, purposeResume, usable(to.Has, source.LogStart)
 	if source.Self.Format == 0 {
 		purpose, had = purposeSnapshot, 0
+	} else if n.inOtherRegion(source.Self.ID) {
+		purpose += compressed
 	}
 	c, err := n.Dial(ctx, source.Self.ID, r.purpose(purpose))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	if purpose == purposeResume+compressed {
+		c = decompressing(c)
+	}
 	progress := func(bytes int64) {
 		r.noteCopied(bytes)
 		n.opts.Throttled.Info("copying the shard", "shard", r.name, "from", source.Self.Address, "bytes", bytes, "log_bytes", source.Applied-source.LogStart)
 	}
 	return within(ctx, c, func() error {
-		if purpose == purposeResume {
+		if purpose != purposeSnapshot {
 			if err := writeJSON(c, to.Has); err != nil {
 				return err
 			}

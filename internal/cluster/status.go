@@ -20,7 +20,9 @@ type Status struct {
 	Nodes    []NodeStatus  `json:"nodes"`
 	Shards   []ShardStatus `json:"shards"` // the control shard first
 
-	ActiveRegion string `json:"activeRegion,omitempty"` // whose nodes vote and lead
+	ActiveRegion string          `json:"activeRegion,omitempty"` // whose nodes vote and lead
+	Zones        []ZoneStatus    `json:"zones,omitempty"`
+	Standby      []StandbyStatus `json:"standby,omitempty"`
 
 	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
 	Losses    []Loss           `json:"losses,omitempty"` // of the last 30 days, oldest first
@@ -90,7 +92,7 @@ func (n *Node) Status(ctx context.Context) Status {
 		st.Survives, weakest = 0, ", because its shards are not founded yet"
 	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
-	st.ActiveRegion = n.ActiveRegion()
+	st.ActiveRegion, st.Zones, st.Standby = n.ActiveRegion(), st.zones(l), st.standby(found)
 	st.Losses = recentLosses(own.Losses, found)
 	return st
 }

@@ -18,6 +18,7 @@ const (
 	purposeRaft     = "raft"
 	purposeSnapshot = "snapshot"
 	purposeResume   = "resume" // a snapshot of what the dialer lacks
+	compressed      = "-s2"    // follows purposeRaft and purposeResume between regions
 	purposeWatch    = "watch"
 	purposeBeat     = "beat"
 	purposeCall     = "call" // the only one that needs no more than the secret

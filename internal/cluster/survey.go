@@ -37,7 +37,8 @@ type state struct {
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 
-	Disk *Disk `json:"disk,omitempty"` // only in the answer to opState
+	Disk *Disk        `json:"disk,omitempty"` // only in the answer to opState
+	Lags []StandbyLag `json:"lags,omitempty"` // likewise
 
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open

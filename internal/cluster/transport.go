@@ -42,21 +42,29 @@ func (r *Replica) send(way route, m raftlog.Message) {
 	}
 	r.mu.Unlock()
 	if !known {
-		r.spawn(func() { r.deliver(way.to, r.purpose(cmp.Or(way.purpose, purposeRaft)), o) })
+		r.spawn(func() { r.deliver(way, o) })
 	}
 	o.put(m)
 }
 
 // deliver connects whenever there is something to send, until the replica is closed.
-func (r *Replica) deliver(to uint64, purpose string, o *outbox) {
+func (r *Replica) deliver(way route, o *outbox) {
 	for {
 		select {
 		case <-r.life.Done():
 			return
 		case <-o.filled:
 		}
-		c, err := r.node.Dial(r.life, to, purpose)
+		to, kind := way.to, cmp.Or(way.purpose, purposeRaft)
+		far := kind == purposeRaft && !way.heartbeats && r.node.inOtherRegion(to)
+		if o.far.Store(far); far {
+			kind += compressed
+		}
+		c, err := r.node.Dial(r.life, to, r.purpose(kind))
 		if err == nil {
+			if far {
+				c = compressing(c)
+			}
 			err = write(r.life, c, o, r.node.hearsSameProcess(to))
 		}
 		r.node.opts.Throttled.Debug("messages for a node are dropped", "node", to, "error", err)

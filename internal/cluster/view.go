@@ -33,6 +33,7 @@ func (n *Node) see(id uint64, p peer) {
 	was := old.peers[id].state
 	if p.state != nil {
 		n.noteVerdicts(was, p.state)
+		n.lastHeard[id] = p.state
 	}
 	if was == p.state {
 		return

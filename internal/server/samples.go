@@ -80,6 +80,9 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 		node.Name = n.cluster.Self().Address
 	}
 	node.Spool = n.spool.Sample()
+	if counts != nil { // else the disk hangs
+		node.Standby = n.standby()
+	}
 	for _, l := range n.connections().Listeners {
 		node.Connections += l.Open
 	}
@@ -114,7 +117,7 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 		nodes, _ = leader.Each(n.cluster.Members(), func(m cluster.Member) (sample.Node, error) { return n.askNode(ctx, m), nil })
 	}
 	s := sample.Merge(time.Now(), n.Shards(), nodes, n.samples.Latest())
-	if ctx.Err() == nil {
+	if n.sampleZones(ctx, s); ctx.Err() == nil {
 		n.samples.Publish(s)
 	}
 	return s

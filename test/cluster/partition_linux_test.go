@@ -122,14 +122,16 @@ func repeatInNamespace(t *testing.T) {
 }
 
 // bridgedGroup gives three nodes, each in a namespace of its own.
-func bridgedGroup(t *testing.T) group {
+func bridgedGroup(t *testing.T) group { return bridge(t, newGroup(t)) }
+
+// bridge gives each node a namespace of its own.
+func bridge(t *testing.T, g group) group {
 	addresses, err := net.InterfaceAddrs()
 	require.NoError(t, err)
 	require.Empty(t, addresses, "this is no new network namespace")
 	run(t, "ip", "link", "set", "lo", "up")
 	run(t, "ip", "link", "add", "name", "hub", "up", "type", "bridge")
 	run(t, "ip", "address", "add", "192.0.2.100/24", "dev", "hub")
-	g := newGroup(t)
 	for i, n := range g {
 		holder := command(t.Context(), "sleep", "infinity") // of the namespace
 		holder.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET

@@ -37,6 +37,8 @@ type machine struct {
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
+	zone, region string
+
 	recovered  bool      // it has been ready since its last fault
 	firstReady time.Time // since it may have lost entries, by a power cut, a disk error or a new disk; zero: not yet
 
@@ -93,6 +95,7 @@ func (m *machine) start() {
 	values := maps.Clone(m.w.settings)
 	values["bind"], values["join"] = m.ip.String(), strings.Join(join, ",")
 	values["learner"] = strconv.FormatBool(m.learner)
+	values["zone"], values["region"] = m.zone, m.region
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{machine: m, ports: map[uint16]*listener{}, stop: stop}
 	m.running, m.off, m.recovered = p, false, false

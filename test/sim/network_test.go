@@ -23,6 +23,7 @@ const (
 type link struct {
 	cut, lossy, slow, echoing int  // how many faults make it so
 	wasCut                    bool // in this episode: TCP may take long to retransmit
+	distance                  time.Duration
 }
 
 func (w *world) link(from, to *machine) *link {
@@ -34,7 +35,7 @@ func (w *world) link(from, to *machine) *link {
 }
 
 func (w *world) latency(l *link) time.Duration {
-	d := w.between(100*time.Microsecond, 2*time.Millisecond)
+	d := l.distance + w.between(100*time.Microsecond, 2*time.Millisecond)
 	if l.slow > 0 {
 		d += w.between(0, 400*time.Millisecond)
 	}

@@ -27,6 +27,8 @@ var stories = []struct {
 	{"ChangingKeys", withUsers, (*world).playChangingKeys},
 	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
 	{"BackupDuringCrashes", withUsers, (*world).playBackup},
+	{"LostZones", threeZones, (*world).playLostZones},
+	{"Switchover", twoRegions, (*world).playSwitchover},
 }
 
 func TestOrdinaryOperationsStopNothing(t *testing.T) {

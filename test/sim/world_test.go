@@ -40,6 +40,8 @@ func newResult() result {
 
 // world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
 type world struct {
+	sites []string // REGION/ZONE of each node; nil: none
+
 	result
 	rng      *rand.Rand
 	began    time.Time
@@ -96,6 +98,7 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 	for range w.size {
 		w.nodes = append(w.nodes, w.newMachine())
 	}
+	w.assignSites()
 	go collectGarbage()
 	for _, m := range w.nodes {
 		time.AfterFunc(w.between(0, time.Second), m.start)
@@ -190,7 +193,7 @@ func (w *world) recover() {
 		}
 		w.voters = map[string][]string{}
 		for _, shard := range s.Shards {
-			for _, n := range shard.Nodes {
+			for _, n := range slices.DeleteFunc(shard.Nodes, func(n cluster.NodeStatus) bool { return n.Standby }) {
 				w.voters[shard.Name] = append(w.voters[shard.Name], n.Address)
 			}
 		}
@@ -209,7 +212,7 @@ func (w *world) consistsOf(nodes []*machine) error {
 
 func (w *world) whole(s cluster.Status, nodes []*machine) error {
 	for _, shard := range s.Shards {
-		if shard.Leader == "" || shard.Waiting != "" || len(shard.Nodes) < 3 || slices.ContainsFunc(shard.Nodes, func(n cluster.NodeStatus) bool { return !n.InSync() }) {
+		if shard.Leader == "" || shard.Waiting != "" || len(shard.Nodes) < 3 || slices.ContainsFunc(shard.Nodes, notReady) {
 			return fmt.Errorf("a shard has not recovered: %+v", shard)
 		}
 	}

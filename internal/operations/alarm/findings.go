@@ -70,6 +70,7 @@ func (fs *findings) examine(s *sample.Sample) {
 			fs.shard(&s.Replicas[i])
 		}
 	}
+	fs.sites(s)
 	for i := range s.Slowed {
 		fs.slowed(&s.Slowed[i])
 	}

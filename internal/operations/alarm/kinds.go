@@ -35,6 +35,9 @@ const (
 	ClockStep            Kind = "clock-step"
 	NodeDown             Kind = "node-down"
 	ReplicaBehind        Kind = "replica-behind"
+	ZoneAtRisk           Kind = "zone-at-risk"
+	StandbyLag           Kind = "standby-lag"
+	StandbyRetention     Kind = "standby-retention"
 	ReplicaFailed        Kind = "replica-failed"
 	Spooled              Kind = "spooled"
 	SpoolRefused         Kind = "spool-refused"
@@ -121,6 +124,12 @@ var kinds = []KindInfo{
 		"Start the node or repair its network; `metaq cluster status` says what is at risk.", 0, 30, Critical},
 	{ReplicaBehind, ofNode, "bytes", "A replica lacks what its leader had a sample ago, and cannot take over.",
 		"Run `metaq cluster status`, and check the node's disk and network.", 0, 120, Warning},
+	{ZoneAtRisk, ofShard, "", "The shard would stop if one zone failed, although the cluster has zones enough to survive that.",
+		"Run `metaq cluster status`; start the nodes that are down or, if all run, spread the shards with `metaq cluster rebalance`.", 0, 60, Warning},
+	{StandbyLag, ofNode, "seconds", "A node of a standby region lacks recent messages, which a disaster in the active region may lose.",
+		"Run `metaq cluster status`, and check the node, its disk and the link between the regions.", 30, 30, Warning},
+	{StandbyRetention, ofNode, "percent", "A node of a standby region lacks much of what retention keeps. Once it is overtaken, it deletes its copy and takes a snapshot.",
+		"Repair the node or the link between the regions; meanwhile raise `retention-follower-wait`, and make room on the disks.", 25, 30, Critical},
 	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
 		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, start the node with an empty data folder.", 0, 0, Critical},
 	{Spooled, ofNode, "messages", "Messages of available topics are only on this node's disk, and no consumer gets them yet.",

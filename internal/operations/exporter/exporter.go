@@ -40,6 +40,8 @@ type Options struct {
 	Failures func() map[string]string
 	// Links counts the other nodes that this one hears over TLS, and in plain text. It may be nil.
 	Links func() (encrypted, plain int)
+	// Standby lists what standby nodes lack of the shards that this node leads. It may be nil.
+	Standby func() []sample.Standby
 	// CertificateExpires is when the certificate for clients ends; zero without one from a file.
 	CertificateExpires func() time.Time
 	// Memory is the budget of the node's requests. It may be nil.

@@ -126,6 +126,11 @@ func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, nod
 	})
 }
 
+// Switchover makes a standby region the active one.
+func (m *Service) Switchover(ctx context.Context, c *broker.Caller, region string, dryRun bool) (string, error) {
+	return m.operate(ctx, c, "switchover", region, dryRun, func(o cluster.Operator) (string, error) { return o.Switchover(ctx, region, dryRun) })
+}
+
 // PromoteNode makes a learner a voter.
 func (m *Service) PromoteNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
 	return m.operate(ctx, c, "promote", node, dryRun, func(o cluster.Operator) (string, error) { return o.Promote(ctx, node, dryRun) })

@@ -23,6 +23,10 @@ type Sample struct {
 	ProducerGroups []ProducerGroup
 	Slowed         []Slowing // in all shards
 	Breakers       []Breaker // that have tripped, by group
+
+	Region  string // the active one
+	Zones   []Zone
+	Standby []Standby
 }
 
 // Totals are sums over all shards.
@@ -39,6 +43,7 @@ type Node struct {
 	Connections int64
 	Readings    []*Reading
 	Spool       Spool
+	Standby     []Standby // in the shards that it leads
 
 	CertificateExpires time.Time // zero without a certificate from a file
 }
@@ -78,6 +83,7 @@ func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample 
 			s.Spools[n.Name] = n.Spool
 		}
 		s.Totals.Connections += n.Connections
+		s.Standby = append(s.Standby, n.Standby...)
 		for _, reading := range n.Readings {
 			r := reading.Replica
 			i := slices.Index(s.Missing, r.Shard)

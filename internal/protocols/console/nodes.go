@@ -20,6 +20,7 @@ func (v *view) nodes() (*ui.Page, error) {
 		v.tile("Disk used", history.DiskUse, "", all.DiskUse, kit.Percent),
 		v.tile("Connections", history.Connections, "", float64(all.Connections), kit.Amount),
 	})
+	p.Add(v.sites()...)
 	for _, node := range slices.Sorted(maps.Keys(v.sample.Down)) {
 		p.Add(ui.Notice{
 			Tone: ui.Bad, Title: v.T("These nodes did not answer: %s", node), Text: v.sample.Down[node],

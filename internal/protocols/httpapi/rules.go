@@ -197,6 +197,7 @@ var routeRules = map[string]routeRule{
 	"GET /cluster/spools":       {action: admission.View, resource: admission.Cluster, repeatable: true, anyNode: true},
 	"POST /cluster/move-leader": {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/add":         {action: admission.Operate, resource: admission.Cluster, anyNode: true},
+	"POST /cluster/switchover":  {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/promote":     {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/replace":     {action: admission.Operate, resource: admission.Cluster, anyNode: true},
 	"POST /cluster/rebalance":   {action: admission.Operate, resource: admission.Cluster, anyNode: true},

@@ -53,6 +53,7 @@ var validBodies = map[string]string{
 	"POST /imports/{shard}/skip":                    `{"queues":[]}`,
 	"POST /imports/{shard}/offsets":                 `{"offsets":[]}`,
 	"POST /cluster/add":                             `{"node":"x"}`,
+	"POST /cluster/switchover":                      `{"region":"x"}`,
 	"POST /cluster/promote":                         `{"node":"x"}`,
 	"POST /cluster/replace":                         `{"node":"x"}`,
 	"POST /cluster/remove":                          `{"node":"x"}`,

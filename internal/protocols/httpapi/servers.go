@@ -80,6 +80,13 @@ func (a *API) clusterRoutes(r routes) {
 	clusterRoute(r, "add", "Give a node that joins its share of the shards", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
 		return m.AddNode(ctx, c, in.Node, in.DryRun)
 	})
+	type switchover struct {
+		Region string `json:"region" minLength:"1" maxLength:"127"`
+		DryRun bool   `json:"dry_run,omitempty"`
+	}
+	clusterRoute(r, "switchover", "Make a standby region the active one", func(ctx context.Context, c *broker.Caller, in switchover) (string, error) {
+		return m.Switchover(ctx, c, in.Region, in.DryRun)
+	})
 	clusterRoute(r, "promote", "Make a learner a voter", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
 		return m.PromoteNode(ctx, c, in.Node, in.DryRun)
 	})

@@ -191,6 +191,14 @@ func (n *Node) Confirmed() map[uint64]uint64 {
 	return confirmed
 }
 
+// ConfirmedEnd is where the newest entry ends that a member has confirmed to this leader; 0 if that is not known without reading the log. Any goroutine.
+func (n *Node) ConfirmedEnd(id uint64) message.Position {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	d, _ := n.st.find(n.match(id))
+	return d.end()
+}
+
 // promiseStep is how many bytes a follower that is behind may append for each sync.
 const promiseStep = 1 << 20
 

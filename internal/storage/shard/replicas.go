@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/message"
 )
 
 // tickTime is the period of raft's clock: a silent leader is replaced after 0.5 to 1 s, one whose disk hangs after 1 s.
@@ -103,6 +104,9 @@ func (s *Shard) Hurry() { s.hurried.Store(true) }
 
 // Confirmed is how far the other replicas are: see [raftlog.Node.Confirmed].
 func (s *Shard) Confirmed() map[uint64]uint64 { return s.node.Confirmed() }
+
+// ConfirmedEnd is how far another replica is in the log: see [raftlog.Node.ConfirmedEnd].
+func (s *Shard) ConfirmedEnd(id uint64) message.Position { return s.node.ConfirmedEnd(id) }
 
 // Status is what this replica knows of the leader and the members. Any goroutine.
 func (s *Shard) Status() raftlog.Status { return s.node.Status() }

@@ -63,6 +63,10 @@ func (o apiOperator) Add(ctx context.Context, node string, dryRun bool) (string,
 	return o.change(ctx, "add", dryRun, map[string]any{"node": node})
 }
 
+func (o apiOperator) Switchover(ctx context.Context, region string, dryRun bool) (string, error) {
+	return o.change(ctx, "switchover", dryRun, map[string]any{"region": region})
+}
+
 func (o apiOperator) Promote(ctx context.Context, node string, dryRun bool) (string, error) {
 	return o.change(ctx, "promote", dryRun, map[string]any{"node": node})
 }

@@ -16,5 +16,6 @@ func New() *cobra.Command {
 	})
 	cmd.AddCommand(newShow(), newConfig(), newStatus(), newMoveLeader(), newAdd(), newRemove(), newReplace(), newRebalance(), newPromote(), newRecover(), newSecret())
 	cmd.AddCommand(newSpools())
+	cmd.AddCommand(newSwitchover())
 	return cmd
 }

@@ -20,6 +20,7 @@ import (
 type operator interface {
 	Status(ctx context.Context) (cluster.Status, error)
 	Add(ctx context.Context, node string, dryRun bool) (string, error)
+	Switchover(ctx context.Context, region string, dryRun bool) (string, error)
 	Promote(ctx context.Context, node string, dryRun bool) (string, error)
 	Remove(ctx context.Context, node string, dryRun bool) (string, error)
 	Replace(ctx context.Context, node, by string, dryRun bool) (string, error)

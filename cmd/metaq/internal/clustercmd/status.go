@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,7 @@ func newStatus() *cobra.Command {
 					cli.Done(cmd, "%s %s", s.Name, s.Waiting)
 				}
 			}
+			sayWhereNodesAre(cmd, status)
 			for _, s := range status.Snapshots {
 				cli.Done(cmd, "%s", s)
 			}
@@ -49,12 +51,31 @@ func newStatus() *cobra.Command {
 	return cmd
 }
 
+func sayWhereNodesAre(cmd *cobra.Command, status cluster.Status) {
+	if status.ActiveRegion != "" {
+		cli.Done(cmd, "the active region is %s", status.ActiveRegion)
+	}
+	for _, s := range status.Standby {
+		cli.Done(cmd, "%s", s)
+	}
+	for _, z := range status.Zones {
+		cli.Done(cmd, "%s", z)
+	}
+}
+
 // statusGrid has a row for each replica.
 func statusGrid(status cluster.Status) cli.Grid {
 	g := cli.Grid{Header: []any{"NODE", "ROLE", "STATE", "BYTES BEHIND", "VERSION", "LINKS", "PROBLEM"}}
+	row := statusRow
+	if slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return n.Zone != "" || n.Region != "" }) {
+		g.Header = slices.Insert(g.Header, 1, "REGION", "ZONE")
+		row = func(n cluster.NodeStatus) []any {
+			return slices.Insert(statusRow(n), 1, any(cli.OrDash(n.Region)), any(cli.OrDash(n.Zone)))
+		}
+	}
 	if len(status.Shards) < 2 {
 		for _, n := range status.Nodes {
-			g.Add(statusRow(n)...)
+			g.Add(row(n)...)
 		}
 		return g
 	}
@@ -70,7 +91,7 @@ func statusGrid(status cluster.Status) cli.Grid {
 			if n.Address == s.Preferred && n.Address != s.Leader {
 				n.Role += " (preferred)"
 			}
-			g.Add(append([]any{s.Name, cli.OrDash(port)}, statusRow(n)...)...)
+			g.Add(append([]any{s.Name, cli.OrDash(port)}, row(n)...)...)
 		}
 	}
 	return g

@@ -1,0 +1,94 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/cluster/placement"
+)
+
+// ZoneStatus says whether the cluster survives the loss of a zone of its active region now.
+type ZoneStatus struct {
+	Name    string   `json:"name"` // empty for the nodes that have none
+	Nodes   []string `json:"nodes"`
+	MayFail bool     `json:"mayFail"`
+	Stops   []string `json:"stops,omitempty"` // the shards that would have no majority without it
+	Planned bool     `json:"planned"`         // there are zones enough to survive its loss
+}
+
+// String is a line for the operator.
+func (z ZoneStatus) String() string {
+	name, stops := "zone "+z.Name, strings.Join(z.Stops, ", ")
+	switch {
+	case z.Name == "":
+		return strings.Join(z.Nodes, ", ") + ": no zone is set, so it is not known what fails together"
+	case z.MayFail:
+		return name + " may fail"
+	case z.Planned:
+		return fmt.Sprintf("%s must not fail now: %s would stop", name, stops)
+	}
+	return fmt.Sprintf("%s must not fail: %s would stop until an operator acts; any zone may fail only if there are three", name, stops)
+}
+
+// StandbyStatus is how a standby region is.
+type StandbyStatus struct {
+	Region     string  `json:"region"`
+	Nodes      int     `json:"nodes"`
+	Ready      int     `json:"ready"`      // those that are in sync in every shard
+	LagSeconds float64 `json:"lagSeconds"` // the age of the oldest entry that one of them lacks, in the shards that have a leader
+}
+
+// String is a line for the operator.
+func (s StandbyStatus) String() string {
+	return fmt.Sprintf("standby region %s: %d of %d nodes are ready, and the lag is %.1f s", s.Region, s.Ready, s.Nodes, s.LagSeconds)
+}
+
+// zones is empty if no node that may vote has one.
+func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
+	nodes := map[string][]string{}
+	for _, node := range s.Nodes {
+		if !node.Standby && !node.Learner {
+			nodes[node.Zone] = append(nodes[node.Zone], node.Address)
+		}
+	}
+	if len(nodes) == 1 && nodes[""] != nil {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(nodes)) {
+		z := ZoneStatus{Name: name, Nodes: nodes[name], Planned: l.MayFail(name)}
+		for _, shard := range s.Shards {
+			left, _ := countVoters(slices.DeleteFunc(slices.Clone(shard.Nodes), func(node NodeStatus) bool { return node.Zone == name }))
+			if _, all := countVoters(shard.Nodes); 2*left <= all {
+				z.Stops = append(z.Stops, shard.Name)
+			}
+		}
+		z.MayFail = len(z.Stops) == 0
+		list = append(list, z)
+	}
+	return list
+}
+
+// standby lists the standby regions by name, with the lags that the leaders tell.
+func (s *Status) standby(found map[uint64]sighting) (list []StandbyStatus) {
+	regions := map[string]StandbyStatus{}
+	for _, node := range slices.DeleteFunc(slices.Clone(s.Nodes), func(node NodeStatus) bool { return !node.Standby }) {
+		r, ready := regions[node.Region], func(o NodeStatus) bool { return o.ID == node.ID && o.counts() }
+		if r.Region, r.Nodes = node.Region, r.Nodes+1; !slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return !slices.ContainsFunc(s.Nodes, ready) }) {
+			r.Ready++
+		}
+		for _, leader := range found {
+			for _, lag := range leader.Lags {
+				if lag.Node == node.Address {
+					r.LagSeconds = max(r.LagSeconds, lag.Age.Seconds())
+				}
+			}
+		}
+		regions[node.Region] = r
+	}
+	for _, name := range slices.Sorted(maps.Keys(regions)) {
+		list = append(list, regions[name])
+	}
+	return list
+}

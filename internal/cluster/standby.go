@@ -1,0 +1,134 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/message"
+)
+
+// inOtherRegion says that the link to a node is taken to be long and narrow. Only a release that compresses streams tells a region.
+func (n *Node) inOtherRegion(id uint64) bool {
+	m, _ := n.Member(id)
+	return m.Region != "" && n.Self().Region != "" && m.Region != n.Self().Region
+}
+
+// StandbyLag is what a node of a standby region lacks of a shard.
+type StandbyLag struct {
+	Shard, Node, Region string
+	Bytes               int64
+	Age                 time.Duration // of the oldest entry that it lacks
+}
+
+// StandbyLags are those of the shards that this node leads. It may read the disk.
+func (n *Node) StandbyLags() (lags []StandbyLag) {
+	for _, r := range n.attached() {
+		own, l := r.state(), n.opts.Layout()
+		for _, m := range n.Members() {
+			if own.Leading && l.IsStandby(m.Address) && m.ID != own.Leader {
+				bytes, age := r.lagOf(m.ID, own)
+				lags = append(lags, StandbyLag{r.name, m.Address, m.Region, bytes, age})
+			}
+		}
+	}
+	return lags
+}
+
+// lagOf measures by what a node has confirmed to this leader or, if that is less, by its last state. One that was never heard lacks the whole log.
+func (r *Replica) lagOf(id uint64, own replicaState) (bytes int64, age time.Duration) {
+	s, has := r.shard.Load(), int64(0)
+	r.node.mu.Lock()
+	if last := r.node.lastHeard[id]; last != nil {
+		has = last.replica(r.name).Applied
+	}
+	r.node.mu.Unlock()
+	if has = max(has, int64(s.ConfirmedEnd(id))); has >= own.Applied {
+		return 0, 0
+	}
+	_ = s.Log().Iterate(max(message.Position(has), s.Log().Start()), func(f commitlog.Frame) error { // the error ends it; damage has an alarm of its own
+		age = max(time.Since(time.UnixMilli(f.Time)), 0)
+		return io.EOF
+	})
+	return own.Applied - has, age
+}
+
+// Switchover returns when a standby region has all votes and leads, and the region that had them is a standby.
+func (o Operator) Switchover(ctx context.Context, region string, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, request{Op: opSwitchover, Node: region, DryRun: dryRun})
+}
+
+// switchOver only changes the layout. Each shard's leader then moves the votes by joint consensus, so nothing is lost whatever fails meanwhile.
+func (n *Node) switchOver(ctx context.Context, r request) (string, error) {
+	l, region := n.opts.Layout(), r.Node
+	switch {
+	case l.Region == "":
+		return "", errors.New("the cluster has no regions: start its voters with one --region, and the nodes of a standby with another")
+	case l.Region == region && r.DryRun:
+		return region + " is the active region already", nil
+	case l.Region != region && r.Again:
+		return "", fmt.Errorf("another change has come between, and the active region is %s: see `metaq cluster status`, and repeat the command if need be", l.Region)
+	case l.Region != region:
+		status := n.Status(ctx)
+		if err := status.checkRegion(region); err != nil {
+			return "", err
+		}
+		next := n.place(l, l.SwitchTo(region, n.roster(l)))
+		if err := status.checkCopies(next); err != nil {
+			return "", err
+		}
+		if lines := l.Changes(next); r.DryRun {
+			if len(next.Shards[0].Nodes) < placement.Replicas {
+				lines = append(lines, region+" has fewer than three nodes, so the cluster would survive no failure")
+			}
+			return outcome(lines, "%s would be the active region, and %s a standby", region, l.Region), nil
+		}
+		if err := n.replaceLayout(ctx, l, next); err != nil {
+			return "", err
+		}
+	}
+	if err := n.settled(); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s is the active region. Now %s", region, n.Status(ctx).Summary), nil
+}
+
+// checkRegion says why a region cannot become the active one.
+func (s Status) checkRegion(region string) error {
+	var regions []string
+	for _, node := range s.Nodes {
+		switch regions = append(regions, node.Region); {
+		case node.Region == "":
+			return fmt.Errorf("%s has no region: restart it with --region, or remove it", node.Address)
+		case node.Region == region && (!node.Standby || node.Learner):
+			return fmt.Errorf("%s is not a standby node yet: see `metaq cluster status`", node.Address)
+		}
+	}
+	if slices.Sort(regions); !slices.Contains(regions, region) {
+		return fmt.Errorf("no node has the region %.127q: name one of %q", region, slices.Compact(regions))
+	}
+	return nil
+}
+
+// checkCopies says which node of a layout is not in sync. Sends would wait for it.
+func (s Status) checkCopies(next placement.Layout) error {
+	for _, shard := range s.Shards {
+		for _, address := range cmp.Or(next.Find(shard.Name), new(placement.Shard)).Nodes {
+			switch i := slices.IndexFunc(shard.Nodes, func(node NodeStatus) bool { return node.Address == address }); {
+			case shard.Leader == "":
+				return fmt.Errorf("%s has no leader, and a switchover needs one: see `metaq cluster status`", shard.Name)
+			case i >= 0 && !shard.Nodes[i].Up:
+				return fmt.Errorf("%s is down (%s): start it or remove it, then repeat the command", address, shard.Nodes[i].Problem)
+			case i < 0 || !shard.Nodes[i].counts():
+				return fmt.Errorf("%s has not caught up in %s: repeat the command when `metaq cluster status` shows it ready", address, shard.Name)
+			}
+		}
+	}
+	return nil
+}

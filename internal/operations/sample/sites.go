@@ -1,0 +1,18 @@
+package sample
+
+import "time"
+
+// Zone is a zone of the active region.
+type Zone struct {
+	Name    string
+	Nodes   []string
+	Stops   []string // the shards that its loss would stop now
+	Planned bool     // there are zones enough to survive its loss
+}
+
+// Standby is what a node of a standby region lacks of a shard.
+type Standby struct {
+	Shard, Node, Region string
+	Lag                 time.Duration // the age of the oldest entry that it lacks
+	RetentionUse        float64       // the share that it lacks of what retention keeps; at 1 it may need a snapshot
+}
