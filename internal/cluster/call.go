@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 )
 
 // callTime bounds the work on a request.
@@ -74,8 +75,8 @@ type Operator struct {
 	Shard           string       // of MoveLeader and RecoverShard; default the control shard
 	Progress        func(string) // is told what a change waits for; may be nil
 
-	audited     bool         // by its user, who knows the person
-	credentials *credentials // of a node; default those of Secret
+	audited     bool                   // by its user, who knows the person
+	credentials *handshake.Credentials // of a node; default those of Secret
 }
 
 // Operator administers the cluster through this node. Its changes are not given to Options.Audit.

@@ -1,86 +1,26 @@
 package cluster
 
 import (
-	"bytes"
-	"io"
 	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/transport/peertls"
 )
 
-// located is a connection whose peer has a given address.
-type located struct {
-	net.Conn
-	ip net.IP
-}
-
-func (c located) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.ip} }
-
-// negotiate runs a handshake, and returns for the dialer and the acceptor "TLS", "plain" or the error.
-func negotiate(a, b net.Conn, dialer, acceptor TLSMode) (outcomes [2]string) {
-	describe := func(c net.Conn, err error) string {
-		if err != nil {
-			return err.Error()
-		}
-		return map[bool]string{true: "TLS", false: "plain"}[isEncrypted(c)]
-	}
-	done := make(chan string)
-	go func() { done <- describe(welcome(b, newCredentials("secret", acceptor))) }()
-	outcomes[0] = describe(greet(a, newCredentials("secret", dialer)))
-	outcomes[1] = <-done
-	return outcomes
-}
-
-// A side with TLSDisabled greets as older releases do.
-func TestWhenStreamsAreEncrypted(t *testing.T) {
-	near, far, refused := net.IPv4(127, 0, 0, 1), net.IPv4(192, 0, 2, 1), errPlainText.Error()
-	for _, c := range []struct {
-		modes [2]TLSMode
-		peers [2]net.IP
-		want  [2]string
-	}{
-		{[2]TLSMode{}, [2]net.IP{far, far}, [2]string{"TLS", "TLS"}},
-		{[2]TLSMode{}, [2]net.IP{far, near}, [2]string{"TLS", "TLS"}}, // through a proxy
-		{[2]TLSMode{}, [2]net.IP{near, near}, [2]string{"plain", "plain"}},
-		{[2]TLSMode{TLSEnforcing}, [2]net.IP{near, near}, [2]string{"TLS", "TLS"}},
-		{[2]TLSMode{TLSDisabled}, [2]net.IP{far, far}, [2]string{"plain", "plain"}},
-		{[2]TLSMode{TLSDisabled, TLSEnforcing}, [2]net.IP{far, far}, [2]string{"plain", refused}},
-	} {
-		for i := range 2 {
-			a, b := net.Pipe()
-			got := negotiate(located{a, c.peers[i]}, located{b, c.peers[1-i]}, c.modes[i], c.modes[1-i])
-			require.Equal(t, [2]string{c.want[i], c.want[1-i]}, got, "%v", c)
-		}
-	}
-}
-
-// unmarking removes the mark from the greetings that it writes.
-type unmarking struct{ io.Writer }
-
-func (w unmarking) Write(b []byte) (int, error) {
-	return w.Writer.Write(bytes.Replace(b, []byte(tlsMark), make([]byte, len(tlsMark)), 1))
-}
-
-func TestRemovingTheMarksGivesNoPlainText(t *testing.T) {
-	a, b := net.Pipe()
-	got := negotiate(tape{in: a, out: unmarking{a}}, tape{in: b, out: unmarking{b}}, "", "")
-	require.Equal(t, [2]string{errSecret.Error(), errSecret.Error()}, got)
-}
-
 func TestANodeThatEnforcesTLSTellsOthersWhy(t *testing.T) {
-	n := New(Options{Secret: "secret", TLS: TLSEnforcing})
+	n := New(Options{Secret: "secret", TLS: handshake.TLSEnforcing})
 	a, b := net.Pipe()
 	served := make(chan error)
 	go func() { served <- n.serve(b) }()
-	c, err := greet(a, newCredentials("secret", TLSDisabled))
+	c, err := handshake.Greet(a, handshake.NewCredentials("secret", handshake.TLSDisabled))
 	require.NoError(t, err)
 	var verdict string
 	require.NoError(t, exchange(c, hello{Purpose: purposeCall}, &verdict))
-	require.Equal(t, errPlainText.Error(), verdict)
-	require.ErrorIs(t, <-served, errPlainText)
+	require.Equal(t, handshake.ErrPlainText.Error(), verdict)
+	require.ErrorIs(t, <-served, handshake.ErrPlainText)
 }
 
 // encryptPair runs TLS on both ends of a connection.

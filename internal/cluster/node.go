@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -22,7 +23,7 @@ type Options struct {
 	Nodes     int      // how many that name has to stand for before a cluster is founded
 	Resolver  Resolver // default the machine's
 	Secret    string   // empty: only loopback is reached and served
-	TLS       TLSMode
+	TLS       handshake.TLSMode
 	Advertise string // see Member
 	Version   string // of the program
 	Shared    Shared
@@ -71,7 +72,7 @@ type Node struct {
 	throttle *rate.Limiter // of feeds
 	ready    chan struct{}
 
-	credentials *credentials
+	credentials *handshake.Credentials
 
 	replicas   atomic.Pointer[[]*Replica]    // that are attached, the control shard's first; replaced under mu
 	outdated   chan struct{}                 // has the state published
@@ -107,7 +108,7 @@ func New(o Options) *Node {
 	n := &Node{
 		tasks: newTasks(context.Background()), opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record,
 		outdated: make(chan struct{}, 1), failed: map[string]string{}, copied: map[string]int64{}, problems: map[string]string{},
-		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes), credentials: newCredentials(o.Secret, o.TLS),
+		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes), credentials: handshake.NewCredentials(o.Secret, o.TLS),
 	}
 	n.handlers = map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch, purposeBeat: n.receiveBeats}
 	n.lastHeard = map[uint64]*state{}

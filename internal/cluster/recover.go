@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 )
 
 // ErrFenced says that the node's cluster has been given up.
@@ -18,7 +20,7 @@ func (r *Record) CheckAlone(ctx context.Context, secret string) error {
 	defer n.end()
 	for _, s := range n.survey(ctx, n.everywhere()...) {
 		switch {
-		case errors.Is(s.err, errSecret), errors.Is(s.err, errNoSecret):
+		case errors.Is(s.err, handshake.ErrSecret), errors.Is(s.err, handshake.ErrNoSecret):
 			return fmt.Errorf("%s runs, and may be a node of this cluster: %w", s.address, s.err)
 		case s.Cluster == r.Cluster:
 			return fmt.Errorf("node %s still runs. A cluster with a majority needs no recovery: see `metaq cluster status`. Else stop all its nodes first", s.address)

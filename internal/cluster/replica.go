@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -61,8 +62,8 @@ func (r *Replica) Attach(s *shard.Shard) {
 	r.handle(purposeRaft, r.receive)
 	r.handle(purposeSnapshot, r.serveSnapshot)
 	r.handle(purposeResume, r.serveResume)
-	r.handle(purposeRaft+compressed, func(from uint64, c net.Conn) { r.receive(from, decompressing(c)) })
-	r.handle(purposeResume+compressed, func(to uint64, c net.Conn) { r.serveResume(to, compressing(c)) })
+	r.handle(purposeRaft+compressed, func(from uint64, c net.Conn) { r.receive(from, compress.Reads(c)) })
+	r.handle(purposeResume+compressed, func(to uint64, c net.Conn) { r.serveResume(to, compress.Writes(c)) })
 	n := r.node
 	defer n.Refresh()
 	n.mu.Lock()

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -126,7 +127,7 @@ func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) erro
 	}
 	defer c.Close()
 	if purpose == purposeResume+compressed {
-		c = decompressing(c)
+		c = compress.Reads(c)
 	}
 	progress := func(bytes int64) {
 		r.noteCopied(bytes)

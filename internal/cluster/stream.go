@@ -8,6 +8,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 )
 
 // openTime bounds the opening of a stream: connecting, handshake, hello and verdict.
@@ -61,12 +63,12 @@ func (o Operator) open(ctx context.Context, h hello) (net.Conn, error) {
 		return nil, err
 	}
 	if o.credentials == nil {
-		o.credentials = newCredentials(o.Secret, "")
+		o.credentials = handshake.NewCredentials(o.Secret, "")
 	}
 	var opened net.Conn
 	verdict := ""
 	err = within(ctx, c, func() (err error) {
-		if opened, err = greet(c, o.credentials); err != nil {
+		if opened, err = handshake.Greet(c, o.credentials); err != nil {
 			return err
 		}
 		return exchange(opened, h, &verdict)
@@ -111,7 +113,7 @@ func (n *Node) Accept(c net.Conn) {
 	n.spawn(func() {
 		if err := n.serve(s); err != nil {
 			_ = s.Close() // it is of no use either way
-			if errors.Is(err, errSecret) || errors.Is(err, errNoSecret) || errors.Is(err, errPlainText) {
+			if errors.Is(err, handshake.ErrSecret) || errors.Is(err, handshake.ErrNoSecret) || errors.Is(err, handshake.ErrPlainText) {
 				n.opts.Throttled.Warn("a connection to the cluster is refused", "remote", c.RemoteAddr().String(), "error", err)
 			}
 		}
@@ -141,8 +143,8 @@ func (s *stream) CloseWrite() error {
 func (n *Node) serve(accepted net.Conn) error {
 	accepted.SetDeadline(time.Now().Add(openTime))
 	var h hello
-	c, err := welcome(accepted, n.credentials)
-	if errors.Is(err, errPlainText) && readJSON(accepted, &h) == nil { // older releases show the verdict too
+	c, err := handshake.Welcome(accepted, n.credentials)
+	if errors.Is(err, handshake.ErrPlainText) && readJSON(accepted, &h) == nil { // older releases show the verdict too
 		return errors.Join(err, writeJSON(accepted, err.Error()))
 	} else if err != nil {
 		return err

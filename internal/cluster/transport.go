@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
@@ -63,7 +64,7 @@ func (r *Replica) deliver(way route, o *outbox) {
 		c, err := r.node.Dial(r.life, to, r.purpose(kind))
 		if err == nil {
 			if far {
-				c = compressing(c)
+				c = compress.Writes(c) // it has no offerer, so no sender compresses
 			}
 			err = write(r.life, c, o, r.node.hearsSameProcess(to))
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server/shards"
@@ -127,7 +128,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	layouts := new(shards.LayoutCache)
 	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
 	return cluster.New(cluster.Options{
-		Join: s.Join, Secret: secret, TLS: cluster.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
+		Join: s.Join, Secret: secret, TLS: handshake.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
 		Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },

@@ -29,6 +29,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -88,7 +89,11 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	e.opts.Control = brokers[0]
 	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{}), backups.Table.Put(backups.Key, backups.Status{})))
 	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
+	e.opts.Standby = func() []sample.Standby {
+		return []sample.Standby{{Shard: "broker-a", Node: "d:10911", Region: "west", Lag: 2 * time.Second}}
+	}
 	text := ask(e).Body.String()
+	require.Contains(t, text, `metaq_standby_lag_seconds{region="west",shard="broker-a",standby="d:10911"} 2`)
 	all := text + scrapeOfAFlood(t)
 	for _, f := range families {
 		require.Contains(t, all, "# HELP "+f.name+" ")

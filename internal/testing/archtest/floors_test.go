@@ -70,6 +70,7 @@ var floors = []room{
 	{path: "internal/operations/importer/source", floor: 4, onlyBy: "cmd internal/operations/importer"},
 
 	{path: "client", floor: 4},
+	{path: "internal/cluster/handshake", floor: 3},
 	{path: "internal/cluster", floor: 4},
 	{path: "internal/storage/view/*", floor: 4},
 

@@ -1,7 +1,8 @@
-package cluster
+package handshake
 
 import (
 	"bytes"
+	"crypto/rand"
 	"io"
 	"net"
 	"testing"
@@ -25,12 +26,12 @@ func (c tape) RemoteAddr() net.Addr        { return &net.TCPAddr{} }
 func playing(b []byte) tape { return tape{in: bytes.NewReader(b), out: io.Discard} }
 
 func dialing(c net.Conn, secret string) error {
-	_, err := greet(c, newCredentials(secret, ""))
+	_, err := Greet(c, NewCredentials(secret, ""))
 	return err
 }
 
 func accepting(c net.Conn, secret string) error {
-	_, err := welcome(c, newCredentials(secret, ""))
+	_, err := Welcome(c, NewCredentials(secret, ""))
 	return err
 }
 
@@ -45,17 +46,17 @@ func shake(dialer, acceptor string) (said [2]bytes.Buffer, errs [2]error) {
 }
 
 func TestTheSecretIsProvedAndNeverSent(t *testing.T) {
-	secret := NewSecret()
+	secret := rand.Text()
 	said, errs := shake(secret, secret)
 	require.Equal(t, [2]error{}, errs)
 	require.NotContains(t, said[0].String()+said[1].String(), secret)
-	require.ErrorIs(t, accepting(playing(said[0].Bytes()), secret), errSecret, "a recorded dialer")
-	require.ErrorIs(t, dialing(playing(said[1].Bytes()), secret), errSecret, "a recorded acceptor")
+	require.ErrorIs(t, accepting(playing(said[0].Bytes()), secret), ErrSecret, "a recorded dialer")
+	require.ErrorIs(t, dialing(playing(said[1].Bytes()), secret), ErrSecret, "a recorded acceptor")
 	var echo bytes.Buffer
-	require.ErrorIs(t, dialing(tape{in: &echo, out: &echo}, secret), errSecret, "its own words")
+	require.ErrorIs(t, dialing(tape{in: &echo, out: &echo}, secret), ErrSecret, "its own words")
 
-	said, errs = shake(NewSecret(), secret)
-	require.Equal(t, [2]error{errSecret, errSecret}, errs)
+	said, errs = shake(rand.Text(), secret)
+	require.Equal(t, [2]error{ErrSecret, ErrSecret}, errs)
 	require.Equal(t, make([]byte, 32), said[1].Bytes()[greetingBytes:], "a stranger gets no proof")
 }
 
@@ -63,8 +64,8 @@ func TestHandshakesThatCannotWorkSayWhy(t *testing.T) {
 	newer := newGreeting()
 	newer[len(remoting.PeerPreface)]++
 	for _, side := range []func(net.Conn, string) error{dialing, accepting} {
-		require.ErrorIs(t, side(playing(newGreeting()), ""), errNoSecret)
-		require.ErrorIs(t, side(playing(make([]byte, 100)), "secret"), errNoNode)
+		require.ErrorIs(t, side(playing(newGreeting()), ""), ErrNoSecret)
+		require.ErrorIs(t, side(playing(make([]byte, 100)), "secret"), ErrNoNode)
 		require.ErrorContains(t, side(playing(newer), "secret"), "version 2 of the cluster protocol")
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package handshake
 
 import (
 	"bytes"
@@ -22,14 +22,12 @@ const (
 	greetingBytes   = len(remoting.PeerPreface) + 1 + nonceBytes
 )
 
+// Why a handshake fails.
 var (
-	errSecret   = errors.New("the cluster secrets differ: give every node and command the same one, with --cluster-secret-file or METAQ_CLUSTER_SECRET")
-	errNoSecret = errors.New("other machines are reached only with a cluster secret: make one with `metaq cluster secret`")
-	errNoNode   = errors.New("it does not answer as a node of a cluster: start it with --join, or raise its max-connections")
+	ErrSecret   = errors.New("the cluster secrets differ: give every node and command the same one, with --cluster-secret-file or METAQ_CLUSTER_SECRET")
+	ErrNoSecret = errors.New("other machines are reached only with a cluster secret: make one with `metaq cluster secret`")
+	ErrNoNode   = errors.New("it does not answer as a node of a cluster: start it with --join, or raise its max-connections")
 )
-
-// NewSecret makes a cluster secret.
-func NewSecret() string { return rand.Text() + rand.Text() }
 
 func newGreeting() []byte {
 	b := make([]byte, greetingBytes)
@@ -44,10 +42,10 @@ func readGreeting(r io.Reader) ([]byte, error) {
 		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 			return nil, err
 		}
-		return nil, errNoNode
+		return nil, ErrNoNode
 	}
 	if !bytes.HasPrefix(b, []byte(remoting.PeerPreface)) {
-		return nil, errNoNode
+		return nil, ErrNoNode
 	}
 	return b, nil
 }
@@ -73,7 +71,7 @@ func readProof(r io.Reader, want []byte) error {
 		return err
 	}
 	if !hmac.Equal(got, want) {
-		return errSecret
+		return ErrSecret
 	}
 	return nil
 }
@@ -86,13 +84,13 @@ func isLoopback(c net.Conn) bool {
 // checkReach lets only loopback do without a secret.
 func checkReach(c net.Conn, secret string) error {
 	if secret == "" && !isLoopback(c) {
-		return errNoSecret
+		return ErrNoSecret
 	}
 	return nil
 }
 
-// greet is the dialer's part of the handshake. It returns the connection to go on with, which may be encrypted.
-func greet(c net.Conn, cr *credentials) (net.Conn, error) {
+// Greet is the dialer's part of the handshake. It returns the connection to go on with, which may be encrypted.
+func Greet(c net.Conn, cr *Credentials) (net.Conn, error) {
 	if err := checkReach(c, cr.secret); err != nil {
 		return nil, err
 	}
@@ -116,8 +114,8 @@ func greet(c net.Conn, cr *credentials) (net.Conn, error) {
 	return cr.secure(c, ours, theirs, cr.identity.Client)
 }
 
-// welcome is the acceptor's part of the handshake.
-func welcome(c net.Conn, cr *credentials) (net.Conn, error) {
+// Welcome is the acceptor's part of the handshake.
+func Welcome(c net.Conn, cr *Credentials) (net.Conn, error) {
 	if err := checkReach(c, cr.secret); err != nil {
 		return nil, err
 	}

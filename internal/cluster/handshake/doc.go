@@ -1,0 +1,2 @@
+// Package handshake opens a connection between nodes, or from a command to a node: both sides prove that they have the cluster secret, and agree on TLS.
+package handshake
