@@ -3,6 +3,7 @@ package spooling_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -75,6 +76,17 @@ func post(t *testing.T, api *apiclient.Client, topic string, messages ...object)
 		return messaging.Sent{}, err
 	}
 	return *page.Items[0].Sent, nil
+}
+
+func page(t *testing.T, n *metaqtest.Node, path string) string {
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr()+path, nil)
+	require.NoError(t, err)
+	answer, err := http.DefaultClient.Do(request)
+	require.NoError(t, err)
+	defer answer.Body.Close()
+	body, err := io.ReadAll(answer.Body)
+	require.NoError(t, err)
+	return string(body)
 }
 
 func sendByGRPC(t *testing.T, address, topic, body string) v2.Code {
@@ -161,6 +173,8 @@ func TestACutOffNodeKeepsSendsOfAllProtocols(t *testing.T) {
 	require.ElementsMatch(t, []string{"classic", "grpc", "http 1", "http 2", "delayed", "go 1", "go 2", "restarted"}, bodies(c, "open"))
 	require.Equal(t, []string{"too late"}, bodies(c, spooled.RefusedTopic))
 	require.Empty(t, c.Messages("strict"))
+	await(t, "the console's report", func() bool { return strings.Contains(page(t, n, "/console/nodes"), "doomed does not exist") })
+	await(t, "the metric", func() bool { return strings.Contains(page(t, n, "/metrics"), "metaq_spool_delivered_messages_total 8") })
 }
 
 func TestAFullSpoolRefusesAndLeavesAReserve(t *testing.T) {

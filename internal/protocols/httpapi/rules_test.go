@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/limiting"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/operations/spooling"
 )
 
 // validBodies pass the validation that precedes a use case. Other routes take an empty object.
@@ -83,6 +84,7 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
 	o.Limits = &limiting.Service{Catalog: r.b, Manage: o.Manage, Access: o.Access, Samples: new(sample.Feed)}
 	o.Backups = backup.New(o.Router, backup.Options{Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }})
+	o.Spool = spooling.New(spooling.Options{Router: o.Router})
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
 		for method := range methods {
