@@ -182,17 +182,14 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	if p.o.fastest {
 		pc.to.Took(time.Since(pc.began))
 	}
-	if pc.makes {
+	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
+	if pc.makes || spooled { // after a spooled send, another node may know a leader
 		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse
 	if err := h.Decode(&answer.Ext); err != nil {
 		pc.doubt = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
-	}
-	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
-	if spooled { // another node may have a leader
-		p.c.routes.Soon(pc.topic)
 	}
 	return Sent{
 		Spooled: spooled, ID: pc.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,

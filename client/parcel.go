@@ -232,11 +232,10 @@ func (pc *parcel) spread() []Sent {
 	all := make([]Sent, len(pc.parts))
 	ids := strings.Split(pc.sent.OffsetID, ",")
 	for i, part := range pc.parts {
-		all[i] = pc.sent
-		if all[i].ID, all[i].OffsetID = part.id, ""; !pc.sent.Spooled {
+		if all[i] = pc.sent; !pc.sent.Spooled {
 			all[i].Offset += int64(i)
 		}
-		if i < len(ids) {
+		if all[i].ID, all[i].OffsetID = part.id, ""; i < len(ids) {
 			all[i].OffsetID = ids[i]
 		}
 	}

@@ -22,6 +22,7 @@ type drain struct {
 	id          string // of the file that is being delivered
 	next        int64  // in it
 	problem     string // of the last attempt
+	failed      bool   // the last attempt; only the first failure in a row is logged
 	unreachable bool   // it has not reached the leader that this node knows
 }
 
@@ -84,7 +85,8 @@ func (s *Service) drain(ctx context.Context, shard string) {
 func (s *Service) noteProblem(shard string, err error) {
 	known := false
 	s.update(shard, func(d *drain) {
-		known, d.problem, d.unreachable = d.problem == err.Error(), err.Error(), refusal.NotExecuted(err) || refusal.OutcomeUnknown(err)
+		known, d.problem, d.unreachable = d.failed, err.Error(), refusal.NotExecuted(err) || refusal.OutcomeUnknown(err)
+		d.failed = true
 	})
 	if !known {
 		s.opts.Log.Warn("the spool is not delivered yet; that is tried again", "shard", shard, "error", err)
