@@ -63,10 +63,9 @@ const (
 )
 
 // families are all metrics, in the order of the documentation.
-var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), topicFamilies(),
-	latencyFamilies(), connectionFamilies(), grpcFamilies(), floodFamilies(), standbyFamilies(), importFamilies(), backupFamilies(),
-	processFamilies(), historyFamilies(), spoolFamilies(), memoryFamilies(),
-	rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
+var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
+	connectionFamilies(), grpcFamilies(), floodFamilies(), standbyFamilies(), importFamilies(), backupFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
+	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.
 func count(heading, name, help string, of func(*metrics.Stats) *stats.Counter) family {

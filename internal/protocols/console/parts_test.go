@@ -26,7 +26,7 @@ func viewOf(form url.Values) *view {
 
 func TestNumbers(t *testing.T) {
 	require.Equal(t, []string{"-123", "-1,234,567", "0", "< 0.1", "2.5", "1,000", "1.5 KiB", "90 s", "3 min", "2.5 h"}, []string{
-		kit.Count(-123), kit.Count(-1234567), kit.Amount(0), kit.Amount(0.01), kit.Amount(2.5), kit.Amount(999.6), kit.Size(1536), kit.English.Duration(90), kit.English.Duration(170), kit.English.duration(9000),
+		kit.Count(-123), kit.Count(-1234567), kit.Amount(0), kit.Amount(0.01), kit.Amount(2.5), kit.Amount(999.6), kit.Size(1536), kit.English.Duration(90), kit.English.Duration(170), kit.English.Duration(9000),
 	})
 }
 

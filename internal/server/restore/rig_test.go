@@ -99,7 +99,7 @@ func (r *running) backUp(p place.Place) archive.Created {
 	r.t.Helper()
 	made, err := r.tryBackup(p)
 	require.NoError(r.t, err)
-	moment() // so the next backup has another ID
+	require.False(r.t, moment().Before(made.Time)) // which also gives the next backup another ID
 	return made
 }
 

@@ -22,7 +22,8 @@ const livePeriod, printPeriod = 100 * time.Millisecond, 30 * time.Second
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "backup", Short: "Back up a running server or cluster, and restore it", GroupID: cli.GroupAdmin,
-		Long: "A place is a folder on this machine, or an S3 bucket: https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+		Long:    "A place is a folder on this machine, or an S3 bucket: https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+		Example: "  metaq backup create --to /backup/metaq\n  metaq backup restore --from /backup/metaq --data ./restored",
 	})
 	cmd.AddCommand(newCreate(), newList(), newVerify(), newRestore())
 	return cmd

@@ -80,7 +80,10 @@ func TestAnInsertionChangesFewPiecesOfABase(t *testing.T) {
 	require.NoError(t, err)
 	split := func(b []byte) (sums []string) {
 		var joined []byte
-		s := splitter{emit: func(piece []byte) error { sums, joined = append(sums, sum(piece)), append(joined, piece...); return nil }}
+		s := splitter{emit: func(piece []byte) error {
+			sums, joined = append(sums, sum(piece)), append(joined, piece...)
+			return nil
+		}}
 		require.NoError(t, s.write(b))
 		require.NoError(t, s.flush())
 		require.True(t, bytes.Equal(b, joined))
