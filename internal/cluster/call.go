@@ -42,6 +42,7 @@ type request struct {
 	By        string `json:"by,omitempty"`   // the address of its replacement
 	Shard     string `json:"shard,omitempty"`
 	Shards    int    `json:"shards,omitempty"`
+	Discard   bool   `json:"discard,omitempty"`
 	Again     bool   `json:"again,omitempty"` // it was pending
 	DryRun    bool   `json:"dryRun,omitempty"`
 	Forwarded bool   `json:"forwarded,omitempty"`
@@ -73,6 +74,7 @@ type Operator struct {
 	Address, Secret string
 	Dial            DialFunc     // default a net.Dialer's
 	Shard           string       // of MoveLeader and RecoverShard; default the control shard
+	Discard         bool         // of Rebalance: a shard is dropped although it has consumed messages
 	Progress        func(string) // is told what a change waits for; may be nil
 
 	audited     bool                   // by its user, who knows the person
@@ -119,7 +121,7 @@ func (o Operator) Replace(ctx context.Context, node, by string, dryRun bool) (ou
 
 // Rebalance returns when there are so many shards (0: as now), and their replicas and leads are spread evenly.
 func (o Operator) Rebalance(ctx context.Context, shards int, dryRun bool) (outcome string, err error) {
-	return o.await(ctx, request{Op: opRebalance, Shards: shards, DryRun: dryRun})
+	return o.await(ctx, request{Op: opRebalance, Shards: shards, Discard: o.Discard, DryRun: dryRun})
 }
 
 // await repeats a request while it is pending, also over the elections that it causes.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,6 +44,32 @@ func (n *Node) dropShard(ctx context.Context, r request) (string, error) {
 	}
 	l := n.opts.Layout()
 	return r.Shard + " is dropped", n.replaceLayout(ctx, l, l.Without(r.Shard))
+}
+
+// Shrinking asks for a cluster with at most so many shards.
+type Shrinking struct {
+	Shards                 int
+	Discard, Again, DryRun bool
+}
+
+// shrink is the part of a rebalance that removes shards. Without a report and an error, the rebalance goes on.
+func (n *Node) shrink(ctx context.Context, r request, now int) (report string, err error) {
+	switch {
+	case r.Shards < 0 || r.Shards > placement.MaxShards:
+		return "", fmt.Errorf("1 to %d shards are possible, not %d", placement.MaxShards, r.Shards)
+	case r.Shards == 0, n.opts.Shrink == nil && r.Shards >= now:
+		return "", nil
+	case n.opts.Shrink == nil:
+		return "", errors.New("this cluster cannot remove shards")
+	}
+	report, waiting, err := n.opts.Shrink(ctx, Shrinking{r.Shards, r.Discard, r.Again, r.DryRun})
+	switch {
+	case err != nil && !n.control.state().Leading:
+		return "", errNoLeader
+	case waiting:
+		return "", pending(report)
+	}
+	return report, err
 }
 
 // checkAllReady says which voter keeps shards from being placed.

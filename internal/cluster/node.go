@@ -34,6 +34,9 @@ type Options struct {
 	// Layout reads that from the control shard, and SaveLayout stores the next one if that is still its Version. They are called only after Attach.
 	Layout     func() placement.Layout
 	SaveLayout func(context.Context, placement.Layout) error
+	// Shrink begins, continues or calls off the removal of shards at the control shard's leader. The report is empty if no shard is to go.
+	// While waiting is true, the request is repeated. Nil: shards cannot be removed.
+	Shrink func(context.Context, Shrinking) (report string, waiting bool, err error)
 	// Refusing says that the disk is too full for sends, though it may still take the log. It is called only after Attach; nil: never.
 	Refusing func() bool
 	// Disk reports the disk of the data folder, also before Attach; it may be nil, or return nil.

@@ -118,14 +118,13 @@ func (n *Node) without(l placement.Layout, address string) placement.Layout {
 	return n.plan(l, 0).Avoid(l, func(node string) bool { return v.peers[n.voterAt(node)].state == nil })
 }
 
-// rebalance adds shards, and spreads replicas and leads evenly.
+// rebalance adds or removes shards, and spreads replicas and leads evenly.
 func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
+	if report, err := n.shrink(ctx, r, max(len(n.opts.Layout().Shards), 1)); report != "" || err != nil {
+		return report, err
+	}
 	l, status := n.opts.Layout(), n.Status(ctx)
-	now := max(len(l.Shards), 1)
-	switch r.Shards = cmp.Or(r.Shards, now); {
-	case r.Shards < now || r.Shards > placement.MaxShards:
-		return "", fmt.Errorf("%d to %d shards are possible, not %d: a shard cannot be taken away", now, placement.MaxShards, r.Shards)
-	case r.Shards == 1:
+	if r.Shards = max(r.Shards, len(l.Shards), 1); r.Shards == 1 {
 		return "there is one shard, on all nodes; --shards adds more", nil
 	}
 	next := n.plan(l, r.Shards)

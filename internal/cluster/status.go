@@ -37,6 +37,7 @@ type ShardStatus struct {
 	Survives  int          `json:"survives"`
 	Waiting   string       `json:"waiting,omitempty"` // why it is not where it should be
 	Lost      bool         `json:"lost,omitempty"`    // all nodes are up, and none has it
+	Removing  bool         `json:"removing,omitempty"`
 	Nodes     []NodeStatus `json:"nodes"`
 }
 
@@ -84,6 +85,9 @@ func (n *Node) Status(ctx context.Context) Status {
 			st.Shards[i].Lost = lost(s, found)
 		}
 		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.lacks(n.view.Load(), s)
+		if st.Shards[i].Removing = s.Removal.Begun(); s.Removal.Begun() && st.Shards[i].Waiting == "" {
+			st.Shards[i].Waiting = "is being removed: `metaq cluster rebalance --shards N` shows what is left on it"
+		}
 		if spare := st.Shards[i].Survives; spare < st.Survives {
 			st.Survives, weakest = spare, ", because of shard "+s.Name
 		}

@@ -18,7 +18,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 	withDefault := regexp.MustCompile("`([a-z-]+)`\\s\\(default\\s`([^`]*)`\\)")
 	otherWords := []string{
 		"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
-		"import-stalled", "backup-age",
+		"import-stalled", "backup-age", "removal-stalled",
 	}
 	for _, page := range doctest.Pages(t) {
 		for _, word := range page.Spans() {

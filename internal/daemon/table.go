@@ -100,8 +100,12 @@ var Table = append([]Setting{
 		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 1, 64),
 	}, {
 		Name: "shards", Group: "Cluster", Default: "0", Unit: "0 = one per node",
-		Help:    "Shards of a cluster that empty nodes form. Later, add shards with `metaq cluster rebalance`; an [import](migration.md) adds one for each broker.",
+		Help:    "Shards of a cluster that empty nodes form. Later, add or remove shards with `metaq cluster rebalance`; an [import](migration.md) adds one for each broker.",
 		binding: integer(func(s *Settings) *int { return &s.Shards }, 0, placement.MaxShards),
+	}, {
+		Name: "shard-drain-time", Group: "Cluster", Default: "40s", Reloadable: true,
+		Help:    "How long a shard that is [being removed](cluster.md#removing-shards) still takes sends of producers with old routes. Official clients ask for routes every 30 s.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.ShardDrainTime }, 0, 24*time.Hour),
 	}, {
 		Name: "cluster-secret-file", Group: "Cluster",
 		Help:    "File with the secret by which nodes know each other. `metaq cluster secret` makes one; nodes on loopback need none.",

@@ -32,7 +32,8 @@ func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
 	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Reach: n.reachNameservers}
 	if n.cluster != nil {
-		admin.Operator = n.cluster.Operator
+		admin.Operator, admin.ForgetShard = n.cluster.Operator, n.forgetShard
+		admin.Remaining = func(shard string) []string { return n.removal.Remaining(shard) }
 		o.Cluster = &leader.Cluster{
 			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow,
 			Dial: func(ctx context.Context, node uint64) (net.Conn, error) {
@@ -42,6 +43,9 @@ func (n *Server) openAPI() {
 	}
 	n.router = leader.New(o)
 	n.manage = manage.New(n.router, admin)
+	if n.cluster != nil {
+		n.openRemoval()
+	}
 	n.closers = append(n.closers, n.router.Close)
 	leader.Handle(n.router, sampleOp, n.serveSample)
 	n.openPeople()

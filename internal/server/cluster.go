@@ -134,6 +134,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
 		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
+		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
 		Refusing:   func() bool { return n.broker.Refusing() },
 		Disk:       func() *cluster.Disk { return n.diskOf(folder) },
 		Audit:      func(ctx context.Context, c cluster.Command) error { return n.manage.AuditCommand(ctx, c) },

@@ -12,7 +12,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/operations/removal"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -42,6 +44,11 @@ func (n *Server) readHolds() (changed bool) {
 			holds[row.Key] = h
 		}
 	}
+	for _, s := range shards.Layout(n.broker).Shards {
+		if s.Removal.Begun() {
+			holds[s.Name] = removal.HoldOf(s.Removal)
+		}
+	}
 	before := n.imports.holds.Swap(&holds)
 	return before == nil || !reflect.DeepEqual(*before, holds)
 }
@@ -55,7 +62,7 @@ func (n *Server) followImports() {
 	}
 }
 
-// applyHolds gives the shards that are being imported their holds. Those that are not switched have no permissions.
+// applyHolds gives the shards that are being imported or removed their holds. Those that are not switched have no permissions.
 func (n *Server) applyHolds(c *broker.Config) {
 	holds := n.imports.holds.Load()
 	if holds == nil || len(*holds) == 0 {
@@ -67,6 +74,8 @@ func (n *Server) applyHolds(c *broker.Config) {
 		s := c.SettingsOf(shard)
 		if s.Hold = hold; hold.All {
 			s.Permission = 0
+		} else if hold.Removes() {
+			s.Permission &^= config.PermWrite
 		}
 		perShard[shard] = s
 	}

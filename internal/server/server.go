@@ -29,6 +29,7 @@ import (
 	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/operations/backup"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/operations/removal"
 	"github.com/metaqio/metaq/internal/operations/signon"
 	"github.com/metaqio/metaq/internal/operations/spooling"
 	"github.com/metaqio/metaq/internal/protocols/classic"
@@ -108,6 +109,7 @@ type Server struct {
 	grpc        *grpcapi.Server
 	router      *leader.Router
 	manage      *manage.Service
+	removal     *removal.Service
 	access      *access.Service
 	signOn      *signon.Provider // nil without oidc-issuer
 	approval    *approval.Service

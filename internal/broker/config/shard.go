@@ -15,11 +15,23 @@ type ShardSettings struct {
 	Hold           *Hold
 }
 
-// Hold says which sends a shard refuses because of an import. Nil refuses none.
+// Hold says which sends a shard refuses because of an import, or of its removal. Nil refuses none.
 type Hold struct {
-	All    bool // also the broker's own: the queues must stay equal to the source's
-	Topics []string
+	All      bool // also the broker's own: the queues must stay equal to the source's
+	Topics   []string
+	Removing int64 // ms since 1970 at which the shard's removal began; 0 for an import
 }
+
+// RemovalAge is how long the shard's removal has been going on at a time in ms since 1970; 0 if the shard stays.
+func (h *Hold) RemovalAge(now int64) time.Duration {
+	if !h.Removes() {
+		return 0
+	}
+	return time.Duration(max(now-h.Removing, 1)) * time.Millisecond
+}
+
+// Removes says whether the shard is being removed.
+func (h *Hold) Removes() bool { return h != nil && h.Removing != 0 }
 
 // Covers says whether clients' sends to a topic are refused. "*" among the topics stands for all.
 func (h *Hold) Covers(topic string) bool {

@@ -68,7 +68,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if !ok {
 		return refusal.New(refusal.GroupNotFound, "subscription group not exist, %s", r.Group)
 	}
-	if conf.Permission&config.PermWrite == 0 {
+	if conf.Permission&config.PermWrite == 0 && !conf.Hold.Removes() { // consumers must be able to finish a shard that is removed
 		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)
 	}
 	if g.RetryQueues <= 0 {

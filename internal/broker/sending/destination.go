@@ -160,6 +160,9 @@ func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) 
 		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
 	}
 	if h := p.tx.Config.Hold; h.Covers(d.topic.Name) && (h.All || !r.internal) {
+		if h.Removes() {
+			return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no more messages, because it is being removed: get the topic's route again", p.tx.Config.Name)
+		}
 		return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no messages of topic %s yet, because it is being imported: see `metaq import rocketmq status`",
 			p.tx.Config.Name, d.topic.Name)
 	}

@@ -36,6 +36,8 @@ type Shard struct {
 	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
 	Fork      int      `json:"fork,omitempty"`     // the epoch of its last recovery; replicas of earlier ones are given up
 	Source    uint64   `json:"source,omitempty"`   // id of the node whose log that recovery has kept; 0: none
+
+	Removal Removal `json:"removal,omitzero"`
 }
 
 // Voters are the nodes that vote in the shard, in order.
@@ -45,6 +47,16 @@ func (s *Shard) Voters() []string { return without(s.Nodes, s.Spare...) }
 func (l Layout) Differs(next Layout) bool {
 	return len(l.Changes(next)) > 0 || len(l.SiteChanges(next.Sites)) > 0 || !slices.Equal(l.Leaving, next.Leaving)
 }
+
+// Removal is the state of a shard that is being removed; zero for any other.
+type Removal struct {
+	Since   int64 `json:"since"`             // ms since 1970; from then on producers' routes lack the shard
+	Closed  bool  `json:"closed,omitempty"`  // producers with old routes are refused too
+	Discard bool  `json:"discard,omitempty"` // consumed messages do not delay the drop
+}
+
+// Begun reports whether the shard is being removed.
+func (r Removal) Begun() bool { return r.Since != 0 }
 
 // Clone is a copy that may be changed.
 func (l Layout) Clone() Layout {

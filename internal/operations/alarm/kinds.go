@@ -27,6 +27,7 @@ const (
 	NoLeader             Kind = "no-leader"
 	ImportStalled        Kind = "import-stalled"
 	BackupAge            Kind = "backup-age"
+	RemovalStalled       Kind = "removal-stalled"
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
 	SlowSync             Kind = "slow-sync"
@@ -108,6 +109,8 @@ var kinds = []KindInfo{
 		"See `metaq import rocketmq status`; remove the cause and run `follow` or `switch` again, or abandon the import.", 600, 0, Warning},
 	{BackupAge, ofShard, "seconds", "The newest backup is old, so a disaster or a mistake would lose more than planned.",
 		"Run `metaq backup create`, and look at the job that should have done so. Disable the rule if you have stopped making backups.", 26 * 3600, 0, Warning},
+	{RemovalStalled, ofShard, "seconds", "The removal of the shard takes long, because something is left on it.",
+		"Repeat `metaq cluster rebalance --shards N` to see what is left; a larger N calls the removal off.", 7 * 24 * 3600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
 		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",

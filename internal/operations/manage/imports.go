@@ -261,7 +261,7 @@ func (m *Service) AbandonImport(ctx context.Context, c *broker.Caller, shard str
 		if err := m.opts.Operator().DropShard(ctx, shard); err != nil {
 			return refusal.New(refusal.Unavailable, "drop shard %s: %v", shard, err)
 		}
-		err = m.catalog.Admin(c).ForgetShards(ctx, slices.DeleteFunc(slices.Clone(m.shards()), func(s string) bool { return s == shard }))
+		err = m.ForgetShard(ctx, c, shard)
 	default:
 		err = m.emptyShard(ctx, c, shard)
 	}

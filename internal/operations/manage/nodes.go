@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -25,6 +26,7 @@ type ShardInfo struct {
 	Timers       int       `json:"timers"`
 	Transactions int       `json:"transactions"`
 	Problem      string    `json:"problem,omitempty" doc:"Why it takes no messages."`
+	Removing     []string  `json:"removing,omitempty" doc:"What the shard's removal waits for; absent if the shard stays."`
 }
 
 var shardOp = Define("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
@@ -44,7 +46,18 @@ func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[Shard
 	if err = m.Admit(c, admission.View, admission.Shard.Any()); err == nil {
 		page.Items, page.Missing, err = shardOp.All(ctx, m, c, struct{}{})
 	}
+	for i := 0; i < len(page.Items) && m.opts.Remaining != nil; i++ {
+		page.Items[i].Removing = m.opts.Remaining(page.Items[i].Name)
+	}
 	return page, err
+}
+
+// ForgetShard deletes what topics and settings say of a shard that is dropped.
+func (m *Service) ForgetShard(ctx context.Context, c *broker.Caller, shard string) error {
+	if err := m.opts.ForgetShard(ctx, shard); err != nil {
+		return err
+	}
+	return m.catalog.Admin(c).ForgetShards(ctx, slices.DeleteFunc(slices.Clone(m.shards()), func(s string) bool { return s == shard }))
 }
 
 // Cluster is the cluster as this node sees it. A single server has no nodes.
@@ -110,9 +123,18 @@ func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by st
 	return m.operate(ctx, c, "replace", node, dryRun, func(o cluster.Operator) (string, error) { return o.Replace(ctx, node, cmp.Or(by, node), dryRun) })
 }
 
-// Rebalance returns when there are so many shards (0: as now), and they are spread evenly.
-func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) { return o.Rebalance(ctx, shards, dryRun) })
+// Rebalance returns when there are so many shards (0: as now), and they are spread evenly. With discard, consumed messages do not delay the
+// removal of a shard.
+func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, discard, dryRun bool) (string, error) {
+	if discard { // as for deleting topics
+		if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
+			return "", err
+		}
+	}
+	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) {
+		o.Discard = discard
+		return o.Rebalance(ctx, shards, dryRun)
+	})
 }
 
 // RecoverShard returns when a shard whose majority is gone has a leader again, with the log of the node at an address ("": the most complete one).

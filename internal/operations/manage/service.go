@@ -23,6 +23,9 @@ type Options struct {
 	// Host is the store host of a shard's messages, and Reach says why this node could not register with name servers.
 	Host  func(shard string) netip.AddrPort
 	Reach func(ctx context.Context, nameservers []string) error
+	// ForgetShard deletes the settings of a shard that is dropped. Remaining lists what delays the removal of a shard; nil if the shard stays.
+	ForgetShard func(ctx context.Context, shard string) error
+	Remaining   func(shard string) []string
 }
 
 // Service has the use cases. Its methods may block, and be called by any goroutine.

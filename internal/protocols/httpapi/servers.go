@@ -64,6 +64,7 @@ func (a *API) clusterRoutes(r routes) {
 	}
 	type rebalancing struct {
 		Shards int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
+		Discard bool `json:"discard_consumed,omitempty" doc:"Drop a shard although retention still keeps consumed messages on it."`
 		DryRun bool `json:"dry_run,omitempty"`
 	}
 	type shardRecovery struct {
@@ -93,8 +94,8 @@ func (a *API) clusterRoutes(r routes) {
 	clusterRoute(r, "replace", "Replace a node", func(ctx context.Context, c *broker.Caller, in replacement) (string, error) {
 		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DryRun)
 	})
-	clusterRoute(r, "rebalance", "Spread shards evenly, or add some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
-		return m.Rebalance(ctx, c, in.Shards, in.DryRun)
+	clusterRoute(r, "rebalance", "Spread shards evenly, or add or remove some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
+		return m.Rebalance(ctx, c, in.Shards, in.Discard, in.DryRun)
 	})
 	clusterRoute(r, "recover", "Recover a shard whose majority is gone", func(ctx context.Context, c *broker.Caller, in shardRecovery) (string, error) {
 		return m.RecoverShard(ctx, c, in.Shard, in.Node, in.DryRun)

@@ -67,6 +67,14 @@ func (s *Server) shareWipe(shard string, wiped bool) (topics int, err error) {
 	return s.table.topicsOf(shard, func(*queues) bool { return false }), nil
 }
 
+// ClearWipe undoes `mqadmin wipeWritePerm` for a shard of this node's cluster.
+func (s *Server) ClearWipe(shard string) (err error) {
+	if s.State().Wiped[shard] {
+		_, err = s.shareWipe(shard, false)
+	}
+	return err
+}
+
 // shownPerm is the permission that routes show for a topic on a broker.
 func (t *table) shownPerm(broker string, perm int32) int32 {
 	if t.wiped[broker] {

@@ -113,6 +113,7 @@ func (h *Host) Run(ctx context.Context) error {
 		changed := layouts.Changed(h.opts.Control.Records)
 		var again <-chan time.Time
 		h.opts.Node.Refresh()
+		h.opts.Refresh()
 		if dropped, added := h.dropUnits(), h.addUnits(); !dropped || !added {
 			again = time.After(minReopenPause)
 		}

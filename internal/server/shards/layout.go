@@ -24,6 +24,9 @@ func Layout(control *broker.Broker) placement.Layout {
 	return row.Value
 }
 
+// LayoutChanged returns a channel that is closed at the next change of the layout.
+func LayoutChanged(control *broker.Broker) <-chan struct{} { return layouts.Changed(control.Records) }
+
 // LayoutCache decodes the layout only when it has changed. The zero value is ready; any goroutine may use it.
 type LayoutCache struct{ last atomic.Pointer[cachedLayout] }
 

@@ -142,6 +142,7 @@ var floors = []room{
 	{path: "internal/operations/alarm", floor: 6, step: 14},
 	{path: "internal/operations/limiting", floor: 6, step: 14},
 	{path: "internal/operations/spooling", floor: 6, step: 14},
+	{path: "internal/operations/removal", floor: 6, step: 14},
 	{path: "internal/operations/history", floor: 6, step: 14},
 	{path: "internal/operations/signon", floor: 6, step: 14},
 	{path: "internal/operations/journey", floor: 6, step: 14},

@@ -16,6 +16,7 @@ type apiOperator struct {
 	api     *apiclient.Client
 	address string
 	shard   string
+	discard bool
 }
 
 func (o apiOperator) Status(ctx context.Context) (s cluster.Status, err error) {
@@ -80,7 +81,11 @@ func (o apiOperator) Replace(ctx context.Context, node, by string, dryRun bool) 
 }
 
 func (o apiOperator) Rebalance(ctx context.Context, shards int, dryRun bool) (string, error) {
-	return o.change(ctx, "rebalance", dryRun, map[string]any{"shards": shards})
+	in := map[string]any{"shards": shards}
+	if o.discard { // older servers refuse the field
+		in["discard_consumed"] = true
+	}
+	return o.change(ctx, "rebalance", dryRun, in)
 }
 
 func (o apiOperator) MoveLeader(ctx context.Context, to string, dryRun bool) (string, error) {

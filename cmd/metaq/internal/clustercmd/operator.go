@@ -85,7 +85,7 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operato
 		var errs []error
 		for _, address := range f.Addresses() {
 			api.Address = address.URL()
-			byAPI := apiOperator{api, address.HostPort, f.shard}
+			byAPI := apiOperator{api: api, address: address.HostPort, shard: f.shard}
 			var o operator = byAPI
 			if !byLogin {
 				o = cluster.Operator{Address: address.HostPort, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.DoneLines(cmd, step) }}

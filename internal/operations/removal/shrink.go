@@ -1,0 +1,93 @@
+package removal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// Shrink is [cluster.Options.Shrink]. The last shards of the layout go.
+func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report string, waiting bool, err error) {
+	s.changing.Lock()
+	defer s.changing.Unlock()
+	l := s.opts.Layout()
+	next := s.plan(l, r)
+	going := next.Shards[min(r.Shards, len(next.Shards)):]
+	changes := !slices.EqualFunc(l.Shards, next.Shards, func(a, b placement.Shard) bool { return a.Removal == b.Removal })
+	switch {
+	case changes && r.Again:
+		return "", false, errors.New("another command has changed which shards are removed: see `metaq cluster status`")
+	case r.DryRun && len(going) == 0 && changes:
+		return "the removal of shards would be called off", false, nil
+	case r.DryRun || changes:
+		if report, err = s.preview(ctx, next, going); err != nil || r.DryRun {
+			return report, false, err
+		}
+		if err := s.opts.Control.RequireFormat(ctx, entry.FormatImport); err != nil {
+			return "", false, err
+		}
+		if err := s.opts.Save(ctx, next); err != nil {
+			return "", false, err
+		}
+	}
+	blocked := false
+	var lines []string
+	for i := range going {
+		c := s.lastCheck(&going[i])
+		lines, blocked = append(lines, describe(going[i].Name+" is being removed", c.left)), blocked || c.blocked
+	}
+	if report = strings.Join(lines, "\n"); blocked && r.Again {
+		return "", false, fmt.Errorf("%s\nThe removal goes on: a shard takes no new messages, and is dropped when nothing is left. "+
+			"`metaq cluster rebalance --shards %d` calls the removal off", report, len(l.Shards))
+	}
+	return report, len(going) > 0, nil
+}
+
+// plan is the layout in which exactly the shards beyond the wanted number are being removed.
+func (s *Service) plan(l placement.Layout, r cluster.Shrinking) placement.Layout {
+	l = l.Clone()
+	for i := range l.Shards {
+		switch removal := &l.Shards[i].Removal; {
+		case i < r.Shards:
+			*removal = placement.Removal{}
+		case removal.Begun():
+			removal.Discard = r.Discard || removal.Discard
+		default:
+			*removal = placement.Removal{Since: s.opts.Control.Records.Now().UnixMilli(), Discard: r.Discard}
+		}
+	}
+	return l
+}
+
+// preview says what the shards have, or why their removal must not begin.
+func (s *Service) preview(ctx context.Context, l placement.Layout, going []placement.Shard) (string, error) {
+	var lines []string
+	for _, place := range going {
+		if _, ok := importing.Imports.Get(s.opts.Control.Records, place.Name); ok {
+			return "", fmt.Errorf("%s is being imported: finish or abandon the import first", place.Name)
+		}
+		found, err := s.read(ctx, l, place.Name)
+		switch left := found.obstacles(place.Removal.Discard); {
+		case err != nil:
+			return "", fmt.Errorf("the contents of %s cannot be counted: %w", place.Name, err)
+		case len(found.Permanent) > 0:
+			return "", fmt.Errorf("%s\nCopy these topics to others, and delete them", describe(place.Name+" cannot be removed", found.Permanent))
+		case len(left) > 0:
+			lines = append(lines, describe(place.Name+" would take no new messages, and be dropped when none of this holds", left))
+		default:
+			lines = append(lines, fmt.Sprintf("%s would be dropped, with %d consumed messages", place.Name, found.Consumed))
+		}
+	}
+	return strings.Join(lines, "\n"), nil
+}
+
+func describe(heading string, lines []string) string {
+	return heading + ":\n  " + strings.Join(lines, "\n  ")
+}
