@@ -72,7 +72,7 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	return b, nil
 }
 
-// run serves and closes a node, and opens it anew whenever it needs a snapshot.
+// run serves and closes a node, and opens it anew whenever it needs a snapshot or takes part in a takeover.
 func run(ctx context.Context, node *server.Server, o Options) error {
 	for {
 		again, err := node.CloseAfter(node.Run(ctx))

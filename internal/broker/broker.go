@@ -34,6 +34,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/replies"
 	"github.com/metaqio/metaq/internal/broker/retention"
 	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/broker/sampling"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -115,6 +116,7 @@ type Broker struct {
 	Records  *records.Store
 	Audit    *audit.Trail
 	Importer *importing.Service
+	Salvager *salvaging.Service
 	Breakers *breaker.Service
 	Spooled  *spooled.Service
 
@@ -231,6 +233,7 @@ func (b *Broker) assemble(o *Options) {
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
+	b.Salvager = salvaging.New(st, b.Records, reg, b.sending)
 	b.retention = retention.New(st, reg, b.Clients, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{

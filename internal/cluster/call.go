@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,11 @@ const (
 	opRecoverShard = "recover-shard"
 	opAddShard     = "add-shard"
 	opDropShard    = "drop-shard"
+
+	// These need no leader.
+	opTakeover = "takeover"
+	opEnds     = "ends"
+	opFenced   = "fenced"
 )
 
 var errNoLeader = errors.New("the cluster has no leader, or that is changing: try again, or see `metaq cluster status`")
@@ -39,7 +45,8 @@ var errNoLeader = errors.New("the cluster has no leader, or that is changing: tr
 type request struct {
 	Op        string `json:"op"`
 	Node      string `json:"node,omitempty"` // the address of the one that it is about; of a switchover, the region
-	By        string `json:"by,omitempty"`   // the address of its replacement
+	By        string `json:"by,omitempty"`   // the address of its replacement; who starts a takeover
+	Cluster   string `json:"cluster,omitempty"`
 	Shard     string `json:"shard,omitempty"`
 	Shards    int    `json:"shards,omitempty"`
 	Discard   bool   `json:"discard,omitempty"`
@@ -191,6 +198,14 @@ func (n *Node) answer(ctx context.Context, r request) (any, error) {
 		}
 		own.Lags = n.StandbyLags()
 		return own, nil
+	case r.Op == opTakeover:
+		return n.takeOver(ctx, r)
+	case r.Op == opEnds:
+		return n.logEnds()
+	case r.Op == opFenced:
+		return "", n.hearFenced(ctx, r)
+	case r.Op == opStatus && own.Pending != nil:
+		return Status{Summary: "a takeover is under way: " + cmp.Or(n.Awaits(), "the nodes close their replicas")}, nil
 	case len(own.Voters) == 0:
 		return nil, errStarting
 	case r.Op == opStatus:

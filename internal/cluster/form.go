@@ -43,7 +43,10 @@ func (n *Node) Form(ctx context.Context) (Record, error) {
 		return Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
 	}
 	for {
-		if done, err := step(ctx); done || err != nil {
+		if done, err := step(ctx); err != nil {
+			return *n.record.Load(), err
+		} else if done {
+			err = n.finishTakeover(ctx)
 			return *n.record.Load(), err
 		}
 		if !period.Sleep(ctx, retryPause) {
@@ -164,7 +167,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
 	return true, n.commit(func(r *Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
-		r.Former = s.Former
+		r.Former, r.Takeovers = s.Former, s.Takeovers
 	})
 }
 

@@ -37,6 +37,7 @@ func (n *Node) publish() {
 	defer n.publishing.Unlock()
 	s := n.state()
 	s.Known, s.Join, s.Shared, s.Losses, s.Clock, s.layout = nil, nil, nil, nil, time.Time{}, n.opts.Layout().Version
+	s.Takeovers = nil
 	if last := n.view.Load().peers[s.Self.ID].state; reflect.DeepEqual(last, s) {
 		s = last
 	}
@@ -91,6 +92,7 @@ func (n *Node) watch(ctx context.Context, id uint64) {
 		opening, cancel := context.WithTimeout(ctx, forgetTime) // a link that works again is to be noticed soon
 		c, err := n.Dial(opening, id, purposeWatch)
 		if cancel(); err != nil {
+			n.checkRefusal(ctx, id, err)
 			continue // tend tells the operator
 		}
 		_ = within(ctx, c, func() error { return n.readStates(id, c) }) // whatever ends it, the node is asked again

@@ -44,6 +44,8 @@ type Options struct {
 	// Audit notes a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error
 
+	Takeovers Takeovers
+
 	Zone, Region string       // see Member
 	Learner      bool         // see Member; it counts when the node joins
 	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit
@@ -76,6 +78,7 @@ type Node struct {
 	ready    chan struct{}
 
 	credentials *handshake.Credentials
+	left        *tasks // its life ends when the node has left its cluster
 
 	replicas   atomic.Pointer[[]*Replica]    // that are attached, the control shard's first; replaced under mu
 	outdated   chan struct{}                 // has the state published
@@ -115,6 +118,7 @@ func New(o Options) *Node {
 	}
 	n.handlers = map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch, purposeBeat: n.receiveBeats}
 	n.lastHeard = map[uint64]*state{}
+	n.left = newTasks(context.Background())
 	n.replicas.Store(new([]*Replica))
 	n.published.Store(new(make(chan struct{})))
 	if n.join.Store(new([]string)); !n.discovers() {

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
 // Member is a node of the cluster.
@@ -32,6 +34,9 @@ type Record struct {
 	Promoted bool     `json:"promoted,omitempty"` // it is a permanent learner on its way to a vote
 	Former   []string `json:"former,omitempty"`   // the clusters that this one was recovered from
 	Fenced   bool     `json:"fenced,omitempty"`   // another cluster was recovered from this one
+
+	Pending   *takeover.Pending   `json:"pending,omitempty"`   // replaced, never changed
+	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // that have led to this cluster, oldest first; likewise
 
 	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
 	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed

@@ -6,13 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
-
-// ErrFenced says that the node's cluster has been given up.
-var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` on another node. Its data folder may have messages that the " +
-	"recovered cluster lacks, so keep it; to join again, start with an empty one")
 
 // CheckAlone makes sure that no other node of the cluster answers.
 func (r *Record) CheckAlone(ctx context.Context, secret string) error {
@@ -31,20 +29,20 @@ func (r *Record) CheckAlone(ctx context.Context, secret string) error {
 	return ctx.Err()
 }
 
-// Secede makes the record that of the sole founder of a new cluster, which has some shards.
-func (r *Record) Secede(held map[string]bool) {
+// Secede makes the record that of the sole founder of a new cluster, which has some shards. Their forks are kept for a salvage.
+func (r *Record) Secede(held map[string]bool, forks ...takeover.Fork) {
+	t := takeover.Takeover{From: r.Cluster, Time: time.Now().UTC(), Nodes: []takeover.Node{{ID: r.Self.ID, Address: r.Self.Address}}, Forks: forks, Complete: true}
+	for _, m := range r.Known {
+		t.GivenUp = append(t.GivenUp, m.Address)
+	}
+	if r.Pending != nil {
+		t.From = r.Pending.From
+	}
+	r.Takeovers, r.Pending = append(r.Takeovers, t), nil
 	r.Former, r.Cluster, r.Founders, r.Known = append(r.Former, r.Cluster), rand.Text(), []uint64{r.Self.ID}, nil
 	r.Self.Learner, r.Promoted, r.Fenced = false, false, false
 	for name, h := range r.Shards {
 		h.Held = held[name]
 		r.Shards[name] = h
 	}
-}
-
-// fence returns [ErrFenced], now and at every start, if a node was seen whose cluster has taken the place of this one's.
-func (n *Node) fence(s *sighting) error {
-	if !slices.Contains(s.Former, n.record.Load().Cluster) {
-		return nil
-	}
-	return errors.Join(ErrFenced, n.commit(func(r *Record) { r.Fenced = true }))
 }

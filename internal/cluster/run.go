@@ -17,8 +17,20 @@ const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
 // ErrRemoved ends the Run of a node that is no member any more.
 var ErrRemoved = errors.New("this node was removed from its cluster: to join again, start it with an empty data folder")
 
-// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends. Errors: [ErrRemoved], [ErrFenced], [ErrStranded].
+// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends. Errors: [ErrRemoved], [ErrFenced], [ErrStranded],
+// [ErrTakeover].
 func (n *Node) Run(ctx context.Context) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer context.AfterFunc(n.left.life, stop)()
+	n.leave() // it may have while its replicas were opened
+	if err := n.run(ctx); n.left.life.Err() == nil {
+		return err
+	}
+	return n.departure()
+}
+
+func (n *Node) run(ctx context.Context) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, stop := context.WithCancel(ctx)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
 const roleLeader, roleFollower, roleLearner = "leader", "follower", "learner"
@@ -26,6 +27,8 @@ type Status struct {
 
 	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
 	Losses    []Loss           `json:"losses,omitempty"` // of the last 30 days, oldest first
+
+	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // oldest first
 }
 
 // ShardStatus is how a shard is.
@@ -97,7 +100,7 @@ func (n *Node) Status(ctx context.Context) Status {
 	}
 	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
 	st.ActiveRegion, st.Zones, st.Standby = n.ActiveRegion(), st.zones(l), st.standby(found)
-	st.Losses = recentLosses(own.Losses, found)
+	st.Losses, st.Takeovers = recentLosses(own.Losses, found), n.Takeovers()
 	return st
 }
 

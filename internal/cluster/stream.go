@@ -74,7 +74,7 @@ func (o Operator) open(ctx context.Context, h hello) (net.Conn, error) {
 		return exchange(opened, h, &verdict)
 	})
 	if err == nil && verdict != "" {
-		err = errors.New(verdict)
+		err = refusedStream(verdict)
 	}
 	if err != nil {
 		c.Close()

@@ -32,8 +32,9 @@ func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
 	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Reach: n.reachNameservers}
 	if n.cluster != nil {
-		admin.Operator, admin.ForgetShard = n.cluster.Operator, n.forgetShard
+		admin.ForgetShard = n.forgetShard
 		admin.Remaining = func(shard string) []string { return n.removal.Remaining(shard) }
+		admin.Operator, admin.Takeovers = n.cluster.Operator, n.cluster.Takeovers
 		o.Cluster = &leader.Cluster{
 			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow,
 			Dial: func(ctx context.Context, node uint64) (net.Conn, error) {

@@ -92,9 +92,9 @@ func (n *Server) controlFolder(folder string) shard.Options {
 	return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, n.opts.Settings.Shard), Log: n.log}
 }
 
-// CloseAfter is Close, given the error of Run. again says that the node needs a snapshot of the control shard, which it takes when it is opened anew.
+// CloseAfter is Close, given the error of Run. again says that the node is to be opened anew, for a snapshot of the control shard or a takeover.
 func (n *Server) CloseAfter(ran error) (again bool, err error) {
-	if err = n.Close(); err == nil && errors.Is(ran, cluster.ErrStranded) {
+	if err = n.Close(); err == nil && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)) {
 		return true, nil
 	}
 	return false, errors.Join(ran, err)
@@ -141,7 +141,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
 		},
-		Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
+		Takeovers: n.takeovers(folder), Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
 	}), nil
 }
 

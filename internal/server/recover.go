@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -30,6 +31,7 @@ type Recovery struct {
 	data   *daemon.DataDir
 	record cluster.Record
 	held   map[string]bool // by shard
+	forks  []takeover.Fork
 }
 
 // PlanRecovery reads a data folder, and keeps servers out of it until Close. It changes nothing.
@@ -96,6 +98,9 @@ func (r *Recovery) describe(name string) (string, error) {
 	if last.Index == 0 {
 		text = "its log is empty, so ALL its messages are missing."
 	}
+	fork := takeover.Fork{Shard: name, Source: r.record.Self.Address, End: endOf(last, 0), Voters: []uint64{r.record.Self.ID}}
+	fork.Recovery = r.record.Shards[name].Fork
+	r.forks = append(r.forks, fork)
 	var others []string
 	for _, m := range r.record.Known {
 		if slices.Contains(status.Voters, m.ID) || slices.Contains(status.Learners, m.ID) {
@@ -126,7 +131,7 @@ func (r *Recovery) Apply() error {
 	if err != nil {
 		return fmt.Errorf("write the statement; nothing was changed: %w", err)
 	}
-	r.record.Secede(r.held)
+	r.record.Secede(r.held, r.forks...)
 	if err := daemon.WriteCluster(vfs.Default, r.data.Path, r.record); err != nil {
 		return err
 	}

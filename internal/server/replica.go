@@ -70,6 +70,7 @@ func (n *Server) openReplica() {
 	n.replica.file = n.names.State()
 	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: func(ctx context.Context) error { return register(ctx, n.registrar) }})
 	n.broker.AddDuty(broker.Duty{Begin: func(context.Context) error { return nil }, Run: n.registerImportedControl})
+	n.broker.AddDuty(n.completingTakeovers())
 	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.door.Accept(c, n.remote) })
 }
 

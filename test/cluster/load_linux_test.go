@@ -60,6 +60,7 @@ type load struct {
 	acked    map[string][]ack           // by sender, in order
 	failed   map[string][]string        // errors, by sender
 	faults   []string
+	bodies   map[string]bool // that were acknowledged
 }
 
 func (n *node) admin(f func(context.Context, *admin.Client) error) {
@@ -109,6 +110,7 @@ func startLoad(g group, opts ...client.Option) *load {
 	require.NoError(t, err)
 	eventually(t, func() error { return c.Ping(t.Context()) })
 	l := &load{t: t, client: c, promised: map[place]string{}, consumed: map[string]map[string]bool{"go": {}}, acked: map[string][]ack{}, failed: map[string][]string{}}
+	l.bodies = map[string]bool{}
 	l.sending, l.end = context.WithCancel(t.Context())
 	t.Cleanup(func() { l.running.Wait(); c.Shutdown(t.Context()) }) // at once: the nodes are gone
 	k, err := c.Consumer("readers", func(_ context.Context, d *client.Delivery) error {
@@ -222,6 +224,7 @@ func (l *load) ack(a ack, body string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.acked[senderOf(body)] = append(l.acked[senderOf(body)], a)
+	l.bodies[body] = true
 	l.promise(a.place, body)
 }
 

@@ -30,10 +30,12 @@ type machine struct {
 	files   *vfs.MemFS
 	volume  *volume // of the newest process
 	skew    time.Duration
-	running *process // nil: none
-	off     bool     // it has no power
-	leaving bool     // an operator has asked for its removal
-	learner bool     // it joins as one
+	running *process   // nil: none
+	off     bool       // it has no power
+	leaving bool       // an operator has asked for its removal
+	learner bool       // it joins as one
+	peers   []*machine // what its --join names; nil: the members
+	fenced  bool       // its cluster has been given up, so it stays down when it says that
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
@@ -89,7 +91,11 @@ func (m *machine) start() {
 		return
 	}
 	var join []string
-	for _, n := range m.w.nodes {
+	nodes := m.peers
+	if nodes == nil {
+		nodes = m.w.nodes
+	}
+	for _, n := range nodes {
 		join = append(join, n.String())
 	}
 	values := maps.Clone(m.w.settings)
@@ -113,7 +119,9 @@ func (p *process) exit(err error) {
 		return
 	}
 	p.w.logf("%s exits: %v", p.ip, err)
-	if err != nil && !p.excused && !(p.leaving && errors.Is(err, cluster.ErrRemoved)) {
+	if p.fenced && errors.Is(err, cluster.ErrFenced) {
+		p.held++
+	} else if err != nil && !p.excused && !(p.leaving && errors.Is(err, cluster.ErrRemoved)) {
 		p.w.violate("node", "%s has failed on a sound disk: %v", p.ip, err)
 	}
 	p.crash()

@@ -24,6 +24,7 @@ var stories = []struct {
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
 	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
+	{"Takeover", withUsers, (*world).playTakeover},
 	{"ChangingKeys", withUsers, (*world).playChangingKeys},
 	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
 	{"BackupDuringCrashes", withUsers, (*world).playBackup},
@@ -42,7 +43,9 @@ func TestOrdinaryOperationsStopNothing(t *testing.T) {
 				}()
 				sleep(readyLag)
 				story.play(w)
-				w.recover()
+				if !w.quiet {
+					w.recover()
+				}
 				w.stopLoad()
 				w.audit()
 			})

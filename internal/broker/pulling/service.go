@@ -2,6 +2,7 @@ package pulling
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -28,6 +29,7 @@ type Service struct {
 
 	before   atomic.Pointer[before] // nil: nobody knows more than the log has
 	unclean  *uncleanStop           // nil: there is none to record; belongs to TakeOver
+	counting sync.Mutex             // held while the records of losses are changed
 	readings readings
 	notes    notes
 	firsts   firstCommits

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -86,20 +87,36 @@ func (s *Service) recordUncleanStop(ctx context.Context) message.Position {
 	return lost
 }
 
+// RenewGuard records a loss again, with all its minutes. It is for consumers that come late, from a former cluster that has gone on serving.
+func (s *Service) RenewGuard(ctx context.Context, lost message.Position) error {
+	s.counting.Lock()
+	defer s.counting.Unlock()
+	if err := s.store.Do(ctx, entry.PutLoss(lost, entry.LossMinutes)); err != nil {
+		return err
+	}
+	if s.before.Load() == nil {
+		s.before.Store(s.guardFrom(lost))
+	}
+	return nil
+}
+
 // expireLosses counts down the minutes of the recorded losses, and ends the guard with the last of them.
 func (s *Service) expireLosses(ctx context.Context) {
-	for s.before.Load() != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Minute):
+	for period.Sleep(ctx, time.Minute) {
+		if s.before.Load() != nil {
+			s.countMinute(ctx)
 		}
-		var commands []entry.Command
-		for _, l := range s.store.Losses() {
-			commands = append(commands, entry.PutLoss(l.Position, l.Minutes-1))
-		}
-		if s.store.Do(ctx, commands...) == nil && len(s.store.Losses()) == 0 { // after an error, the guard lasts a minute longer
-			s.before.Store(nil)
-		}
+	}
+}
+
+func (s *Service) countMinute(ctx context.Context) {
+	s.counting.Lock()
+	defer s.counting.Unlock()
+	var commands []entry.Command
+	for _, l := range s.store.Losses() {
+		commands = append(commands, entry.PutLoss(l.Position, l.Minutes-1))
+	}
+	if s.store.Do(ctx, commands...) == nil && len(s.store.Losses()) == 0 { // after an error, the guard lasts a minute longer
+		s.before.Store(nil)
 	}
 }

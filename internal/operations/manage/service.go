@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -17,6 +18,8 @@ import (
 type Options struct {
 	Settle   func(context.Context)   // waits a moment for all shards to have what the control shard has
 	Operator func() cluster.Operator // of this node, in a cluster
+	// Takeovers lists those that have led to the cluster.
+	Takeovers func() []takeover.Takeover
 	// Settings lists those of the process, and Set changes them.
 	Settings func() []protocol.Setting
 	Set      func(context.Context, map[string]string, *broker.Caller) error
@@ -37,6 +40,8 @@ type Service struct {
 
 	startingResend sync.Mutex // held from checking the limits of resends until the new one is stored
 	importing      sync.Mutex // held while an import begins or is abandoned
+
+	changingTakeover sync.Mutex
 }
 
 // New makes a service, and adds its operations to the router.

@@ -27,7 +27,8 @@ func (v *view) nodes() (*ui.Page, error) {
 			Facts: ui.Facts{v.Fact("Next step", kit.Mono("metaq cluster status"))},
 		})
 	}
-	return p.Add(v.imports(), v.spools(), v.Card("Replicas", v.replicas()), v.backups(), v.Card("Settings", v.Filters(v.Field("Name", "q", "")), v.settings())), nil
+	p.Add(v.imports(), v.spools(), v.takeovers(), v.Card("Replicas", v.replicas()), v.backups())
+	return p.Add(v.Card("Settings", v.Filters(v.Field("Name", "q", "")), v.settings())), nil
 }
 
 func (v *view) replicas() *ui.Table {

@@ -180,6 +180,11 @@ var routeRules = map[string]routeRule{
 	"POST /imports/{shard}/adopt":   {action: admission.Configure, resource: admission.Cluster},
 	"POST /imports/{shard}/compare": {action: admission.Configure, resource: admission.Cluster},
 
+	// Takeover and salvage.
+	"POST /cluster/takeover":                    {action: admission.RecoverShard, resource: admission.Shard, anyNode: true},
+	"GET /takeovers":                            {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /takeovers/{cluster}/salvage/{shard}": {action: admission.RecoverShard, resource: admission.Shard},
+
 	// The server and the cluster.
 	"GET /version":              {action: admission.Public, resource: admission.Cluster, repeatable: true},
 	"GET /openapi.json":         {action: admission.Public, resource: admission.Cluster, repeatable: true, anyNode: true},

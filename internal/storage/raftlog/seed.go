@@ -59,12 +59,22 @@ func ReadStatus(fs vfs.FS, statePath string) (Status, error) {
 	return Status{Members: r.members, InDoubt: r.unsure}, err
 }
 
+// ReadSince gives the index of the entry that made the members of a replica. It may be beyond the log's end.
+func ReadSince(fs vfs.FS, statePath string) (uint64, error) {
+	r, err := readReplica(fs, statePath)
+	return r.since, err
+}
+
 // seceded stands for the last entry in replica.since, until recovery has found that.
 const seceded = math.MaxUint64
 
-// Secede makes a replica that is closed the only member, with an id. All of its log counts then.
-func Secede(fs vfs.FS, statePath string, id uint64) error {
-	return replica{id: id, since: seceded, members: Members{Voters: []uint64{id}}}.write(fs, statePath+membersSuffix)
+// Secede makes a replica that is closed the only member, with an id, or else one of some voters. All of its log counts then, so each voter's log
+// has to be a prefix of the longest one, and to have all its changes of members.
+func Secede(fs vfs.FS, statePath string, id uint64, voters ...uint64) error {
+	if len(voters) == 0 {
+		voters = []uint64{id}
+	}
+	return replica{id: id, since: seceded, members: Members{Voters: sorted(voters)}}.write(fs, statePath+membersSuffix)
 }
 
 // ForgetMembers undoes [Secede], so that the replica can be opened without a network.

@@ -151,12 +151,33 @@ func Inspect(o Options) (commitlog.Header, raftlog.Status, error) {
 	return newest, status, err
 }
 
-// Secede makes a replica that is closed, if there is one, the only member: see [raftlog.Secede]. What is left of copies is deleted.
-func Secede(o Options) error {
+// InspectEnd gives the newest entry of a replica that has applied a position, and the index of its last change of members, applied or not.
+// It reads little more than what lies behind that position, and changes nothing. The replica may be open.
+func InspectEnd(o Options, applied message.Position) (newest commitlog.Header, changed uint64, err error) {
+	const before = 1 << 20 // most last entries begin within that
+	o.ensureDefaults()
+	if changed, err = raftlog.ReadSince(o.FS, o.FS.PathJoin(o.Dir, stateName)); err != nil {
+		return newest, 0, err
+	}
+	dir := o.FS.PathJoin(o.Dir, "log")
+	err = commitlog.Walk(dir, o.FS, max(applied-before, 0), func(_ string, f commitlog.Frame) error {
+		if newest = f.Header; f.Kind == commitlog.KindConfig {
+			changed = max(changed, f.Index)
+		}
+		return nil
+	})
+	if err == nil && newest.Index == 0 {
+		newest, err = commitlog.Newest(dir, o.FS)
+	}
+	return newest, min(changed, newest.Index), err
+}
+
+// Secede makes a replica that is closed, if there is one, the only member or one of some voters: see [raftlog.Secede]. What is left of copies is deleted.
+func Secede(o Options, voters ...uint64) error {
 	o.ensureDefaults()
 	state := o.FS.PathJoin(o.Dir, stateName)
 	if _, err := o.FS.Stat(state); !errors.Is(err, iofs.ErrNotExist) {
-		if err := raftlog.Secede(o.FS, state, o.ID); err != nil {
+		if err := raftlog.Secede(o.FS, state, o.ID, voters...); err != nil {
 			return err
 		}
 	}

@@ -92,6 +92,10 @@ func (o apiOperator) MoveLeader(ctx context.Context, to string, dryRun bool) (st
 	return o.change(ctx, "move-leader", dryRun, map[string]any{"shard": o.shard, "node": to})
 }
 
+func (o apiOperator) Takeover(ctx context.Context, _ string, dryRun bool) (string, error) {
+	return o.change(ctx, "takeover", dryRun, map[string]any{})
+}
+
 func (o apiOperator) RecoverShard(ctx context.Context, from string, dryRun bool) (string, error) {
 	return o.change(ctx, "recover", dryRun, map[string]any{"shard": o.shard, "node": from})
 }

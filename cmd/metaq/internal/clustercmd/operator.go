@@ -26,6 +26,7 @@ type operator interface {
 	Replace(ctx context.Context, node, by string, dryRun bool) (string, error)
 	Rebalance(ctx context.Context, shards int, dryRun bool) (string, error)
 	MoveLeader(ctx context.Context, to string, dryRun bool) (string, error)
+	Takeover(ctx context.Context, by string, dryRun bool) (string, error)
 	RecoverShard(ctx context.Context, from string, dryRun bool) (string, error)
 }
 

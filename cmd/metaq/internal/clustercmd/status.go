@@ -39,6 +39,9 @@ func newStatus() *cobra.Command {
 			for _, s := range status.Snapshots {
 				cli.Done(cmd, "%s", s)
 			}
+			for _, t := range status.Takeovers {
+				cli.DoneLines(cmd, t.String())
+			}
 			for _, l := range status.Losses {
 				cli.Done(cmd, "%s", l)
 			}

@@ -1,0 +1,123 @@
+package clustercmd
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/operations/salvage"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/server"
+)
+
+// salvageResult is the command's JSON.
+type salvageResult struct {
+	*salvage.Plan
+	Messages []salvage.Item   `json:"messages,omitempty"` // of a dry run
+	Stored   map[string]int64 `json:"stored,omitempty"`   // by shard
+}
+
+func newSalvage() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "salvage FOLDER",
+		Short: "Send the messages again that only a node from before a takeover has",
+		Long: "Reads the data folder of a node that a takeover has given up, and stores its messages behind the fork in the new cluster, with their IDs.\n" +
+			"The cluster stores each once, however often the command runs, and on whichever of those folders. The folder is not changed.\n" +
+			"Offsets and decisions on earlier transactions are only listed.",
+		Example: "  metaq cluster salvage ./data --server d:10911 --dry-run\n  metaq cluster salvage ./data --server d:10911 --yes",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+	}
+	api, output, yes, dryRun := cli.SlowAPIFlags(cmd, time.Minute), cli.OutputFlag(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
+	limit := cmd.Flags().Int("limit", 100, "how many messages a dry run lists; 0: all")
+	skipGaps := cmd.Flags().Bool("skip-gaps", false, "go on although the folder lacks entries, which no other folder can fill in afterwards")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *limit < 0 {
+			return cli.Usagef("--limit is 0 or more")
+		}
+		folder, err := server.ReadFormerFolder(nil, args[0])
+		if err != nil {
+			return err
+		}
+		return api.Run(cmd, func(ctx context.Context, c *apiclient.Client) error {
+			plan, err := salvage.Prepare(ctx, c, folder)
+			if err != nil {
+				return err
+			}
+			if describeSalvage(cmd, plan); *dryRun {
+				return listSalvage(cmd, *output, plan, *limit)
+			}
+			if err := plan.CheckGaps(); err != nil && !*skipGaps {
+				return err
+			}
+			if err := cli.Confirm(cmd, *yes || plan.Messages() == 0, "send "+cli.Counted(plan.Messages(), "message")+" again"); err != nil {
+				return err
+			}
+			return runSalvage(ctx, cmd, *output, plan)
+		})
+	}
+	return cmd
+}
+
+func describeSalvage(cmd *cobra.Command, plan *salvage.Plan) {
+	for _, name := range plan.Superseded {
+		cli.Done(cmd, "%s is left out: the shard had been recovered without this replica", name)
+	}
+	for _, s := range plan.Shards {
+		if s.Until.IsZero() {
+			cli.Done(cmd, "%s: the folder has nothing behind the fork", s.Name)
+			continue
+		}
+		cli.Done(cmd, "%s: %s to salvage, %d salvaged already, up to %s", s.Name, cli.Counted(s.Messages, "message"), s.Salvaged, cli.Moment(s.Until.UnixMilli()))
+		if len(s.Gaps) > 0 {
+			cli.Done(cmd, "  the folder lacks the entries %s", strings.Join(s.Gaps, ", "))
+		}
+		if len(s.Groups) > 0 {
+			cli.Done(cmd, "  not salvaged: offsets of %s, which may get messages again", strings.Join(s.Groups, ", "))
+		}
+		if s.Changes > 0 {
+			cli.Done(cmd, "  not salvaged: %s of topics, groups and settings; only topics that messages need are created", cli.Counted(s.Changes, "change"))
+		}
+		for _, d := range s.Decisions {
+			cli.Done(cmd, "  not salvaged: the message at position %d was %s on %s", d.Position, d.Outcome, cli.Moment(d.Time.UnixMilli()))
+		}
+	}
+}
+
+func listSalvage(cmd *cobra.Command, output cli.Format, plan *salvage.Plan, limit int) error {
+	items, err := plan.List(limit)
+	if err != nil {
+		return err
+	}
+	g := cli.Grid{Header: []any{"SHARD", "TOPIC", "QUEUE", "ID", "KEYS", "KIND", "STORED"}}
+	for _, m := range items {
+		g.Add(m.Shard, m.Topic, strconv.Itoa(int(m.Queue)), m.ID, cli.OrDash(m.Keys), m.Kind, cli.Moment(m.Stored.UnixMilli()))
+	}
+	if err := cli.Print(cmd, output, salvageResult{Plan: plan, Messages: items}, g); err != nil {
+		return err
+	}
+	cli.Done(cmd, "%d of %s listed; nothing was changed", len(items), cli.Counted(plan.Messages(), "message"))
+	return nil
+}
+
+func runSalvage(ctx context.Context, cmd *cobra.Command, output cli.Format, plan *salvage.Plan) error {
+	result, told := salvageResult{Plan: plan, Stored: map[string]int64{}}, time.Now()
+	err := plan.Run(ctx, func(shard string, stored int64) {
+		if result.Stored[shard] = stored; time.Since(told) > 5*time.Second {
+			told = time.Now()
+			cli.Done(cmd, "%s: %s so far", shard, cli.Counted(stored, "message"))
+		}
+	})
+	g, total := cli.Grid{Header: []any{"SHARD", "STORED"}}, int64(0)
+	for _, s := range plan.Shards {
+		g.Add(s.Name, strconv.FormatInt(result.Stored[s.Name], 10))
+		total += result.Stored[s.Name]
+	}
+	if cli.Done(cmd, "salvaged %s", cli.Counted(total, "message")); err != nil {
+		return err
+	}
+	return cli.Print(cmd, output, result, g)
+}

@@ -1,0 +1,85 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+)
+
+// ErrFenced says that the node's cluster has been given up.
+var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` or `takeover` on other nodes. Its data folder may have messages " +
+	"that the new cluster lacks, so keep it for `metaq cluster salvage`; to join again, start with an empty one")
+
+// refusedStream is the verdict of a node that has answered.
+type refusedStream string
+
+func (r refusedStream) Error() string { return string(r) }
+
+// fence acts on a node whose cluster has taken the place of this one's. It returns [ErrTakeover] if this node is one of the survivors, and else
+// [ErrFenced], now and at every start.
+func (n *Node) fence(s *sighting) error {
+	cluster := n.record.Load().Cluster
+	if !slices.Contains(s.Former, cluster) {
+		return nil
+	}
+	defer n.leave()
+	if p := s.Pending; p != nil && p.Includes(n.Self().ID) && n.state().canTakeOver() {
+		return errors.Join(ErrTakeover, n.enterTakeover(s.Cluster, s.Former, p.Takeover))
+	}
+	return errors.Join(ErrFenced, n.noteFenced(cluster))
+}
+
+func (n *Node) noteFenced(cluster string) error {
+	return n.commit(func(r *Record) { r.Fenced = r.Fenced || r.Cluster == cluster })
+}
+
+// checkRefusal looks at once whether a member that refuses a stream has left the cluster.
+func (n *Node) checkRefusal(ctx context.Context, id uint64, err error) {
+	if m, _ := n.Member(id); errors.As(err, new(refusedStream)) {
+		_ = n.fence(&n.survey(ctx, m.Address)[0]) // Run returns it
+	}
+}
+
+// leave ends Run, if the record says that the node has left the cluster whose replicas are open.
+func (n *Node) leave() {
+	if r := n.record.Load(); n.control.shard.Load() != nil && (r.Pending != nil || r.Fenced) {
+		n.left.end()
+	}
+}
+
+// departure says why Run was ended by leave. A fenced node first tells all others: those of its cluster may not reach the new one.
+func (n *Node) departure() error {
+	r := n.record.Load()
+	if r.Pending != nil && !r.Fenced {
+		return ErrTakeover
+	}
+	ctx, cancel := context.WithTimeout(n.life, surveyTime)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, address := range n.everywhere() {
+		telling.Go(func() {
+			_ = n.at(address).call(ctx, request{Op: opFenced, Node: r.Self.Address, Cluster: r.Cluster}, new(string))
+		})
+	}
+	telling.Wait()
+	return ErrFenced
+}
+
+// hearFenced takes the word of a node that its cluster has been given up.
+func (n *Node) hearFenced(ctx context.Context, r request) error {
+	switch own := n.state(); {
+	case r.Cluster == "" || r.Node == own.Self.Address:
+	case own.Cluster == r.Cluster && slices.Contains(own.Voters, own.Self.ID):
+		for _, s := range n.survey(ctx, n.everywhere()...) { // this node may be a survivor that has not noticed yet
+			if errors.Is(n.fence(&s), ErrTakeover) {
+				return nil
+			}
+		}
+		defer n.leave()
+		return n.noteFenced(r.Cluster)
+	case slices.Contains(own.Former, r.Cluster) && len(own.Voters) > 0 && n.opts.Takeovers.Fenced != nil:
+		return n.opts.Takeovers.Fenced(ctx, r.Cluster, r.Node)
+	}
+	return nil
+}

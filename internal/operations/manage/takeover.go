@@ -1,0 +1,216 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/message"
+)
+
+// takeoverTable is in the control shard, by the ID of the cluster that was given up. Part of the on-disk format.
+const takeoverTable = records.Table[takeover.Takeover]("takeovers")
+
+const (
+	maxAdopted    = 100 // names that a takeover keeps
+	takeoverRetry = 250 * time.Millisecond
+)
+
+type fencedNode struct{ Cluster, Address string }
+
+type salvageRequest struct {
+	Cluster  string
+	Messages []byte
+}
+
+var (
+	orphansOp = Define("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
+		return s.Orphans(s.m.catalog), nil
+	})
+	guardOp = Define("renew-guard", func(ctx context.Context, s Shard, lost int64) (done struct{}, _ error) {
+		return done, s.ExpectConsumersFrom(ctx, message.Position(lost))
+	})
+	fencedOp = Define("fenced", func(ctx context.Context, s Shard, n fencedNode) (done struct{}, _ error) {
+		return done, s.m.noteFenced(ctx, n)
+	})
+	salvageOp = Define("salvage", func(ctx context.Context, s Shard, r salvageRequest) (takeover.Salvaged, error) {
+		return s.Salvager.Store(ctx, r.Cluster, r.Messages, s.m.opts.Host(s.Name))
+	})
+)
+
+// clusterCaller is who acts for the cluster itself.
+func clusterCaller() *broker.Caller {
+	return &broker.Caller{Identity: broker.Identity{Protocol: "cluster"}}
+}
+
+// Takeover has the nodes in reach form a new cluster. It returns when that has begun; the new cluster writes the audit event.
+func (m *Service) Takeover(ctx context.Context, c *broker.Caller, dryRun bool) (string, error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+		return "", err
+	}
+	const unaudited = true
+	return m.operate(ctx, c, "takeover", "", unaudited, func(o cluster.Operator) (string, error) {
+		return o.Takeover(ctx, cmp.Or(c.User, c.Addr.String()), dryRun)
+	})
+}
+
+// StoredTakeovers lists those in this node's replica of the control shard.
+func (m *Service) StoredTakeovers() (list []takeover.Takeover) {
+	for row := range takeoverTable.Ascend(m.catalog.Records, "") {
+		list = append(list, row.Value)
+	}
+	return list
+}
+
+func (m *Service) takeovers() []takeover.Takeover {
+	if m.opts.Takeovers == nil {
+		return nil
+	}
+	return m.opts.Takeovers()
+}
+
+// Takeovers lists those that have led to this cluster, oldest first.
+func (m *Service) Takeovers(c *broker.Caller) ([]takeover.Takeover, error) {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+		return nil, err
+	}
+	return m.takeovers(), nil
+}
+
+func (m *Service) findTakeover(from string) (takeover.Takeover, error) {
+	all := m.takeovers()
+	if i := slices.IndexFunc(all, func(t takeover.Takeover) bool { return t.From == from }); i >= 0 {
+		return all[i], nil
+	}
+	return takeover.Takeover{}, &refusal.Error{Reason: refusal.NotFound, Text: "this cluster has not taken over from cluster " + from, Next: "see `metaq cluster status`"}
+}
+
+// changeTakeover runs at the control shard's leader. change must replace slices and maps.
+func (m *Service) changeTakeover(ctx context.Context, from string, change func(*takeover.Takeover)) error {
+	m.changingTakeover.Lock()
+	defer m.changingTakeover.Unlock()
+	t, err := m.findTakeover(from)
+	if err != nil {
+		return err
+	}
+	change(&t)
+	return m.catalog.Records.Write(ctx, takeoverTable.Put(from, t))
+}
+
+// CompleteTakeovers does what is left for the new cluster, until that has succeeded or ctx ends. It is a duty of the control shard's leader.
+func (m *Service) CompleteTakeovers(ctx context.Context, failed func(error)) {
+	for _, t := range m.takeovers() {
+		for !t.Complete {
+			err := m.completeTakeover(ctx, &t)
+			if t.Complete = err == nil; err != nil && !period.Sleep(ctx, takeoverRetry) {
+				return
+			} else if err != nil {
+				failed(err)
+			}
+		}
+	}
+}
+
+// completeTakeover gives the control shard the topics and groups that only other shards have, and begins the shards anew that no survivor had.
+func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) error {
+	for _, f := range t.Forks {
+		if f.Shard == m.Control() || !slices.Contains(m.shards(), f.Shard) {
+			continue
+		}
+		orphans, err := orphansOp.On(ctx, m, clusterCaller(), f.Shard, struct{}{})
+		if err != nil {
+			return err
+		}
+		if err := m.adopt(ctx, t.From, orphans); err != nil {
+			return err
+		}
+	}
+	m.settle(ctx)
+	status, err := m.opts.Operator().Status(ctx)
+	if err == nil && slices.ContainsFunc(status.Shards, func(s cluster.ShardStatus) bool { return s.Lost }) {
+		_, err = m.opts.Operator().Rebalance(ctx, 0, false)
+	}
+	if err != nil {
+		return err
+	}
+	if err := m.audit(ctx, clusterCaller(), audit.Change{Action: "takeover", Kind: "node", After: t}); err != nil {
+		return err
+	}
+	return m.changeTakeover(ctx, t.From, func(stored *takeover.Takeover) { stored.Complete = true })
+}
+
+// adopt notes the names first: the next leader would find no orphans any more.
+func (m *Service) adopt(ctx context.Context, from string, o broker.Orphans) error {
+	err := m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
+		for _, topic := range o.Topics {
+			if len(t.Adopted) < maxAdopted && !slices.Contains(t.Adopted, topic.Name) {
+				t.Adopted = append(slices.Clip(t.Adopted), topic.Name)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return m.catalog.Adopt(ctx, o)
+}
+
+// NoteFenced records that a node of a former cluster stops.
+func (m *Service) NoteFenced(ctx context.Context, cluster, address string) error {
+	_, err := fencedOp.On(ctx, m, clusterCaller(), m.Control(), fencedNode{cluster, address})
+	return err
+}
+
+// noteFenced also has consumers' offsets checked anew: those of that node come over now, however long ago the takeover was.
+func (m *Service) noteFenced(ctx context.Context, n fencedNode) error {
+	t, err := m.findTakeover(n.Cluster)
+	if err != nil || slices.Contains(t.Fenced, n.Address) {
+		return err
+	}
+	var errs []error
+	for _, shard := range m.shards() {
+		_, err := guardOp.On(ctx, m, clusterCaller(), shard, t.Fork(shard).Position)
+		errs = append(errs, err)
+	}
+	return errors.Join(append(errs, m.changeTakeover(ctx, n.Cluster, func(t *takeover.Takeover) {
+		t.Fenced = slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.Fenced, []string{n.Address}))))
+	}))...)
+}
+
+// Salvage stores messages of a former cluster in a shard, unless they are salvaged already: see package salvaging.
+func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, shard string, messages []byte) (done takeover.Salvaged, err error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
+		return done, err
+	}
+	t, err := m.findTakeover(from)
+	if err != nil {
+		return done, err
+	}
+	if done, err = salvageOp.On(ctx, m, c, shard, salvageRequest{from, messages}); err != nil {
+		return done, err
+	}
+	before, noted := t.Salvaged[shard]
+	if noted && done.Messages <= before.Messages {
+		return done, nil
+	}
+	if err := m.audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: shard, Before: before, After: done}); err != nil {
+		return done, err
+	}
+	return done, m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
+		all := map[string]takeover.Salvaged{shard: done}
+		if maps.Copy(all, t.Salvaged); all[shard].Messages < done.Messages {
+			all[shard] = done
+		}
+		t.Salvaged = all
+	})
+}

@@ -1,0 +1,171 @@
+package salvage
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Shard is what a folder has of one shard behind the fork.
+type Shard struct {
+	Name     string    `json:"name"`
+	Until    time.Time `json:"until,omitzero"` // when the last entry was written
+	Messages int64     `json:"messages"`       // that are not salvaged yet
+	Salvaged int64     `json:"salvaged"`       // of this folder's messages, earlier
+	Gaps     []string  `json:"gaps,omitempty"` // entries that the folder lacks
+
+	// The following is only listed.
+	Decisions []Decision `json:"decisions,omitempty"` // on half messages and timers from before the fork, which are open again
+	Groups    []string   `json:"groups,omitempty"`    // whose offsets or acknowledgements are missing
+	Changes   int        `json:"changes,omitempty"`   // of topics, groups and settings
+
+	folder *Folder
+	fork   takeover.Fork
+	done   takeover.Salvaged
+	start  message.Position          // of a walk
+	first  message.Position          // of the first entry behind the fork
+	ended  map[message.Position]bool // half and delayed messages behind the fork: true if committed, false if rolled back or recalled
+	topics map[string]entry.Topic    // that were created or changed behind the fork
+	needed map[string]bool           // the topics of Messages
+}
+
+// Decision is how the former cluster has ended a transaction or a timer.
+type Decision struct {
+	Position int64     `json:"position"` // of the half or delayed message, in both clusters
+	Outcome  string    `json:"outcome"`
+	Time     time.Time `json:"time"`
+}
+
+// plan reads a shard's log twice: a message's fate lies behind it.
+func (f *Folder) plan(fork takeover.Fork, done takeover.Salvaged) (s *Shard, err error) {
+	s = &Shard{Name: fork.Shard, folder: f, fork: fork, done: done, ended: map[message.Position]bool{}, topics: map[string]entry.Topic{}, needed: map[string]bool{}}
+	if s.start, err = f.start(fork); err != nil {
+		return nil, err
+	}
+	groups := map[string]bool{}
+	err = f.behind(fork, s.start, func(c *content, previous uint64) error {
+		if s.Until.IsZero() {
+			s.first = c.Position
+		}
+		s.Until = time.UnixMilli(c.Time).UTC()
+		s.noteGap(entryOf(c.Header), previous)
+		for _, command := range c.commands {
+			s.note(command, groups)
+		}
+		return nil
+	})
+	if s.Groups = slices.Sorted(maps.Keys(groups)); err != nil || s.Until.IsZero() {
+		return s, err
+	}
+	return s, s.each(func(m *salvaging.Message) error {
+		if topic, _ := m.Destination(); m.After(done) {
+			s.needed[topic] = true
+			s.Messages++
+		} else {
+			s.Salvaged++
+		}
+		return nil
+	})
+}
+
+// noteGap notes entries before one that neither the folder nor the new cluster has.
+func (s *Shard) noteGap(e takeover.Entry, previous uint64) {
+	has := s.fork.Entry
+	if s.done.Compare(has) > 0 {
+		has = s.done.Entry
+	}
+	if previous == 0 || e.Term == has.Term {
+		previous = max(previous, has.Index)
+	}
+	if e.Compare(has) > 0 && e.Index > previous+1 {
+		s.Gaps = append(s.Gaps, fmt.Sprintf("%d to %d", previous+1, e.Index-1))
+	}
+}
+
+func (s *Shard) note(command entry.Command, groups map[string]bool) {
+	switch c := command.(type) {
+	case *entry.EndTransaction:
+		if c.Decision == entry.Commit || c.Decision == entry.Rollback {
+			s.end(c.Half, c.Decision == entry.Commit, c.Decision.String())
+		}
+	case *entry.TimerDone:
+		if c.Outcome == entry.Recalled {
+			s.end(c.Parked, false, c.Outcome.String())
+		}
+	case *entry.CommitOffsets:
+		groups[c.Group] = true
+	case *entry.ResetOffsets:
+		groups[c.Group] = true
+	case *entry.AckPops:
+		groups[c.Group] = true
+	case *entry.PutTopic:
+		s.topics[c.Topic.Name] = c.Topic
+		s.Changes++
+	case *entry.DeleteTopic, *entry.PutGroup, *entry.DeleteGroup, *entry.PutOverride, *entry.DeleteOverride, *entry.PopMode:
+		s.Changes++
+	}
+}
+
+func (s *Shard) end(at message.Position, committed bool, outcome string) {
+	if at >= s.first {
+		s.ended[at] = committed
+	} else {
+		s.Decisions = append(s.Decisions, Decision{int64(at), outcome, s.Until})
+	}
+}
+
+// each calls fn with the messages to salvage, in order, also with those that are salvaged already. A message is valid until fn returns.
+func (s *Shard) each(fn func(*salvaging.Message) error) error {
+	return s.folder.behind(s.fork, s.start, func(c *content, _ uint64) error {
+		for i := range c.messages {
+			m := &c.messages[i]
+			committed, ended := s.ended[m.Record.Position]
+			if m.Committed = committed; ended && !committed || c.derives(m) || s.repeats(m) {
+				continue
+			}
+			if err := fn(m); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// repeats says that a message is the retry or the dead letter of one behind the fork, which its group gets anew.
+func (s *Shard) repeats(m *salvaging.Message) bool {
+	topic, _ := m.Destination()
+	_, origin, err := message.ParseOffsetID(m.Property(message.PropertyOriginMessageID))
+	return (message.IsRetryTopic(topic) || message.IsDLQTopic(topic)) && err == nil && origin >= s.first && origin < m.Record.Position
+}
+
+// Item is a message to salvage.
+type Item struct {
+	Shard  string    `json:"shard"`
+	Topic  string    `json:"topic"`
+	Queue  int32     `json:"queue"`
+	ID     string    `json:"id"`
+	Keys   string    `json:"keys,omitempty"`
+	Kind   string    `json:"kind"` // message, delayed, committed, or half
+	Stored time.Time `json:"stored"`
+}
+
+func (s *Shard) item(m *salvaging.Message) Item {
+	item := Item{Shard: s.Name, ID: m.Property(message.PropertyUniqueKey), Keys: m.Property(message.PropertyKeys), Stored: time.UnixMilli(m.Record.StoreTime).UTC()}
+	switch item.Topic, item.Queue = m.Destination(); {
+	case m.Committed:
+		item.Kind = "committed"
+	case m.IsHalf():
+		item.Kind = "half"
+	case m.IsDelayed():
+		item.Kind = "delayed"
+	default:
+		item.Kind = "message"
+	}
+	return item
+}

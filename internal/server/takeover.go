@@ -1,0 +1,98 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/operations/salvage"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/message"
+)
+
+// takeovers is what the node needs of the data folder and the control shard in a takeover.
+func (n *Server) takeovers(folder string) cluster.Takeovers {
+	replica := func(name string) shard.Options {
+		return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, name), ID: n.cluster.Self().ID, Log: n.log}
+	}
+	return cluster.Takeovers{
+		Inspect: func(name string, applied int64) (takeover.End, error) {
+			last, changed, err := shard.InspectEnd(replica(name), message.Position(applied))
+			return endOf(last, changed), err
+		},
+		Regroup: func(name string, voters []uint64, ran bool) error {
+			switch o := replica(name); {
+			case slices.Contains(voters, o.ID):
+				return shard.Secede(o, voters...)
+			case ran: // the log that is kept has all that was committed of this one
+				return shard.Discard(o)
+			default:
+				_, err := shard.Abandon(o, int(time.Now().Unix()))
+				return err
+			}
+		},
+		Stored: func() []takeover.Takeover { return n.manage.StoredTakeovers() },
+		Fenced: func(ctx context.Context, cluster, address string) error {
+			return n.manage.NoteFenced(ctx, cluster, address)
+		},
+	}
+}
+
+func endOf(last commitlog.Header, changed uint64) takeover.End {
+	if last.Index == 0 {
+		return takeover.End{}
+	}
+	return takeover.End{
+		Entry: takeover.Entry{Term: last.Term, Index: last.Index}, Start: int64(last.Position), Position: int64(last.Position) + int64(last.Size),
+		Written: time.UnixMilli(last.Time).UTC(), Changed: changed,
+	}
+}
+
+// completingTakeovers is the duty of the control shard's leader after one.
+func (n *Server) completingTakeovers() broker.Duty {
+	log := daemon.Throttle(n.log, refusedEvery)
+	return broker.Duty{Begin: func(context.Context) error { return nil }, Run: func(ctx context.Context) error {
+		n.manage.CompleteTakeovers(ctx, func(err error) { log.Info("the takeover is not complete yet; it is tried again", "reason", err) })
+		return nil
+	}}
+}
+
+// ReadFormerFolder opens the data folder of a node that was given up, on the machine's disk unless one is given. It takes no lock, and writes nothing.
+func ReadFormerFolder(disk vfs.FS, path string) (salvage.Folder, error) {
+	if disk == nil {
+		disk = vfs.Default
+		if _, err := daemon.ReadNode(path); err != nil {
+			return salvage.Folder{}, fmt.Errorf("%s is no data folder of this release: name the --data of a node that was given up: %w", path, err)
+		}
+	}
+	var record cluster.Record
+	if err := daemon.ReadCluster(disk, path, &record); err != nil {
+		return salvage.Folder{}, err
+	}
+	f := salvage.Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Recoveries: map[string]int{}}
+	f.Walk = func(name string, from message.Position, fn func(commitlog.Frame) error) error {
+		return commitlog.Walk(filepath.Join(path, name, "log"), disk, from, func(_ string, frame commitlog.Frame) error { return fn(frame) })
+	}
+	names, err := disk.List(path)
+	for _, name := range names {
+		if info, err := disk.Stat(filepath.Join(path, name)); err != nil || !info.IsDir() || strings.Contains(name, "+") {
+			continue
+		}
+		if _, err := disk.Stat(filepath.Join(path, name, "raft")); !errors.Is(err, fs.ErrNotExist) {
+			f.Recoveries[name] = record.Shards[name].Fork
+		}
+	}
+	return f, err
+}
