@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
@@ -87,7 +88,7 @@ func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err err
 	known, reached, certain := own.replicaState, map[uint64]bool{}, map[uint64]bool{}
 	for _, s := range found {
 		switch {
-		case errors.Is(s.err, errSecret), errors.Is(s.err, errNoSecret):
+		case errors.Is(s.err, handshake.ErrSecret), errors.Is(s.err, handshake.ErrNoSecret):
 			return t, fmt.Errorf("%s runs, and may be a node of this cluster: %w", s.address, s.err)
 		case s.err != nil || s.Cluster != own.Cluster || !s.canTakeOver():
 			continue

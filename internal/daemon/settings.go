@@ -43,7 +43,7 @@ type Settings struct {
 	Join              []string // host:port of nodes; none: the server is alone
 	JoinNodes         int
 	Shards            int // of a new cluster; 0: one for each node
-	ShardDrainTime time.Duration
+	ShardDrainTime    time.Duration
 	ClusterSecret     string
 	ClusterSecretFile string
 	SpareProcessor    bool // see [QuietScheduler]

@@ -141,7 +141,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		SpoolRefused:        {At: time.Unix(3600, 0), Spools: map[string]sample.Spool{"n": {Refused: 1, RefusedAt: time.Unix(3599, 0)}, "m": {Refused: 1, RefusedAt: time.Unix(0, 0)}}},
 		ImportStalled:       {},
 		BackupAge:           {},
-		RemovalStalled: replica(sample.Replica{Leads: true, Removing: 8 * 24 * time.Hour}),
+		RemovalStalled:      replica(sample.Replica{Leads: true, Removing: 8 * 24 * time.Hour}),
 		Expiry:              {},
 		NewSubscription:     {},
 		SharedProducerGroup: {Producers: map[string][]string{"shared": {"a", "b"}, "own": {"a"}}},

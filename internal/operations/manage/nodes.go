@@ -52,6 +52,20 @@ func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[Shard
 	return page, err
 }
 
+// Removals lists what each shard that is being removed waits for; nothing to a caller who may not see the cluster.
+func (m *Service) Removals(c *broker.Caller) map[string][]string {
+	if m.opts.Remaining == nil || m.Admit(c, admission.View, admission.Cluster.Any()) != nil {
+		return nil
+	}
+	waiting := map[string][]string{}
+	for _, shard := range m.shards() {
+		if left := m.opts.Remaining(shard); left != nil {
+			waiting[shard] = left
+		}
+	}
+	return waiting
+}
+
 // ForgetShard deletes what topics and settings say of a shard that is dropped.
 func (m *Service) ForgetShard(ctx context.Context, c *broker.Caller, shard string) error {
 	if err := m.opts.ForgetShard(ctx, shard); err != nil {

@@ -10,7 +10,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
-	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Shrink is [cluster.Options.Shrink]. The last shards of the layout go.
@@ -30,7 +29,7 @@ func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report strin
 		if report, err = s.preview(ctx, next, going); err != nil || r.DryRun {
 			return report, false, err
 		}
-		if err := s.opts.Control.RequireFormat(ctx, entry.FormatImport); err != nil {
+		if err := s.opts.Control.RequireFormat(ctx, cluster.SitesFormat); err != nil {
 			return "", false, err
 		}
 		if err := s.opts.Save(ctx, next); err != nil {

@@ -40,7 +40,7 @@ type Replica struct {
 	DamagedBytes       int64
 	Unreadable         int64         // records and commands
 	ClockStep          time.Duration // the largest recent one; negative: backwards
-	Removing time.Duration // since the shard's removal began; 0 if the shard stays
+	Removing           time.Duration // since the shard's removal began; 0 if the shard stays
 
 	Timers, Transactions         int64
 	TimerOverdue, TransactionAge time.Duration

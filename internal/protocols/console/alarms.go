@@ -22,8 +22,8 @@ var (
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
-		"backup-age": "Backup too old",
-		"breaker":    "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",
+		"backup-age": "Backup too old", "removal-stalled": "Removal stalled",
+		"breaker": "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",
 	}
 	alarmStates = map[string]kit.Phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}
 	severities  = map[string]kit.Phrase{alarm.Warning: "Warning", alarm.Critical: "Critical"}

@@ -63,9 +63,9 @@ func (a *API) clusterRoutes(r routes) {
 		By string `json:"by,omitempty" maxLength:"300" doc:"The new node; unless given, one at the same address."`
 	}
 	type rebalancing struct {
-		Shards int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
+		Shards  int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
 		Discard bool `json:"discard_consumed,omitempty" doc:"Drop a shard although retention still keeps consumed messages on it."`
-		DryRun bool `json:"dry_run,omitempty"`
+		DryRun  bool `json:"dry_run,omitempty"`
 	}
 	type shardRecovery struct {
 		Shard  string `json:"shard" minLength:"1" maxLength:"255"`
