@@ -76,7 +76,11 @@ func TestSwitchoverAndBackLosesNothing(t *testing.T) {
 		n.start(all.join(), "--allow-anonymous", "--region=west")
 	}
 	east[0].awaitAnswer("standby region west: 3 of 3 nodes are ready", "cluster", "status")
-	t.Logf("the median send of the Java client takes %v without a standby, and %v with one", alone, l.medianLatency())
+	beside := l.medianLatency()
+	t.Logf("the median send of the Java client takes %v without a standby, and %v with one", alone, beside)
+	if beside > alone+alone/10 {
+		t.Error("the standby delays sends by more than 10 %")
+	}
 	east[0].awaitAnswer(`name one of ["east" "west"]`, "cluster", "switchover", "north")
 	east[0].awaitAnswer("west would be the active region", "cluster", "switchover", "west", "--dry-run")
 
