@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
@@ -43,9 +44,9 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 	require.ErrorContains(t, err, "in reach", "of another survivor")
 
 	all = nodes(4, 5)
-	all[0].err = errSecret
+	all[0].err = handshake.ErrSecret
 	_, err = choose(all)
-	require.ErrorIs(t, err, errSecret)
+	require.ErrorIs(t, err, handshake.ErrSecret)
 
 	all = nodes(4, 5)
 	for i := 3; i < 5; i++ {

@@ -26,8 +26,8 @@ func leastRole(id Identity, action Action, on Resource) Role {
 
 func TestEveryActionHasARow(t *testing.T) {
 	stranger := &Identity{Protocol: HTTP, Addr: remote}
-	require.Len(t, requirements, int(CreateToken)+1)
-	for action := Public; action <= CreateToken; action++ {
+	require.Len(t, requirements, int(BackUp)+1)
+	for action := Public; action <= BackUp; action++ {
 		require.NotEmpty(t, leastRole(*stranger, action, Topic.Any()), action)
 		if err := Check(secured, stranger, action, Topic.Any(), 0); action != Public && action != Route && action != Use && action != Define {
 			require.Equal(t, refusal.Unauthenticated, refusal.Of(err).Reason, action)

@@ -110,7 +110,7 @@ var kinds = []KindInfo{
 	{BackupAge, ofShard, "seconds", "The newest backup is old, so a disaster or a mistake would lose more than planned.",
 		"Run `metaq backup create`, and look at the job that should have done so. Disable the rule if you have stopped making backups.", 26 * 3600, 0, Warning},
 	{RemovalStalled, ofShard, "seconds", "The removal of the shard takes long, because something is left on it.",
-		"Repeat `metaq cluster rebalance --shards N` to see what is left; a larger N calls the removal off.", 7 * 24 * 3600, 0, Warning},
+		"Repeat `metaq cluster rebalance` with the same `--shards` to see what is left; the former number calls the removal off.", 7 * 24 * 3600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
 		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",

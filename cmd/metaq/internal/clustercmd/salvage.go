@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -38,11 +39,14 @@ func newSalvage() *cobra.Command {
 		if *limit < 0 {
 			return cli.Usagef("--limit is 0 or more")
 		}
-		folder, err := server.ReadFormerFolder(nil, args[0])
-		if err != nil {
-			return err
-		}
 		return api.Run(cmd, func(ctx context.Context, c *apiclient.Client) error {
+			if err := c.Do(ctx, http.MethodGet, "/takeovers", nil, new(any)); err != nil { // a wrong login is reported before the folder is read
+				return err
+			}
+			folder, err := server.ReadFormerFolder(nil, args[0])
+			if err != nil {
+				return err
+			}
 			plan, err := salvage.Prepare(ctx, c, folder)
 			if err != nil {
 				return err
