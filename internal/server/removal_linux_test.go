@@ -38,7 +38,7 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 	}
 	via.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("T", "1", "")...)
 	via.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("Pinned", "1", "+shard=broker-c")...)
-	via.does(t, protocol.ReqUpdateAndCreateSubscriptionGroup, `{"groupName":"G","consumeEnable":true}`)
+	via.does(t, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"G","consumeEnable":true}`)
 	last.sends(t, "T")
 	last.sends(t, "T")
 

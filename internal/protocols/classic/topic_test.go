@@ -327,7 +327,7 @@ func TestAttributesOfATopicAreRefusedWithWhatIsPossible(t *testing.T) {
 	for attributes, want := range map[string]string{
 		"+message.type=ANY":               "it is one of NORMAL, FIFO, DELAY,",
 		"+reserve.time=x":                 "it is a number from -1 to",
-		"+nonsense=1":                     "there are cleanup.policy, dedup,",
+		"+nonsense=1":                     "there are cleanup.policy, consistency, dedup,",
 		"+retention.time=soon":            "it is a duration of at least 1s, like 24h",
 		"+retention.time=10ms":            "it is a duration of at least 1s, like 24h",
 		"+retention.time=73h":             "no topic keeps its messages longer than the log, which has them for 72h0m0s (retention-time, fileReservedTime)",
