@@ -124,7 +124,7 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 		"message": id, "message send": "--topic T --body x", "message tail": "--topic T", "message push": id + " --group G --client c", "message resend": id + " --group G",
 		"offset": "--group G --topic T", "offset reset": "--group G --topic T --to earliest", "offset clone": "--group H --from G --topic T",
 		"timer": "1", "timer list": "", "txn": "1", "txn list": "", "txn resume": id,
-		"cluster": "n:1", "cluster status": "", "cluster show": "", "cluster config": "", "cluster rebalance": "", "cluster recover": "--shard broker-a",
+		"cluster": "n:1", "cluster status": "", "cluster spools": "", "cluster takeover": "", "cluster show": "", "cluster config": "", "cluster rebalance": "", "cluster recover": "--shard broker-a",
 	}
 	secret := l.saved("wrong")
 	walk(newRoot(io.Discard, io.Discard), func(c *cobra.Command) {
