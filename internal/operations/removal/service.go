@@ -32,7 +32,7 @@ type Options struct {
 	Control  *broker.Broker
 	Manage   *manage.Service
 	Operator func() cluster.Operator
-	// Layout reads the cluster's, Save replaces that version, and the channel of Changed is closed at the next change.
+	// Layout returns a copy of the layout, Save replaces that version, and the channel of Changed is closed at the next change.
 	Layout    func() placement.Layout
 	Save      func(context.Context, placement.Layout) error
 	Changed   func() <-chan struct{}

@@ -17,7 +17,7 @@ const (
 	layoutKey = "layout"
 )
 
-// Layout is that of a cluster, as far as this node has applied the control shard's log.
+// Layout is that of a cluster, as far as this node has applied the control shard's log. Readers share its slices: clone it before a change.
 func Layout(control *broker.Broker) placement.Layout {
 	row, _ := layouts.Get(control.Records, layoutKey)
 	row.Value.Version = row.Version
