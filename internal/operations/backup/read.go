@@ -62,6 +62,9 @@ func readLog(ctx context.Context, s leader.Shard, r LogRequest) ([]byte, error) 
 		return nil, err
 	}
 	frames, err := s.Shard().ReadFrames(r.From, r.To, LogBytes)
+	if errors.Is(err, shard.ErrInsideFrame) {
+		return nil, refusal.New(refusal.InvalidParameter, "no entry of shard %s begins at position %d: ask from the start of the log, or from the end of an entry", s.Name, r.From)
+	}
 	if errors.As(err, new(*commitlog.CorruptError)) || errors.Is(err, commitlog.ErrDamaged) {
 		return nil, &refusal.Error{
 			Reason: refusal.Internal, Text: "the leader of shard " + s.Name + " cannot read its log: " + err.Error(),

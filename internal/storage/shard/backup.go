@@ -67,10 +67,32 @@ func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte,
 		if err == nil || errors.Is(err, errFound) {
 			return frames, nil
 		}
-		if s.log.Start() <= from {
-			return nil, err
+		if s.log.Start() > from {
+			continue
 		}
+		if len(frames) == 0 && s.insideFrame(from) {
+			err = ErrInsideFrame
+		}
+		return nil, err
 	}
+}
+
+// ErrInsideFrame says that a read has failed because of its position, and not because of damage.
+var ErrInsideFrame = errors.New("no entry begins at this position")
+
+// insideFrame reads the segment up to a position, and says whether that part is intact and no frame ends there.
+func (s *Shard) insideFrame(pos message.Position) bool {
+	end := pos - pos%message.Position(s.opts.SegmentBytes)
+	err := s.log.Iterate(end, func(f commitlog.Frame) error {
+		if f.Position >= pos {
+			return errFound
+		}
+		if end = f.Position + message.Position(f.Size); end >= pos {
+			return errFound
+		}
+		return nil
+	})
+	return end != pos && (err == nil || errors.Is(err, errFound))
 }
 
 // EndAt is the position behind the committed frames that follow a position and were written no later than a time.
