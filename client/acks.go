@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -67,51 +68,17 @@ func (r *Receiver) ackOnce(ctx context.Context, k *cluster.Link, ds []*Delivery)
 	r.mu.Lock()
 	code, h, body := int32(protocol.ReqAckMessage), cluster.Header(cluster.NoHeader{}), []byte(nil)
 	if len(ds) == 1 {
-		h = ds[0].lease.ackRequest()
+		h = ds[0].lease.Ack()
 	} else {
-		code, body = protocol.ReqBatchAckMessage, protocol.AppendStandardJSON(nil, batchAck(ds))
+		receipts := make([]*receipt.Receipt, len(ds))
+		for i, d := range ds {
+			receipts[i] = &d.lease.Receipt
+		}
+		code, body = protocol.ReqBatchAckMessage, protocol.AppendStandardJSON(nil, receipt.AckAll(receipts))
 	}
 	r.mu.Unlock()
 	_, err := r.m.c.links.Ask(ctx, k, code, h, body)
 	return err
-}
-
-func (l *lease) ackRequest() *protocol.AckMessageRequest {
-	return &protocol.AckMessageRequest{
-		ConsumerGroup: []byte(l.from.r.m.group), Topic: []byte(l.topic()), QueueId: l.queue, ExtraInfo: l.receipt(), Offset: l.offset, Bname: []byte(l.from.Name),
-	}
-}
-
-// batchAck has one entry for what came of a queue with one pop.
-func batchAck(ds []*Delivery) *protocol.BatchAckRequest {
-	type pop struct {
-		from                             *source
-		kind                             int64
-		queue                            int32
-		start, popped, invisible, revive int64
-	}
-	req := &protocol.BatchAckRequest{BrokerName: ds[0].lease.from.Name}
-	by := map[pop]int{}
-	for _, d := range ds {
-		l := d.lease
-		key := pop{l.from, l.kind, l.queue, l.start, l.popped, l.invisible, l.revive}
-		at, ok := by[key]
-		if !ok {
-			at = len(req.Acks)
-			by[key] = at
-			req.Acks = append(req.Acks, protocol.BatchAck{
-				ConsumerGroup: l.from.r.m.group, Topic: l.from.sub.Topic, Retry: string('0' + rune(l.kind)), QueueId: l.queue, ReviveQueueId: int32(l.revive),
-				StartOffset: l.start, PopTime: l.popped, InvisibleTime: l.invisible,
-			})
-		}
-		a := &req.Acks[at]
-		bit := l.offset - l.start
-		for int64(len(a.Bits)) <= bit/8 {
-			a.Bits = append(a.Bits, 0)
-		}
-		a.Bits[bit/8] |= 1 << (bit % 8)
-	}
-	return req
 }
 
 // insist asks a broker until it answers, as long as the message is ours.
@@ -154,10 +121,7 @@ func (r *Receiver) hide(ctx context.Context, l *lease, d time.Duration) error {
 func (r *Receiver) hideRequest(l *lease, d time.Duration) *protocol.ChangeInvisibleTimeRequest {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return &protocol.ChangeInvisibleTimeRequest{
-		ConsumerGroup: []byte(l.from.r.m.group), Topic: []byte(l.topic()), QueueId: l.queue, ExtraInfo: l.receipt(), Offset: l.offset,
-		InvisibleTime: d.Milliseconds(), Bname: []byte(l.from.Name),
-	}
+	return l.Hide(d)
 }
 
 // hidden takes the new receipt.
@@ -168,7 +132,7 @@ func (r *Receiver) hidden(l *lease, answer *protocol.Command, d time.Duration) e
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	l.start, l.popped, l.invisible, l.revive = l.offset, h.PopTime, h.InvisibleTime, int64(h.ReviveQid)
+	l.Hidden(&h)
 	l.until = time.Now().Add(d)
 	return nil
 }
@@ -255,10 +219,10 @@ func (r *Receiver) renewed(l *lease, answer *protocol.Command, err error, d time
 	r.mu.Unlock()
 	switch {
 	case errors.Is(err, ErrExpired):
-		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "queue", l.queue, "offset", l.offset, "error", err)
+		r.m.c.o.log.Warn("a message comes again, though somebody works on it", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "queue", l.Queue, "offset", l.Offset, "error", err)
 		r.over(l, err)
 	case err != nil:
 		l.from.FailsOver(err)
-		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "offset", l.offset, "error", err)
+		r.m.c.o.log.Debug("the time for a message is not prolonged yet", "topic", r.m.c.o.ns.Unwrap(l.from.sub.Topic), "offset", l.Offset, "error", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -16,8 +17,9 @@ import (
 // source is a topic at one of its brokers, whose messages are popped together.
 type source struct {
 	*cluster.Broker
-	r   *Receiver
-	sub *protocol.SubscriptionData
+	r     *Receiver
+	sub   *protocol.SubscriptionData
+	names receipt.Source
 
 	// The following are guarded by the receiver's mu.
 	asked   bool    // it is to tell when there is something
@@ -50,7 +52,7 @@ func (r *Receiver) find(ctx context.Context) error {
 			if at >= 0 {
 				found = append(found, before[at])
 			} else {
-				found = append(found, &source{Broker: p.Broker, r: r, sub: sub})
+				found = append(found, &source{Broker: p.Broker, r: r, sub: sub, names: receipt.Source{Group: r.m.group, Topic: sub.Topic, Broker: p.Name}})
 			}
 		}
 	}

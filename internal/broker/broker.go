@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -46,6 +47,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/key"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
@@ -119,6 +121,7 @@ type Broker struct {
 	Salvager *salvaging.Service
 	Breakers *breaker.Service
 	Spooled  *spooled.Service
+	Branches *branches.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -143,6 +146,7 @@ type Broker struct {
 	pool      *pool.Pool // for what may block
 	readers   *pool.Pool // for queries, which wait for the budget of reads
 	consumers *pool.Pool // for pulls and pops that need the disk: all wait in the budget, which decides their order
+	syncing   *pool.Pool // for the steps of XA branches: it is large, so that many share a sync
 	callbacks replies.Callbacks
 	calls     sync.Pool     // of *call
 	closed    chan struct{} // by Close
@@ -159,14 +163,18 @@ type views struct {
 	windows *dedup.View
 	owners  *owner.View
 
+	prepared  *branch.View
 	overrides *override.View
 	settings  *setting.View
 }
 
+// maxSyncing is how many steps of XA branches run at a time.
+const maxSyncing = 256
+
 // Open opens a broker on its data. One with other replicas (Options.Shard.Send) writes nothing, and serves when Run has seen it elected.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
-	b.consumers = pool.New(b.readers.Limit, 1)
+	b.consumers, b.syncing = pool.New(b.readers.Limit, 1), pool.New(maxSyncing, o.PoolQueue)
 	if b.node, b.ownNode = o.Node, o.Node == nil; b.ownNode {
 		b.node = throttle.NewNode(throttle.Options{Log: o.Log})
 	}
@@ -193,8 +201,8 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so, offsets := o.Shard, offset.New()
 	so.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
-	b.overrides, b.settings = override.New(), setting.New()
-	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows}
+	b.overrides, b.settings, b.prepared = override.New(), setting.New(), branch.New()
+	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows, b.prepared}
 	so.Keys, so.Folded, so.Paused = b.keys, b.folded, b.node.BackgroundPaused
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, Applied: b.applied,
@@ -232,6 +240,9 @@ func (b *Broker) assemble(o *Options) {
 	})
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
+	b.Branches = branches.New(branches.Sources{
+		Store: st, Sending: b.sending, Popping: b.popping, Throttle: b.throttle, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
+	})
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(st, b.Records, reg, b.sending)
 	b.retention = retention.New(st, reg, b.Clients, m)
@@ -243,6 +254,7 @@ func (b *Broker) assemble(o *Options) {
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Letters: b.letters, Windows: b.windows, Audit: b.Audit,
+		Branches: b.Branches,
 	}
 }
 
@@ -360,6 +372,7 @@ func (b *Broker) Close() error {
 	b.pool.Close()
 	b.readers.Close()
 	b.consumers.Close()
+	b.syncing.Close()
 	b.callbacks.Close()
 	whole := b.store.Shard.Failure() == nil
 	err := b.store.Shard.Close()

@@ -28,6 +28,9 @@ func (l *Loop) Go(to Reply, t Task) {
 	}
 }
 
+// GoBranch is Go for a step of an XA branch.
+func (l *Loop) GoBranch(to Reply, t Task) { l.read(l.b.syncing, to, t) }
+
 // GoRead is Go for a task that reads much from the disk. It waits for room for its answer, and may wait long for the budget of such reads, so nobody
 // else waits behind it.
 func (l *Loop) GoRead(to Reply, t Task) {
@@ -40,7 +43,7 @@ func (l *Loop) GoRead(to Reply, t Task) {
 	})
 }
 
-// read runs a task on one of the pools of readers.
+// read runs a task on a pool that does not grow.
 func (l *Loop) read(on *pool.Pool, to Reply, t Task) {
 	if !on.Go(l.detach(to, t), false) {
 		l.b.finish(to, errPoolFull)

@@ -25,6 +25,9 @@ type Gauges struct {
 	TransactionAge   time.Duration // of the oldest of them; 0 when there is none
 	TransactionGroup string        // that it belongs to
 
+	Branches  int           // of XA: prepared, or decided by an operator and not forgotten
+	BranchAge time.Duration // of the oldest of them; 0 when there is none
+
 	Dedup, DedupBytes, DedupLimit int // messages in the windows of topics that store once, their memory, and how many there may be
 
 	Popped int // messages that groups have popped and not acknowledged, but for those in order
@@ -50,6 +53,9 @@ func (b *Broker) Gauges() Gauges {
 	if o, ok := b.txns.Oldest(); ok {
 		g.TransactionGroup, g.TransactionAge = o.Group, time.Duration(max(now-o.Stored, 0))*time.Millisecond
 	}
+	for prepared := range b.prepared.All() {
+		g.Branches, g.BranchAge = g.Branches+1, max(g.BranchAge, time.Duration(now-prepared.Time)*time.Millisecond)
+	}
 	g.LiteTopics = b.store.Queues.LiteCount()
 	g.Dedup, g.DedupBytes, _ = b.windows.Usage()
 	g.DedupLimit = b.store.Config().MaxDedup
@@ -70,6 +76,7 @@ func (b *Broker) scheduled(r *sample.Replica) {
 	g := b.Gauges()
 	r.Timers, r.TimerOverdue = int64(g.Timers), g.TimerOverdue
 	r.Transactions, r.TransactionAge, r.TransactionGroup = int64(g.Transactions), g.TransactionAge, g.TransactionGroup
+	r.Branches, r.BranchAge = int64(g.Branches), g.BranchAge
 }
 
 // Errors of Ready.

@@ -115,6 +115,7 @@ type Settings struct {
 	MaxSubscriptions       int
 	MaxTimers              int
 	MaxTransactions        int
+	MaxPreparedBytes       int64
 	ColdReadBytesPerSecond int64 // 0 = no limit, -1 = auto
 	ColdCacheBytes         int64 // 0 = no limit, -1 = auto
 	RequestMemoryBytes     int64 // 0 = no limit, -1 = auto

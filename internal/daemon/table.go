@@ -371,6 +371,10 @@ var Table = append([]Setting{
 		Help:    "Maximum open transactions. Further half messages are rejected as busy.",
 		binding: integer(func(s *Settings) *int { return &s.MaxTransactions }, 0, 100_000_000),
 	}, {
+		Name: "max-prepared-bytes", Group: "Limits", Default: "64MiB", Reloadable: true,
+		Help:    "Memory for the prepared XA branches of a shard, each of which counts 4 KiB more than its messages. Further ones are rolled back.",
+		binding: size(func(s *Settings) *int64 { return &s.MaxPreparedBytes }, 0, 192<<20),
+	}, {
 		Name: "cold-read-bytes-per-second", Group: "Limits", Default: auto, Unit: "bytes, 0 = no limit", Reloadable: true,
 		Help:    "Rate limit on a node's reads that miss the page cache, shared fairly among groups. `auto` limits them only while sends are slow.",
 		binding: sizeOrAuto(func(s *Settings) *int64 { return &s.ColdReadBytesPerSecond }, 1<<40),

@@ -47,6 +47,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{opts: o, router: o.Router, attached: map[attachmentKey]*attachment{}, registered: make(chan struct{})}
 	leader.Handle(g.router, attachOp, g.serveAttach)
 	handle(g, seekOp, serveSeek)
+	handle(g, onePhaseOp, serveOnePhase)
 	g.handleTopics()
 	g.handleSends()
 	g.handleReceives()

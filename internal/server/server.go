@@ -425,7 +425,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.CompactionLag, c.FollowerWait = s.CompactionLag, s.RetentionFollowerWait
 	c.DiskMaxUse, c.DiskStopUse = float64(s.DiskMaxUse)/100, float64(s.DiskStopUse)/100
 	c.TransactionTimeout, c.TransactionInterval = s.TransactionTimeout, s.TransactionCheckInterval
-	c.TransactionChecks, c.RejectTransactions = s.TransactionCheckMax, s.RejectTransactions
+	c.TransactionChecks, c.RejectTransactions, c.MaxPreparedBytes = s.TransactionCheckMax, s.RejectTransactions, s.MaxPreparedBytes
 	c.TraceOn, c.ServerReset = s.TraceOn, s.ServerSideReset
 	c.ClientExpiry, c.LockLease = s.ClientExpiry, s.LockLease
 	return c

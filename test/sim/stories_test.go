@@ -27,6 +27,7 @@ var stories = []struct {
 	{"Takeover", withUsers, (*world).playTakeover},
 	{"ChangingKeys", withUsers, (*world).playChangingKeys},
 	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
+	{"XABranches", withoutRetention, (*world).playBranches},
 	{"BackupDuringCrashes", withUsers, (*world).playBackup},
 	{"LostZones", threeZones, (*world).playLostZones},
 	{"Switchover", twoRegions, (*world).playSwitchover},

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/lite"
@@ -30,6 +31,7 @@ type Features struct {
 	Lite         *lite.Service
 	Timers       *timers.Service
 	Transactions *transactions.Service
+	Branches     *branches.Service
 	Retention    *retention.Service
 	Retries      *retries.Service
 	Letters      *letters.Ledger

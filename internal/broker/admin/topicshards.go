@@ -119,6 +119,9 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 	if err := a.checkDeletable(name); err != nil {
 		return err
 	}
+	if err := a.checkUnused(ctx, name, only); err != nil {
+		return err
+	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditTopic(ctx, name)
@@ -155,6 +158,17 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 		commands = append(commands, &entry.PutTopic{Topic: entry.Combine(configs, shards), Actor: a.caller.Actor()})
 	}
 	return a.f.Store.Do(ctx, commands...)
+}
+
+// checkUnused refuses to delete a topic on which a prepared XA branch works.
+func (a *Admin) checkUnused(ctx context.Context, name, only string) error {
+	switch sharing := &a.f.Registry.Sharing; {
+	case sharing.Request != nil: // this shard repeats what the control shard has decided
+		return nil
+	case len(a.f.Registry.Shards()) > 1 && sharing.CheckUnused != nil:
+		return sharing.CheckUnused(ctx, name, only)
+	}
+	return a.f.Branches.CheckUnused(name)
 }
 
 // requireShardFormat refuses a deletion on one shard as long as a node would carry it out on all.

@@ -35,6 +35,7 @@ type Config struct {
 	TransactionInterval time.Duration // until it is asked again
 	TransactionChecks   int           // so often the sender is asked
 	MaxTransactions     int           // half messages that nobody has decided
+	MaxPreparedBytes    int64         // of the XA branches of a shard
 	RejectTransactions  bool          // half messages are refused
 
 	MaxPullBytes     int // of one answer; at least one message is returned
@@ -97,7 +98,8 @@ func Defaults() Config {
 		MaxMessageBytes: 4 << 20, AutoCreateTopics: true, AutoCreateGroups: true, DefaultQueues: 8, Permission: 6,
 		DelayLevels: DefaultDelayLevels(), MaxTimer: 40 * 24 * time.Hour, MaxTimers: 100_000_000,
 		TransactionTimeout: 6 * time.Second, TransactionInterval: 30 * time.Second, TransactionChecks: 15, MaxTransactions: 1_000_000,
-		MaxPullBytes: 256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
+		MaxPreparedBytes: 64 << 20,
+		MaxPullBytes:     256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,

@@ -26,18 +26,19 @@ type Stats struct {
 	TimersUnread             stats.Counter                  // times that a record of one could not be read
 	Late                     stats.Histogram
 	SendBacks, DeadLetters   stats.Counter
-	Resent, Dismissed        stats.Counter                   // dead letters
-	Checks                   stats.Counter                   // of transactions, sent to producers
-	Ended                    [entry.Resume + 1]stats.Counter // transactions by decision
-	Replies                  stats.Counter                   // given to who asked
-	Overtaken                stats.Counter                   // messages that retention gave up before a group had consumed them, for each group
-	IgnoredCommits           stats.Counter                   // of offsets, that did not count
-	Pops                     stats.Counter                   // requests
-	Popped, PopAcks          stats.Counter                   // messages given for a while, and acknowledged
-	PoppedBytes              stats.Counter                   // of those given
-	PopRetries, PopDead      stats.Counter                   // messages whose time was over: to be tried again, dead letters
-	PopRenewals, PopReleased stats.Counter                   // leases that the server has extended; messages that came back without an attempt
-	LiteExpired              stats.Counter                   // idle lite topics that were deleted
+	Resent, Dismissed        stats.Counter                     // dead letters
+	Checks                   stats.Counter                     // of transactions, sent to producers
+	Ended                    [entry.Resume + 1]stats.Counter   // transactions by decision
+	BranchesEnded            [entry.Rollback + 1]stats.Counter // XA branches by decision
+	Replies                  stats.Counter                     // given to who asked
+	Overtaken                stats.Counter                     // messages that retention gave up before a group had consumed them, for each group
+	IgnoredCommits           stats.Counter                     // of offsets, that did not count
+	Pops                     stats.Counter                     // requests
+	Popped, PopAcks          stats.Counter                     // messages given for a while, and acknowledged
+	PoppedBytes              stats.Counter                     // of those given
+	PopRetries, PopDead      stats.Counter                     // messages whose time was over: to be tried again, dead letters
+	PopRenewals, PopReleased stats.Counter                     // leases that the server has extended; messages that came back without an attempt
+	LiteExpired              stats.Counter                     // idle lite topics that were deleted
 	Timings                  Timings
 }
 

@@ -75,6 +75,9 @@ func (p *Pass) receipts(r *Receipt) (d *store.Topic, name string, err error) {
 	if r.Broker != nil && string(r.Broker) != p.tx.Config.Name {
 		return nil, "", refusal.New(refusal.BadReceipt, "the receipt is from broker %s, this is %s", r.Broker, p.tx.Config.Name)
 	}
+	if r.Time >= pop.PinnedTime {
+		return nil, "", ErrNoReceipt
+	}
 	group, topic, queue := r.Group, p.topicOf(r.Group, r.Topic, r.Kind), r.Queue
 	if r.Lite != "" {
 		topic = []byte(queues.LiteQueue(string(r.Topic), r.Lite))
@@ -107,7 +110,7 @@ func (p *Pass) held(r *Receipt, d *store.Topic, off message.QueueOffset, now int
 	case h == pop.HeldOut:
 		return true, nil
 	case h == pop.HeldOther:
-		return false, refusal.New(refusal.BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it was popped again since, or the receipt is forged",
+		return false, refusal.New(refusal.BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it was popped again since, is part of a prepared XA branch, or the receipt is forged",
 			off, r.Queue, d.Name, r.Group)
 	case h == pop.HeldEnded && r.Flags&Renewed != 0:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the server has stopped renewing it, and the message comes again", off, r.Queue, d.Name)

@@ -104,10 +104,10 @@ func (s *Service) Tend(ctx context.Context) error {
 
 // tendOnce takes one step of Tend, and reports whether there may be more to do.
 func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
-	if err := s.returning.Acquire(ctx, 1); err != nil {
+	if err := s.returning.Acquire(ctx, exclusively); err != nil {
 		return false, err
 	}
-	defer s.returning.Release(1)
+	defer s.returning.Release(exclusively)
 	term := s.store.Term() // before the views
 	if term == 0 {
 		return false, nil

@@ -32,10 +32,10 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 	if slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Order }) {
 		return errOrdered
 	}
-	if err := s.returning.Acquire(ctx, 1); err != nil {
+	if err := s.returning.Acquire(ctx, exclusively); err != nil {
 		return context.Cause(ctx)
 	}
-	defer s.returning.Release(1)
+	defer s.returning.Release(exclusively)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTime)
 	defer cancel()
 	for ctx.Err() == nil {

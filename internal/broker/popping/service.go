@@ -33,7 +33,7 @@ type Service struct {
 	pops     *pop.View
 
 	poppers   poppers
-	returning *semaphore.Weighted         // held while messages are returned; see giveback.go
+	returning *semaphore.Weighted         // held exclusively while messages are returned; see giveback.go and branch.go
 	returns   store.Backoff               // guarded by returning
 	scans     map[*queue.Queue]*retryScan // likewise
 	wake      chan struct{}
@@ -48,7 +48,7 @@ func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sendin
 ) *Service {
 	return &Service{
 		store: st, registry: reg, clients: t, sending: send, retries: retry, breakers: b, meters: m, pops: pops,
-		Due: make(clock.Trigger), returning: semaphore.NewWeighted(1), returns: store.Backoff{}, wake: make(chan struct{}, 1),
+		Due: make(clock.Trigger), returning: semaphore.NewWeighted(exclusively), returns: store.Backoff{}, wake: make(chan struct{}, 1),
 		orderedChange: func(string, string) {},
 	}
 }

@@ -28,6 +28,8 @@ const (
 type Sharing struct {
 	// Shards names all shards if there are several. It is set on the control shard.
 	Shards func() []string
+	// CheckUnused asks the shards in reach, or only one, whether a topic may be deleted. It is set on the control shard.
+	CheckUnused func(ctx context.Context, topic, only string) error
 	// Request has the control shard make something, and returns when this shard has it. It is set on the others.
 	Request func(context.Context, Missing) error
 }

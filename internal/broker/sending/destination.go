@@ -159,7 +159,7 @@ func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) 
 	if p.elsewhere(d.topic) && !r.internal {
 		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
 	}
-	if h := p.tx.Config.Hold; h.Covers(d.topic.Name) && (h.All || !r.internal) {
+	if h := p.tx.Config.Hold; h.Covers(d.topic.Name) && (h.All || !r.internal) && !(r.Drains && h.Removes()) {
 		if h.Removes() {
 			return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no more messages, because it is being removed: get the topic's route again", p.tx.Config.Name)
 		}

@@ -18,6 +18,9 @@ type Ticket struct {
 	to    *destination
 }
 
+// Queue is the one that was chosen.
+func (t *Ticket) Queue() int32 { return t.queue }
+
 // Count is the number of the request's messages.
 func (t *Ticket) Count() int { return int(t.count) }
 

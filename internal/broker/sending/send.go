@@ -39,6 +39,7 @@ type Request struct {
 	lean     bool             // there is no room for informative properties
 	keyless  bool             // there is no space for a generated unique key
 	accepted int64            // ms, when a spool has taken it; 0: none has
+	Drains   bool             // it is stored with an acknowledgement, so a shard that is being removed takes it
 	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 

@@ -30,6 +30,8 @@ type Send struct {
 	Batch  bool
 	OneWay bool
 	Size   int // in memory, while it is held
+	// Count and Bytes stand for Body in a request whose messages lie apart.
+	Count, Bytes int
 }
 
 // Verdict is what becomes of a send. The zero value lets it pass.
@@ -207,6 +209,9 @@ func (p *Pass) decide(s *Send, t *target, list []*limiter, step int) (v Verdict)
 
 // amount is the number of messages, and the bytes of their bodies as they were sent.
 func (s *Send) amount() (messages, size int) {
+	if s.Count > 0 {
+		return s.Count, s.Bytes
+	}
 	if !s.Batch {
 		return 1, len(s.Body)
 	}

@@ -2,7 +2,6 @@ package transactions
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/metrics"
@@ -20,55 +19,6 @@ import (
 //   - Across a change of leaders: the batch is bound to the term that was read before the views (shard.Batch.Term). It is
 //     refused when another node may have decided meanwhile, and nobody leads before all that was decided earlier is folded.
 //   - Across a restart: the decision stands in the entry of the message. Both are there, or neither is.
-
-// deciding is the half messages that are being decided.
-type deciding struct {
-	mu   sync.Mutex                         // guards busy
-	busy map[message.Position]chan struct{} // nil until somebody waits
-}
-
-// take marks a half message as being decided. If it is already, it returns what is closed when that is over.
-func (d *deciding) take(half message.Position) <-chan struct{} {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if over, taken := d.busy[half]; taken {
-		if over == nil {
-			over = make(chan struct{})
-			d.busy[half] = over
-		}
-		return over
-	}
-	if d.busy == nil {
-		d.busy = map[message.Position]chan struct{}{}
-	}
-	d.busy[half] = nil
-	return nil
-}
-
-// await takes a half message as soon as nobody else has it.
-func (d *deciding) await(ctx context.Context, half message.Position) error {
-	for {
-		over := d.take(half)
-		if over == nil {
-			return nil
-		}
-		select {
-		case <-over:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
-}
-
-// free ends what take began.
-func (d *deciding) free(half message.Position) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if over := d.busy[half]; over != nil {
-		close(over)
-	}
-	delete(d.busy, half)
-}
 
 // ending is how a transaction is to end, and what becomes of its message.
 type ending struct {
@@ -107,7 +57,7 @@ func (p *Pass) Flush() {
 			if since := endings[i].since; done.Err == nil && since != 0 {
 				s.meters.Stats.Timings.Observe(metrics.Transaction, time.Duration(done.Time-since)*time.Millisecond, 1)
 			}
-			s.deciding.free(endings[i].command.Half)
+			s.deciding.Unlock(endings[i].command.Half)
 		}
 		before(done)
 	}
@@ -116,7 +66,7 @@ func (p *Pass) Flush() {
 // decide ends a transaction on the caller's goroutine, when nobody else decides it. how looks at the views and says what
 // to do, if anything.
 func (s *Service) decide(ctx context.Context, half message.Position, how func() (e ending, do bool, err error)) error {
-	if err := s.deciding.await(ctx, half); err != nil {
+	if err := s.deciding.Lock(ctx, half); err != nil {
 		return err
 	}
 	term := s.store.Shard.LeadingTerm()
@@ -125,7 +75,7 @@ func (s *Service) decide(ctx context.Context, half message.Position, how func() 
 		e, do, err = how()
 	}
 	if err != nil || !do {
-		s.deciding.free(half)
+		s.deciding.Unlock(half)
 		return err
 	}
 	tx := s.store.Begin()
@@ -133,7 +83,7 @@ func (s *Service) decide(ctx context.Context, half message.Position, how func() 
 	p := s.In(tx, s.sending.In(tx))
 	if err := p.put(e); err != nil {
 		tx.Pause()
-		s.deciding.free(half)
+		s.deciding.Unlock(half)
 		return notMade(err, e.message.Topic)
 	}
 	p.Flush()

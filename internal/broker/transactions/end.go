@@ -39,7 +39,7 @@ func (p *Pass) End(r *EndRequest) (put bool, err error) {
 	if err != nil || !open {
 		return false, err
 	}
-	if p.deciding.take(r.Half) != nil {
+	if !p.deciding.TryLock(r.Half) {
 		return false, store.ErrCold // whoever decides it has to be waited for
 	}
 	e, err := p.endingOf(r, &o)
@@ -47,7 +47,7 @@ func (p *Pass) End(r *EndRequest) (put bool, err error) {
 		err = p.put(e)
 	}
 	if err != nil {
-		p.deciding.free(r.Half)
+		p.deciding.Unlock(r.Half)
 	}
 	return err == nil, err
 }

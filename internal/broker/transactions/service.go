@@ -1,12 +1,14 @@
 package transactions
 
 import (
+	"github.com/metaqio/metaq/internal/base/keylock"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/txn"
+	"github.com/metaqio/metaq/message"
 )
 
 // Service ends transactions, and asks producers about those that they have not ended.
@@ -20,8 +22,8 @@ type Service struct {
 	meters  *metrics.Meters
 	txns    *txn.View
 
-	deciding deciding
-	halves   store.Backoff // belongs to Run
+	deciding keylock.Set[message.Position] // half messages
+	halves   store.Backoff                 // belongs to Run
 }
 
 // New makes the service.

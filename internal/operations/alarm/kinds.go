@@ -23,6 +23,7 @@ const (
 	Slowed               Kind = "slowed"
 	LateTimers           Kind = "late-timers"
 	OldTransactions      Kind = "old-transactions"
+	OldBranches          Kind = "old-branches"
 	RefusedSends         Kind = "refused-sends"
 	NoLeader             Kind = "no-leader"
 	ImportStalled        Kind = "import-stalled"
@@ -99,6 +100,8 @@ var kinds = []KindInfo{
 		"Check the disk, and see with `metaq timer list` whether very many are due at once.", 10, 60, Warning},
 	{OldTransactions, ofShard, "seconds", "A producer has neither committed nor rolled back a transaction.",
 		"Start a producer of that group, or find it with `metaq txn list` and decide it yourself.", 300, 60, Warning},
+	{OldBranches, ofShard, "seconds", "A transaction manager has not finished an XA branch.",
+		"Start the application, whose recovery finishes it, or find it with `metaq txn branch list` and decide it yourself.", 300, 60, Warning},
 	{RefusedSends, ofShard, "per second", "Producers get errors, and their messages are not stored.",
 		"Follow the quoted refusal; `metaq_refused_requests_total` counts all reasons.", 0, 60, Critical},
 	{AccessDenied, ofShard, "", "Clients of a user are refused again and again: their secret is wrong or revoked, or they lack a right.",

@@ -246,6 +246,18 @@ func transactionFamilies() []family {
 				}
 			},
 		},
+		now(aboutTxns, "metaq_xa_branches", "XA branches that are prepared, or decided by an operator and not forgotten.",
+			func(s *scrape) float64 { return float64(s.gauges.Branches) }),
+		now(aboutTxns, "metaq_xa_branch_oldest_age_seconds", "Age of the oldest of them, 0 if there is none.",
+			func(s *scrape) float64 { return s.gauges.BranchAge.Seconds() }),
+		{
+			heading: aboutTxns, name: "metaq_xa_branches_ended_total", kind: counter, shard: true, labels: []string{"outcome"},
+			help: "XA branches and atomic acknowledge-and-sends that ended, by outcome.",
+			each: func(s *scrape, emit func(float64, ...string)) {
+				emit(float64(s.broker.Stats.BranchesEnded[entry.Commit].Load()), "committed")
+				emit(float64(s.broker.Stats.BranchesEnded[entry.Rollback].Load()), "rolled-back")
+			},
+		},
 	}
 }
 

@@ -55,6 +55,11 @@ func bundle(list []encoded, t *entry.Topic, maxBytes int) (bundles [][]int) {
 	return bundles
 }
 
+// withoutBody refuses to take a missing body for an empty one, which deletes its key in a compacted topic.
+func withoutBody(i int) error {
+	return invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
+}
+
 // SendAll stores messages, those for one queue together. It fails if it has stored none. Else it stops at the first error, so that no message
 // overtakes another one, and the outcomes say which are stored.
 func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
@@ -64,8 +69,8 @@ func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, m
 	}
 	maxBytes, list, ids := s.catalog.Config().MaxMessageBytes, make([]encoded, len(messages)), make([]string, len(messages))
 	for i, o := range messages {
-		if o.Body == nil && o.BodyBase64 == nil { // in a compacted topic an empty message deletes its key
-			return nil, invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
+		if o.Body == nil && o.BodyBase64 == nil {
+			return nil, withoutBody(i)
 		}
 		o.ID = cmp.Or(o.ID, o.Properties[message.PropertyUniqueKey], message.NewUniqueKey())
 		if list[i], err = o.encode(maxBytes); err != nil {

@@ -35,6 +35,7 @@ var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s man
 	g := s.Gauges()
 	c.pend(int64(g.Timers), "%d delayed messages are not due yet")
 	c.pend(int64(g.Transactions), "%d transactions are not decided")
+	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
 	r := s.Sampler.Count(ctx)
 	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t })
 	c.Permanent, c.Pending = shorten(c.Permanent), shorten(c.Pending)

@@ -107,7 +107,7 @@ func (s *Shard) note(command entry.Command, groups map[string]bool) {
 	case *entry.PutTopic:
 		s.topics[c.Topic.Name] = c.Topic
 		s.Changes++
-	case *entry.DeleteTopic, *entry.PutGroup, *entry.DeleteGroup, *entry.PutOverride, *entry.DeleteOverride, *entry.PopMode:
+	case *entry.DeleteTopic, *entry.PutGroup, *entry.DeleteGroup, *entry.PutOverride, *entry.DeleteOverride, *entry.PopMode, *entry.PrepareBranch, *entry.EndBranch:
 		s.Changes++
 	}
 }

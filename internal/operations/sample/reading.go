@@ -45,6 +45,8 @@ type Replica struct {
 	Timers, Transactions         int64
 	TimerOverdue, TransactionAge time.Duration
 	TransactionGroup             string // the producer group of the oldest
+	Branches                     int64  // of XA
+	BranchAge                    time.Duration
 
 	InRate, OutRate, InByteRate, OutByteRate float64
 	RefusedRate                              float64 // of sends

@@ -52,6 +52,11 @@ func init() {
 		protocol.ReqSendReplyMessageV2: {admission.Send, admission.Topic, storesMessages, hot(replyMessage)},
 		protocol.ReqRecallMessage:      {admission.Send, admission.Topic, 0, hot(recallMessage)},
 		protocol.ReqEndTransaction:     {admission.Send, admission.Producer, storesState | repeatable, hot(endTransaction)},
+		protocol.ReqXaPrepare:          {admission.Send, admission.Topic, storesMessages | repeatable, hot(xa)},
+		protocol.ReqXaCommit:           {admission.Send, admission.Topic, storesMessages | repeatable, hot(xa)},
+		protocol.ReqXaRollback:         {admission.Connect, admission.Client, storesState | repeatable, hot(xa)},
+		protocol.ReqXaRecover:          {admission.Connect, admission.Client, storesState | repeatable, hot(xa)},
+		protocol.ReqXaForget:           {admission.Connect, admission.Client, storesState | repeatable, hot(xa)},
 
 		// Consumers.
 		protocol.ReqPullMessage:                {admission.Consume, admission.Group, storesState | repeatable, hot(pullMessage)},

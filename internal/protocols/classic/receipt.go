@@ -73,10 +73,15 @@ func receiptOf(group, topic []byte, queue int32, offset int64, text []byte) (r p
 		return r, &refusal.Error{Reason: refusal.BadReceipt, Text: "the receipt is for message " + itoa(t.offset) + " of queue " + itoa(int64(t.queue)) +
 			", the request is about message " + itoa(offset) + " of queue " + itoa(int64(queue))}
 	}
+	return t.of(group, topic, offset), nil
+}
+
+// of is the broker's receipt for the message at an offset.
+func (t *receipt) of(group, topic []byte, offset int64) popping.Receipt {
 	return popping.Receipt{
-		Group: group, Topic: topic, Kind: t.kind, Broker: t.shard, Queue: queue, Time: t.popped, Invisible: t.invisible, Order: t.order,
+		Group: group, Topic: topic, Kind: t.kind, Broker: t.shard, Queue: t.queue, Time: t.popped, Invisible: t.invisible, Order: t.order,
 		Base: message.QueueOffset(offset), Bits: 1,
-	}, nil
+	}
 }
 
 // appendReceipt appends the receipt of one message.

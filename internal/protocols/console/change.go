@@ -36,6 +36,7 @@ var undoHints = map[string]kit.Phrase{
 	"application/expire":    "Renew the application.",
 	"application/refuse":    "Nothing was changed.",
 	"transaction/":          "This cannot be undone.",
+	"branch/":               "This cannot be undone.",
 	"timer/":                "Find the message by its ID, and send it again.",
 	"shard/":                "This cannot be undone.",
 	"shard/begin import":    "Before the switch, run `metaq import rocketmq abandon`.",

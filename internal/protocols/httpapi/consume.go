@@ -5,6 +5,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/operations/messaging"
@@ -43,6 +45,10 @@ func (a *API) consumeRoutes(r routes) {
 			Receipts []string `json:"receipts" maxItems:"1000"`
 		}
 	}
+	type atomic struct {
+		Consumer
+		Body messaging.Atomic
+	}
 	type extension struct {
 		Consumer
 		Invisible span `query:"invisible" required:"true" example:"30s" doc:"From now until it comes again."`
@@ -58,6 +64,10 @@ func (a *API) consumeRoutes(r routes) {
 	route(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {
 		return none{}, m.Ack(ctx, c, in.Group, in.Topic, in.Body.Receipts)
 	})
+	route(r, "POST /topics/{topic}/ack-and-send", "acknowledge-and-send", "Acknowledge messages and send others, all or nothing",
+		func(ctx context.Context, c *broker.Caller, in *atomic) (none, error) {
+			return none{}, m.AckAndSend(ctx, c, in.Group, in.Topic, in.Body)
+		}, func(op *huma.Operation) { op.Metadata = map[string]any{messageRoom: 2} })
 	route(r, "POST /topics/{topic}/extend", "change-invisible", "Keep a message longer, or give it back sooner",
 		func(ctx context.Context, c *broker.Caller, in *extension) (receipt, error) {
 			renewed, err := m.ChangeInvisible(ctx, c, in.Group, in.Topic, in.Body.Receipt, in.Invisible.value)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -27,4 +28,18 @@ func (a *API) pendingRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 			return none{}, m.ResumeTransaction(ctx, c, *at)
 		})
+	route(r, "GET /branches", "list-branches", "List XA branches", direct(m.Branches))
+	route(r, "GET /branches/{shard}/{xid}", "get-branch", "Show an XA branch", direct(m.Branch))
+	for _, order := range []struct {
+		verb, summary string
+		decision      entry.Decision
+	}{
+		{"commit", "Commit an XA branch in place of its manager", entry.Commit},
+		{"rollback", "Roll an XA branch back in place of its manager", entry.Rollback},
+		{"forget", "Forget an XA branch that an operator has decided", 0},
+	} {
+		route(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *manage.BranchRef) (none, error) {
+			return none{}, m.EndBranch(ctx, c, *at, order.decision)
+		})
+	}
 }

@@ -25,12 +25,13 @@ type routeRule struct {
 // routeRules has every route, by its method and its path below Prefix.
 var routeRules = map[string]routeRule{
 	// Producers and consumers.
-	"POST /topics/{topic}/messages": {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
-	"POST /topics/{topic}/batch":    {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
-	"POST /topics/{topic}/recall":   {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
-	"POST /topics/{topic}/receive":  {action: admission.Consume, resource: admission.Group, messaging: true},
-	"POST /topics/{topic}/ack":      {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
-	"POST /topics/{topic}/extend":   {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/messages":     {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/batch":        {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/recall":       {action: admission.Send, resource: admission.Topic, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/receive":      {action: admission.Consume, resource: admission.Group, messaging: true},
+	"POST /topics/{topic}/ack":          {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/ack-and-send": {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
+	"POST /topics/{topic}/extend":       {action: admission.Consume, resource: admission.Group, messaging: true, survivesClient: true},
 
 	// Topics and messages.
 	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
@@ -59,6 +60,11 @@ var routeRules = map[string]routeRule{
 	"POST /transactions/{shard}/{position}/commit":   {action: admission.Intervene, resource: admission.Producer, classic: true},
 	"POST /transactions/{shard}/{position}/rollback": {action: admission.Intervene, resource: admission.Producer, classic: true},
 	"POST /transactions/{shard}/{position}/resume":   {action: admission.Intervene, resource: admission.Producer, classic: true},
+	"GET /branches":                                  {action: admission.View, resource: admission.Producer, repeatable: true},
+	"GET /branches/{shard}/{xid}":                    {action: admission.View, resource: admission.Producer, repeatable: true},
+	"POST /branches/{shard}/{xid}/commit":            {action: admission.Intervene, resource: admission.Producer},
+	"POST /branches/{shard}/{xid}/rollback":          {action: admission.Intervene, resource: admission.Producer},
+	"POST /branches/{shard}/{xid}/forget":            {action: admission.Intervene, resource: admission.Producer},
 
 	// Groups. Dry runs of resets and resends are admitted as View.
 	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true, classic: true},

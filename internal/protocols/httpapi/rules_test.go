@@ -29,6 +29,7 @@ var validBodies = map[string]string{
 	"POST /topics/{topic}/batch":                    `{"messages":[{}]}`,
 	"POST /topics/{topic}/recall":                   `{"recall_handle":""}`,
 	"POST /topics/{topic}/ack":                      `{"receipts":[]}`,
+	"POST /topics/{topic}/ack-and-send":             `{"receipts":[""],"messages":[]}`,
 	"POST /topics/{topic}/extend":                   `{"receipt":""}`,
 	"POST /groups":                                  `{"name":"G"}`,
 	"POST /groups/{group}/reset":                    `{"topic":"T"}`,
@@ -62,9 +63,10 @@ var validBodies = map[string]string{
 }
 
 var validQueries = map[string]string{
-	"POST /topics/{topic}/receive": "?group=G",
-	"POST /topics/{topic}/ack":     "?group=G",
-	"POST /topics/{topic}/extend":  "?group=G&invisible=1s",
+	"POST /topics/{topic}/receive":      "?group=G",
+	"POST /topics/{topic}/ack":          "?group=G",
+	"POST /topics/{topic}/ack-and-send": "?group=G",
+	"POST /topics/{topic}/extend":       "?group=G&invisible=1s",
 }
 
 // lookedUpFirst are the routes that have to find their resource to know its owner. A caller who may view is told that it does not exist.

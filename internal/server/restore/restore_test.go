@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -246,4 +247,12 @@ func TestDamageIsFoundRefusedAndMended(t *testing.T) {
 	after, err := os.ReadFile(filepath.Join(folder, "node"))
 	require.NoError(t, err)
 	require.Equal(t, node, after)
+}
+
+func TestAPositionInsideAnEntryIsNotReportedAsDamage(t *testing.T) {
+	t.Parallel()
+	r := start(t, vfs.NewMem())
+	r.send("orders", "one")
+	err := r.api.Do(t.Context(), http.MethodPost, "/backups/broker-a/log", map[string]int{"from": 1, "to": 1 << 20}, nil)
+	require.ErrorContains(t, err, "no entry of shard broker-a begins at position 1")
 }

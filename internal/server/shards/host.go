@@ -55,6 +55,7 @@ func New(o Options) *Host {
 	h := &Host{opts: o}
 	h.units.Store(new([]*unit))
 	o.Control.Registry.Sharing.Shards = func() []string { return sharingShards(Layout(o.Control)) }
+	o.Control.Registry.Sharing.CheckUnused = h.checkUnused
 	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
 	h.handleOperations()
 	return h

@@ -26,6 +26,7 @@ var (
 
 func (h *Host) handleOperations() {
 	router := h.opts.Router
+	leader.Handle(router, unusedOp, serveUnused)
 	leader.Handle(router, syncOp, func(ctx context.Context, s leader.Shard, at message.Position) (struct{}, error) {
 		r := h.borrow(s.Name)
 		if r == nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/leader"
 )
@@ -24,6 +25,31 @@ func (h *Host) Settle(ctx context.Context) {
 		defer cancel()
 		_ = h.settle(ctx) // the change is committed in any case
 	}
+}
+
+// unusedTime is how long a deletion waits for a shard to object. With settleTime, it is within what clients wait.
+const unusedTime = 800 * time.Millisecond
+
+var unusedOp = leader.Op[string, struct{}]{Name: "check-topic-unused", Repeatable: true}
+
+func serveUnused(_ context.Context, s leader.Shard, topic string) (struct{}, error) {
+	return struct{}{}, s.Branches.CheckUnused(topic)
+}
+
+// checkUnused is registry.Sharing.CheckUnused. A shard that does not answer does not prevent a deletion.
+func (h *Host) checkUnused(ctx context.Context, topic, only string) error {
+	ctx, cancel := context.WithTimeout(ctx, unusedTime)
+	defer cancel()
+	names := slices.DeleteFunc(Layout(h.opts.Control).Names(), func(name string) bool { return only != "" && name != only })
+	_, errs := leader.Each(names, func(name string) (struct{}, error) {
+		return unusedOp.Call(ctx, h.opts.Router, leader.Target{Shard: name}, topic)
+	})
+	for _, err := range errs {
+		if err != nil && refusal.Of(err).Reason == refusal.Conflict {
+			return err
+		}
+	}
+	return nil
 }
 
 // spreadTime is how long a change waits for the other nodes' replicas of the control shard.

@@ -118,9 +118,17 @@ func (l *Log) promise(h *Header) uint32 {
 	return uint32(min(group, noPromise))
 }
 
+// TakeSyncRequest reports whether a frame with FlagSync was appended since the last call. It is for the tail's holder.
+func (l *Log) TakeSyncRequest() bool {
+	requested := l.hold.syncRequested
+	l.hold.syncRequested = false
+	return requested
+}
+
 // seal moves the tail behind a frame that lies in the ring with its header.
 func (l *Log) seal(h *Header) {
 	t := &l.hold
+	t.syncRequested = t.syncRequested || h.Flags&FlagSync != 0
 	if int64(h.Position)%l.opts.SegmentBytes == 0 {
 		t.cuts = append(t.cuts, l.Tail()) // the rest of the segment before, if any, is a pad or too small for one
 		t.firsts = append(t.firsts, segmentFirst{pos: h.Position, index: h.Index, time: h.Time, before: t.lastTime})

@@ -68,6 +68,8 @@ const (
 	FlagPromise uint32 = 2
 	// FlagLost marks an empty frame that takes the place of an entry that the disk has lost (see [Gap]).
 	FlagLost uint32 = 4
+	// FlagSync marks an async frame that each replica syncs before it confirms the frame.
+	FlagSync uint32 = 8
 )
 
 // noPromise in the field group promises nothing about syncs.

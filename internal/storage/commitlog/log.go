@@ -54,9 +54,11 @@ type tailState struct {
 	buf      []byte             // what the last Reserve returned; nil once sealed
 	active   *segment           // takes the writes
 	cuts     []message.Position // where the data of each segment that was left ends, between written and tail
-	firsts   []segmentFirst     // of segments begun between written and tail
-	dirty    message.Position   // [written, dirty) of the segments may hold a write that failed
-	stale    message.Position   // [written, stale) holds what was rolled back since: zeros go there before anything else
+
+	syncRequested bool             // see TakeSyncRequest
+	firsts        []segmentFirst   // of segments begun between written and tail
+	dirty         message.Position // [written, dirty) of the segments may hold a write that failed
+	stale         message.Position // [written, stale) holds what was rolled back since: zeros go there before anything else
 
 	last, lastWritten mark // the newest entry that is sealed, or written
 	lastTime          int64

@@ -54,6 +54,9 @@ const (
 
 	KindSkipOffsets Kind = 100
 	KindBackdate    Kind = 101
+
+	KindPrepareBranch Kind = 110
+	KindEndBranch     Kind = 111
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

@@ -55,6 +55,8 @@ type Options struct {
 	Base      Base
 	// Sync is called before entries count as stored; nil when the page cache is enough (durability async).
 	Sync func() error
+	// RequestedSync is called instead of a nil Sync for entries with commitlog.FlagSync.
+	RequestedSync func() error
 	// Boot is the same in two processes only if all that the first has written is still there, synced or not; "" when that is not known.
 	Boot string
 	// AwaitRoom, if set, pauses after a write that a full disk has refused, and says whether to try again.

@@ -92,12 +92,17 @@ func (n *Node) apart(f func() error) error {
 	return f()
 }
 
-// flush writes what was appended and, if durability asks for it, syncs it.
+// flush writes what was appended and, if durability or a frame asks for it, syncs it.
 func (n *Node) flush() error {
-	if err := n.opts.Log.Write(); err != nil || n.opts.Sync == nil {
+	switch err := n.opts.Log.Write(); {
+	case err != nil:
 		return err
+	case n.opts.Sync != nil:
+		return n.opts.Sync()
+	case n.opts.Log.TakeSyncRequest():
+		return n.opts.RequestedSync()
 	}
-	return n.opts.Sync()
+	return nil
 }
 
 // commit makes a committed entry count.

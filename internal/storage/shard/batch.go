@@ -68,6 +68,8 @@ type Batch struct {
 	Commands []byte // run of commands, see package entry
 	// Lazy says that nobody is told that the batch is stored: it need not be synced before it counts.
 	Lazy bool
+	// Sync says that the batch is synced before it counts, also with durability Async.
+	Sync bool
 	// Late says that the batch may wait for the next one, a few ms at the most: nobody waits for it.
 	Late bool
 	// KeepsTimes says that the records have their store times already. The batch needs an [entry.Backdate].
@@ -99,7 +101,7 @@ func (b *Batch) Reset() {
 	clear(b.Claims)
 	clear(b.omitted)
 	b.Claims, b.Epoch, b.omitted, b.earlier, b.fetched = b.Claims[:0], 0, b.omitted[:0], nil, false
-	b.Lazy, b.Late, b.KeepsTimes, b.Term, b.Base, b.Time, b.Err = false, false, false, 0, 0, 0, nil
+	b.Lazy, b.Sync, b.Late, b.KeepsTimes, b.Term, b.Base, b.Time, b.Err = false, false, false, false, 0, 0, 0, nil
 }
 
 // Empty says whether there is nothing in it.

@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/key"
@@ -46,6 +47,7 @@ type replica struct {
 	timers    *timer.View
 	txns      *txn.View
 	pops      *pop.View
+	branches  *branch.View
 	owners    *owner.View
 	overrides *override.View
 	settings  *setting.View
@@ -65,7 +67,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows, r.branches}
 }
 
 type setup struct {
@@ -90,7 +92,7 @@ var logTo io.Writer = io.Discard
 
 func (s setup) open() (*replica, error) {
 	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
-	r.pops, r.settings, r.tables = pop.New(r.offsets), setting.New(), record.New()
+	r.pops, r.settings, r.tables, r.branches = pop.New(r.offsets), setting.New(), record.New(), branch.New()
 	if s.segment == 0 {
 		s.segment = 1 << 20
 	}

@@ -139,7 +139,9 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 		Group: uint32(pos - promise),
 	}
 	if s.opts.Durability == Async {
-		h.Flags = commitlog.FlagAsync
+		if h.Flags = commitlog.FlagAsync; slices.ContainsFunc(batches, func(b *Batch) bool { return b.Sync }) {
+			h.Flags |= commitlog.FlagSync
+		}
 	}
 	s.log.Seal(frame, h)
 	g.pos, g.size = pos, len(frame)

@@ -293,7 +293,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Refounded: o.Refounded,
 		Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
-		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks,
+		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks, RequestedSync: s.syncInline,
 	}
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline

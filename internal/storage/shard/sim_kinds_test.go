@@ -83,6 +83,10 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.DeleteOverride{Name: group}
 	case entry.KindDeleteOffsets:
 		return &entry.DeleteOffsets{Group: group, Topic: topic}
+	case entry.KindPrepareBranch:
+		return &entry.PrepareBranch{XID: group, Digest: rng.Uint64(), Messages: [][]byte{[]byte(topic)}, Leases: []entry.Lease{{Group: group, Topic: topic}}}
+	case entry.KindEndBranch:
+		return &entry.EndBranch{XID: group, Decision: entry.Decision(1 + rng.IntN(2)), Heuristic: rng.IntN(2) == 0}
 	case entry.KindNote:
 		return &entry.Note{What: "test"}
 	}

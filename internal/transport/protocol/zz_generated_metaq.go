@@ -8,6 +8,11 @@ const (
 	ReqDeleteOffsets    = 30002
 	ReqResendDeadLetter = 30003
 	ReqCallApi          = 30004 // body: an HTTP/1.1 request of the API; answered with its response
+	ReqXaPrepare        = 30005 // see xa.go
+	ReqXaCommit         = 30006
+	ReqXaRollback       = 30007
+	ReqXaRecover        = 30008
+	ReqXaForget         = 30009
 )
 
 // DeleteOffsetsRequest is the request header of DELETE_OFFSETS (30002).

@@ -317,6 +317,16 @@ func ReqName(code int32) string {
 		return "RESEND_DEAD_LETTER"
 	case ReqCallApi:
 		return "CALL_API"
+	case ReqXaPrepare:
+		return "XA_PREPARE"
+	case ReqXaCommit:
+		return "XA_COMMIT"
+	case ReqXaRollback:
+		return "XA_ROLLBACK"
+	case ReqXaRecover:
+		return "XA_RECOVER"
+	case ReqXaForget:
+		return "XA_FORGET"
 	case ReqPopMessage:
 		return "POP_MESSAGE"
 	case ReqAckMessage:

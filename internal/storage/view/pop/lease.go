@@ -25,7 +25,19 @@ type lease struct {
 }
 
 // named says whether a receipt that says a time is for the lease.
-func (l *lease) named(time int64) bool { return l.first <= time && time <= l.popped }
+func (l *lease) named(time int64) bool {
+	if l.due > PinnedFor/2 { // a clock that is set back makes it less
+		return time == PinnedTime
+	}
+	return l.first <= time && time <= l.popped
+}
+
+// A lease that is hidden for PinnedFor is pinned: it does not end, and only commands with the time PinnedTime, which no receipt has, change it.
+// Part of the on-disk format.
+const (
+	PinnedFor  = 1 << 61
+	PinnedTime = 1 << 62
+)
 
 // has says whether the message at an offset is still out.
 func (l *lease) has(off message.QueueOffset) bool {

@@ -1,11 +1,10 @@
-package client
+package receipt
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -17,19 +16,19 @@ func FuzzReceipt(f *testing.F) {
 	f.Add("", "0 33 17", int32(3), int64(42))
 	f.Add("0 1 1 0 0 b 0 9223372036854775807", "", int32(0), int64(0))
 	f.Fuzz(func(t *testing.T, text, starts string, queue int32, offset int64) {
-		s := &source{Broker: &cluster.Broker{Name: "broker-a"}, r: &Receiver{m: &member{group: "G"}}, sub: &protocol.SubscriptionData{Topic: "T"}}
+		s := &Source{Group: "G", Topic: "T", Broker: "broker-a"}
 		rec := message.Record{Topic: []byte("T"), QueueID: queue, QueueOffset: message.QueueOffset(offset)}
 		if text != "" {
 			rec.Properties = message.AppendProperty(nil, message.PropertyPopReceipt, text)
 		}
-		l := &lease{from: s}
-		if l.fill(&protocol.PopMessageResponse{StartOffsetInfo: []byte(starts)}, &rec, l) != nil {
+		l := &Receipt{Source: s}
+		if l.Read(&protocol.PopMessageResponse{StartOffsetInfo: []byte(starts)}, &rec, l) != nil {
 			return
 		}
-		a := batchAck([]*Delivery{{lease: l}}).Acks[0]
-		require.Equal(t, []int64{l.offset}, a.Offsets())
-		again := &lease{from: s}
-		require.NoError(t, again.parse(string(l.receipt())))
+		a := AckAll([]*Receipt{l}).Acks[0]
+		require.Equal(t, []int64{l.Offset}, a.Offsets())
+		again := &Receipt{Source: s}
+		require.NoError(t, again.parse(string(l.text())))
 		require.Equal(t, l, again)
 	})
 }

@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// AckAndSend acknowledges messages and sends others with the settings of p: all of that, or nothing. So however often a message is received,
+// what is sent for it is stored once. Only MetaQ's servers can do that; others answer with errors.ErrUnsupported.
+//
+// The received messages have to be of one broker, which stores the new ones too: an OrderKey chooses among the queues of that broker. After
+// [ErrExpired] nothing was sent. After [ErrUncertain] either everything is done or the messages come again, so there is nothing to repair.
+func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, ms ...*Message) (err error) {
+	if err := r.checkAtomic(p, ds); err != nil {
+		return err
+	}
+	if !p.gate.visit() {
+		return fmt.Errorf("producer: %w", ErrClosed)
+	}
+	defer p.gate.depart()
+	var work protocol.XAWork
+	var parcels []*parcel
+	defer func() { abandon(parcels, err) }() // which tells the observers of a success too
+	for i, m := range ms {
+		pc, err := p.prepare(ctx, m, manner{})
+		if err != nil {
+			return fmt.Errorf("message %d: %w", i, err)
+		}
+		pc.sent.ID, parcels = pc.id, append(parcels, pc)
+		work.Messages = append(work.Messages, protocol.XAMessage{
+			Topic: []byte(pc.topic), Queue: -1, SysFlag: pc.sysFlag, Flag: m.Flag, Born: pc.born, Properties: pc.props, Body: pc.body,
+		})
+	}
+	defer r.hold(ctx, ds)()
+	r.mu.Lock()
+	for _, d := range ds {
+		work.Receipts = append(work.Receipts, d.lease.XA())
+	}
+	r.mu.Unlock()
+	if err = r.commitOnePhase(ctx, p, ds[0].lease, work.Append(nil)); err == nil || errors.Is(err, ErrExpired) && len(ds) == 1 {
+		for _, d := range ds {
+			r.over(d.lease, err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("acknowledge %d messages and send %d: %w", len(ds), len(ms), err)
+	}
+	p.stats.sent.Add(int64(len(ms)))
+	return nil
+}
+
+func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
+	if err := r.check(ds); err != nil {
+		return err
+	}
+	if len(ds) == 0 || p == nil || p.c != r.m.c {
+		return invalid("AckAndSend needs a received message, and a producer of the same client")
+	}
+	for _, d := range ds {
+		if d.Broker != ds[0].Broker {
+			return invalid("AckAndSend: the messages are of %s and of %s, and a transaction has one broker", ds[0].Broker, d.Broker)
+		}
+	}
+	return nil
+}
+
+// commitOnePhase repeats one request, which the server knows by its ID, until that is answered.
+func (r *Receiver) commitOnePhase(ctx context.Context, p *Producer, l *lease, body []byte) error {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // it never fails
+	header, uncertain := protocol.OnePhaseHeader{XID: fmt.Sprintf("0:%x:", id), Producer: p.group}, false
+	err := r.insist(ctx, l, func(ctx context.Context, k *cluster.Link) error {
+		_, err := r.m.c.links.Ask(ctx, k, protocol.ReqXaCommit, header, body)
+		uncertain = uncertain || err != nil && mayBeStored(err)
+		return err
+	})
+	if err != nil && uncertain && !errors.Is(err, ErrExpired) {
+		return fmt.Errorf("%w: %w", ErrUncertain, err)
+	}
+	return err
+}
+
+// Transform receives messages until ctx ends, and for each sends what f returns, exactly once: see [Receiver.AckAndSend]. f may be called again for
+// a message whose results were not stored. If f fails, or the server refuses its results, the message comes again after the server's usual
+// pauses, or as [Later] says. Call Transform from several goroutines for more throughput. It returns the error of [Receiver.Receive], or errors.ErrUnsupported.
+func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Context, *Delivery) ([]*Message, error)) error {
+	for {
+		ds, err := r.Receive(ctx, 1)
+		if err != nil {
+			return err
+		}
+		ms, err := f(ctx, ds[0])
+		if err == nil {
+			if err = r.AckAndSend(ctx, p, ds, ms...); errors.Is(err, errors.ErrUnsupported) {
+				return err
+			}
+		}
+		if err == nil || errors.Is(err, ErrExpired) {
+			continue
+		}
+		r.m.c.o.log.Warn("a message is not transformed, and comes again", "message", ds[0].ID(), "attempt", ds[0].Attempt, "error", err)
+		level := int(levelOf(err))
+		if level <= 0 {
+			level = ds[0].Attempt + 2 // as the server chooses for a Consumer
+		}
+		r.giveBack(ds[0].lease.from.Conn(), ds[0], levels[min(level, len(levels))-1])
+		r.over(ds[0].lease, err)
+	}
+}

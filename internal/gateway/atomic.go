@@ -1,0 +1,20 @@
+package gateway
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/branches"
+	"github.com/metaqio/metaq/internal/leader"
+)
+
+var onePhaseOp = leader.Op[*branches.Work, none]{Name: "commit-one-phase", Repeatable: true}
+
+func serveOnePhase(ctx context.Context, b *broker.Broker, c *broker.Caller, w *branches.Work) (none, error) {
+	return none{}, b.Branches.CommitOnePhase(ctx, c, w)
+}
+
+// CommitOnePhase acknowledges and sends messages in one shard: all of them, or none. A repeat with the same XID succeeds without effect.
+func (s *Session) CommitOnePhase(ctx context.Context, shard string, w *branches.Work) error {
+	return errorOf(call(ctx, s, onePhaseOp, shard, w))
+}
