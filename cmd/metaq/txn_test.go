@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/testing/xatest"
 )
 
 const sendHalf = "message send --topic orders --queue 0 --property TRAN_MSG=true --property PGROUP=payments --body "
@@ -90,4 +91,22 @@ func TestResumeCommand(t *testing.T) {
 	require.Contains(t, stderr, "was resumed at")
 	code, _, stderr = metaq("txn", "resume", "x", "--server", l.server)
 	require.Equal(t, exitFailed, code, stderr)
+}
+
+func TestBranchCommands(t *testing.T) {
+	l := startLive(t)
+	l.ok("topic create orders --queues 1")
+	for _, xid := range []string{"1:aa:01", "2:bb:"} {
+		require.NoError(t, xatest.Prepare(t.Context(), l.server, nil, xid, "orders", "of "+xid))
+	}
+	require.Regexp(t, `broker-a +prepared +\d+s +- +1 +0 +orders +1:aa:01`, l.ok("txn branch list"))
+	require.Contains(t, l.fails("topic delete orders --yes"), "prepared XA branch")
+	require.Contains(t, l.fails("txn branch commit 1:cc: --yes"), "there is no branch 1:cc:")
+	require.Contains(t, l.fails("txn branch forget 1:aa:01 --yes"), "is prepared")
+	l.ok("txn branch commit 1:aa:01 --yes")
+	l.ok("txn branch rollback 2:bb: --yes")
+	require.Regexp(t, `(?s)committed.*1:aa:01`, l.ok("txn branch list"))
+	require.Equal(t, []string{"of 1:aa:01"}, l.bodies("orders"))
+	l.ok("txn branch forget 1:aa:01 --yes")
+	require.NotContains(t, l.ok("txn branch list"), "1:aa:01")
 }

@@ -143,6 +143,11 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		case 15: // as an import does
 			_ = b.store.Do(ctx, &entry.SkipOffsets{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
 			require.NoError(t, b.store.Do(ctx, &entry.Backdate{Oldest: rng.Int64N(1 << 40)}))
+		case 16:
+			xid := fmt.Sprintf("1:%04x:", rng.IntN(1000))
+			require.NoError(t, b.store.Do(ctx, &entry.PrepareBranch{XID: xid, Owner: g}))
+			_ = b.Branches.Intervene(ctx, operator, xid, entry.Decision(rng.IntN(3)))
+			_ = b.Branches.End(ctx, tester, xid, entry.Commit)
 		default:
 			randomPass(p, rng, name, g, x)
 		}

@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/xatest"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -87,6 +88,12 @@ func (n *node) requireRecords(format int) {
 	}
 	if format >= 10 { // the nodes are started without a region, so it comes from the stored layout
 		n.awaitAnswer(`"activeRegion": "east"`, "cluster", "status", "--output=json")
+	}
+	if format >= 11 {
+		for _, text := range []string{`"xid": "1:aa:"`, `"spread"`, `"state": "rolled-back"`} {
+			n.awaitAnswer(text, "txn", "branch", "list", "--output=json", "--token-file", n.path("session"))
+		}
+		require.ErrorContains(t, xatest.Prepare(t.Context(), n.address, nil, "1:cc:", "spread", "late"), "rolled back before")
 	}
 }
 

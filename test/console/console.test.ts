@@ -90,6 +90,15 @@ story("the console", "first", () => {
     await admin.sees(/until its transaction commits.*Stored in its queue/);
   });
 
+  test("XA branches: decide and forget", async () => {
+    await admin.open("transactions");
+    await admin.act("Commit", {}, "131077:a1");
+    await admin.sees(/131077:a1.*Committed by an operator/);
+    await admin.act("Forget", {}, "131077:a1");
+    await admin.misses(/131077:a1/);
+    await admin.sees(/131077:b2.*Prepared/);
+  });
+
   test("clients: a consumer describes itself", async () => {
     await admin.open("clients?q=ledger");
     await admin.follow(/ledger-1/, "Consumer");

@@ -41,8 +41,10 @@ const (
 	messageWeight = 1 << 10
 	// minPace is the pace that a topic always has in a shard: about 1,000 small messages a second.
 	minPace = 1 << 20
-	// paceBurst is short, because a burst is what other topics wait behind.
-	paceBurst = 10 * time.Millisecond
+	// paceTick is the period in which paced sends are released together. Other topics wait behind each of their commits, however small.
+	paceTick = 25 * time.Millisecond
+	// crowd is how many less important sends in an interval can be the cause of a late important one.
+	crowd = 100
 )
 
 func weight(messages, bytes int) int { return messages*messageWeight + bytes }
@@ -57,6 +59,7 @@ type signals struct {
 	number   atomic.Int64
 	waits    [High + 1]struct{ sum, count atomic.Int64 }
 	heaviest [High + 1]atomic.Int64 // weight of one topic in one shard
+	longest  atomic.Int64           // wait of an important send
 	paced    atomic.Bool            // a pace has delayed a send
 }
 
@@ -75,6 +78,8 @@ type ladder struct {
 	limit           int64         // the pace
 	// unavoidable is the wait of important sends when all else has been reduced, as on a disk with slow syncs. Only twice as much is slow.
 	unavoidable time.Duration
+	// usual is the longest wait of important sends that nine of ten intervals keep while nothing else is busy.
+	usual time.Duration
 }
 
 // load is the weight that a topic has had in an interval.
@@ -96,6 +101,9 @@ func (n *Node) weigh(l *load, i Importance, weight int) {
 func (n *Node) Observe(began time.Time, wait time.Duration, sends int, i Importance) {
 	n.waits[i].sum.Add(int64(wait) * int64(sends))
 	n.waits[i].count.Add(int64(sends))
+	if i == High && int64(wait) > n.longest.Load() {
+		n.longest.Store(int64(wait))
+	}
 	if began.Sub(n.began)+wait >= time.Duration(n.next.Load()) {
 		n.tick()
 	}
@@ -103,10 +111,10 @@ func (n *Node) Observe(began time.Time, wait time.Duration, sends int, i Importa
 
 // reading is what has happened in an interval.
 type reading struct {
-	sends      int64
-	mean, high time.Duration
-	heaviest   [High + 1]int64 // weight a second
-	paced      bool
+	sends, others       int64 // all, and the less important ones
+	mean, high, longest time.Duration
+	heaviest            [High + 1]int64 // weight a second
+	paced               bool
 }
 
 // tick ends the interval if it is over.
@@ -143,7 +151,9 @@ func (n *Node) read(now time.Duration) (r reading) {
 		}
 		total, r.sends, n.active[i] = total+sum, r.sends+count, now+activeFor
 		if i == High {
-			r.high = time.Duration(sum / count)
+			r.high, r.longest = time.Duration(sum/count), time.Duration(n.longest.Swap(0))
+		} else {
+			r.others += count
 		}
 	}
 	if r.sends > 0 {
@@ -175,7 +185,10 @@ func (n *Node) adjust(now time.Duration, r *reading) {
 		n.unavoidable -= (n.unavoidable - r.high) / 16
 	}
 	slow := r.mean > n.settings.Wait || r.high > min(max(n.settings.WaitHigh, 2*n.unavoidable), n.settings.Wait)
+	late := n.late(r)
 	switch {
+	case late:
+		n.slow += 2
 	case slow:
 		n.slow++
 	case r.sends > 0:
@@ -185,7 +198,7 @@ func (n *Node) adjust(now time.Duration, r *reading) {
 	if slow || r.paced && step >= limits.StepLow {
 		n.calmSince = now
 	}
-	n.adjustPace(step, slow, r)
+	n.adjustPace(step, slow || late, r)
 	switch highest := n.highest(now); {
 	case step > highest:
 		n.setStep(highest)
@@ -197,6 +210,27 @@ func (n *Node) adjust(now time.Duration, r *reading) {
 	case now-n.calmSince >= stepDownAfter && step > limits.StepNone:
 		n.setStep(step - 1)
 	}
+}
+
+// late says whether other topics have delayed single important sends, which the mean hides. It learns what is usual while they have not.
+func (n *Node) late(r *reading) bool {
+	if r.longest == 0 {
+		return false
+	}
+	n.usual = max(n.usual, n.settings.WaitHigh)
+	var change time.Duration
+	switch {
+	case r.others < crowd && !r.paced:
+		change = n.usual / 8
+	case r.paced && n.limit <= minPace: // more cannot be done
+		change = n.usual / 64
+	}
+	if r.longest > n.usual {
+		n.usual += change
+	} else {
+		n.usual -= change / 9
+	}
+	return (r.others >= crowd || r.paced) && r.longest > n.usual*3/2
 }
 
 // adjustPace halves the rate of the heaviest paced topic while sends are slow, and otherwise lets the paced topics grow slowly.

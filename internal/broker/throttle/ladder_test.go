@@ -51,3 +51,19 @@ func TestASlowDiskAloneDoesNotKeepANodeDegraded(t *testing.T) {
 		require.Equal(t, limits.StepNormal, n.Step())
 	})
 }
+
+func TestSingleLateSendsRaiseTheLadderOnlyBesideAFlood(t *testing.T) {
+	for flood, want := range map[int]int{0: limits.StepNone, 1000: limits.StepNormal} {
+		synctest.Test(t, func(t *testing.T) {
+			n := NewNode(Options{})
+			defer n.Close()
+			for range 30 {
+				<-time.After(interval)
+				n.Observe(time.Now().Add(-time.Millisecond), time.Millisecond, flood, Normal)
+				n.Observe(time.Now().Add(-time.Millisecond), time.Millisecond, 19, High)
+				n.Observe(time.Now().Add(-12*time.Millisecond), 12*time.Millisecond, 1, High)
+			}
+			require.Equal(t, want, n.Step())
+		})
+	}
+}

@@ -188,6 +188,7 @@ func (p *Pass) decide(s *Send, t *target, list []*limiter, step int) (v Verdict)
 		d := &slowest.buckets[index].delays
 		if index == paceBucket {
 			p.node.paced.Store(true)
+			v.Wait += paceTick - (p.now+v.Wait)%paceTick
 		}
 		if v.Wait > MaxWait || !p.node.Reserve(s.Size) {
 			p.countRefusal(s, d)

@@ -116,7 +116,7 @@ func (s *Service) limiter(of subject, now time.Duration) *limiter {
 	defer s.mu.Unlock()
 	l := s.limiters[of]
 	if l == nil {
-		l = &limiter{subject: of, used: now, buckets: [...]bucket{{burst: burst}, {burst: burst}, {burst: paceBurst, shards: 1}}}
+		l = &limiter{subject: of, used: now, buckets: [...]bucket{{burst: burst}, {burst: burst}, {burst: paceTick, shards: 1}}}
 		if s.limiters[of] = l; of.reads {
 			s.readers.Add(1)
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/protocols/console"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/testing/xatest"
 )
 
 const (
@@ -46,6 +47,7 @@ func (b *browser) furnishAccess() {
 func (b *browser) furnishMessaging() {
 	b.furnishReceiver()
 	b.act("topics-new", "name", oddTopic, "queues", "1")
+	b.act("topics-new", "name", "branches", "queues", "1")
 	c := b.client(client.WithName(markup))
 	b.consume(c, "stuck", oddTopic, markup, b.hang)
 	b.consume(c, "failing", oddTopic, "", func(*client.Delivery) error { return client.DeadLetter(errors.New(markup)) })
@@ -55,6 +57,10 @@ func (b *browser) furnishMessaging() {
 	p, err := c.Producer(client.ProducerGroup("shop"), client.CheckTransactions(func(context.Context, *client.Delivery) client.Decision { return client.Undecided }))
 	require.NoError(b, err)
 	go p.SendInTransaction(b.Context(), &client.Message{Topic: oddTopic, Body: []byte(markup), Keys: []string{markup}}, func(context.Context, string) error { return b.hang(nil) })
+	for _, xid := range []string{"1:aa:", "1:bb:"} {
+		require.NoError(b, xatest.Prepare(b.Context(), b.addr, nil, xid, "branches", markup))
+	}
+	b.act("branches/broker-a/1:bb:/rollback")
 	b.act("alarms/rules/edit", "kind", "lag-age", "subject", "stuck", "threshold", "0", "for", "0")
 	b.act("alarms/silences/new", "subject", markup, "reason", markup, "hours", "1")
 	b.api(http.MethodPut, "/environment", `{"name":"test","mode":"trial","rules":[{"check":"rate","max":10}]}`, nil)
@@ -63,7 +69,7 @@ func (b *browser) furnishMessaging() {
 	}
 	b.act(b.await("alarms", "New dead letters · failing").links("alarms/dead-letters")[0] + "/take")
 	b.await("groups/stuck", "Skip message")
-	b.await("transactions", "Roll back")
+	b.await("transactions", "1 connected")
 }
 
 // crawl follows links, checks each page, and returns an address for each route that it has reached.

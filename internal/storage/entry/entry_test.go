@@ -57,6 +57,8 @@ func samples() []Command {
 		&PutRecord{}, &PutRecord{Table: "t", Key: "k", Value: "{}"},
 		&DeleteOffsets{}, &DeleteOffsets{Group: "G", Topic: "T", Actor: "a"},
 		&OwnQueues{}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{0, 7, 65535, -1}, Client: "10.0.0.1@4711"}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{3}},
+		&PrepareBranch{}, &PrepareBranch{XID: "1:ab:", Digest: 1<<64 - 1, Owner: "u", Messages: [][]byte{{1}, {}}, Leases: []Lease{{}, {"G", "T", 3, 1 << 40, 1 << 41}}},
+		&EndBranch{}, &EndBranch{XID: "1:ab:", Digest: 7, Decision: Rollback, Heuristic: true, Actor: "a"},
 		&Note{}, &Note{What: "put KV configuration", Detail: "N/k=v", Actor: "a"},
 		&PutLights{}, &PutLights{Names: []string{"%LMQ%a", "%LMQ%b"}}, &Compact{}, &Compact{Topic: "T", Queue: 3, Before: 900, Left: 7, Gone: []Superseded{{5, 1 << 40}, {6, 1<<40 + 200}, {700, 1 << 41}}}, &TrimQueues{}, &TrimQueues{Topic: "T", Items: items, Reason: "old"},
 	}

@@ -67,6 +67,7 @@ var floors = []room{
 	{path: "internal/filter", floor: 2},
 
 	{path: "internal/storage/shard", floor: 3},
+	{path: "internal/testing/xatest", floor: 3, onlyBy: "test"},
 	{path: "client/internal/cluster", floor: 3},
 	{path: "client/admin", floor: 3},
 	{path: "internal/operations/bench", floor: 3, onlyBy: "cmd"},

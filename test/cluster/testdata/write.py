@@ -31,6 +31,16 @@ def lock_queue(host: str) -> None:
         assert b"orders" in conn.recv(4096)
 
 
+def prepare_branches(host: str) -> None:
+    """Prepares 1:aa: and 1:bb: on the first shard, each with a message for spread (XA_PREPARE), and rolls 1:cc: back (XA_ROLLBACK)."""
+    work = b"\x01" + struct.pack(">I6siiiqII8s", 6, b"spread", 0, 0, 0, SOURCE_TIME, 0, 8, b"prepared")
+    for code, xid, body, result in ((30005, "1:aa:", work, 0), (30005, "1:bb:", work, 0), (30007, "1:cc:", b"", 1)):
+        header = json.dumps({"code": code, "flag": 0, "language": "JAVA", "opaque": 1, "version": 513, "extFields": {"xid": xid}}).encode()
+        with socket.create_connection((host, PORT)) as conn:
+            conn.sendall(struct.pack(">II", 4 + len(header) + len(body), len(header)) + header + body)
+            assert json.loads(conn.recv(4096)[8:])["code"] == result
+
+
 def receive_by_grpc(host: str, attempt: str) -> None:
     """Receives one message of spread for the group fifo, for 12 hours (ReceiveMessage)."""
 
@@ -80,7 +90,7 @@ def add_imports(program: str, host: str, folder: Path) -> None:
 
 
 def add_records(program: str, host: str, number: int, folder: Path) -> None:
-    """Adds what came with formats 5 to 9, and keeps the administrator's password."""
+    """Adds what came with formats 5 to 11, and keeps the administrator's password."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
@@ -99,6 +109,9 @@ def add_records(program: str, host: str, number: int, folder: Path) -> None:
             receive_by_grpc(host, attempt)
     if number >= 9:
         add_imports(program, host, folder)
+    if number >= 11:
+        prepare_branches(host)
+        run("txn branch rollback 1:bb: --yes")
     password = run("access init")
     (HERE / f"format{number}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()

@@ -10,10 +10,12 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/internal/testing/xatest"
 )
 
 func main() {
@@ -32,6 +34,9 @@ func main() {
 		go func() {
 			must(p.SendInTransaction(ctx, order("refunds", 300+n), func(context.Context, string) error { select {} }))
 		}()
+	}
+	for _, id := range []string{"a1", "b2"} { // as long as Narayana's
+		must(id, xatest.Prepare(ctx, strings.Split(os.Args[1], ";")[0], nil, "131077:"+strings.Repeat(id, 29)+":"+strings.Repeat("0f", 36), "payments", `{"transfer":4711}`))
 	}
 	consume("billing", "orders", bill)
 	consume("mailer", "notifications", mailer(), client.MaxAttempts(2))

@@ -1,0 +1,180 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/admin"
+)
+
+func transformClient(t *testing.T, addresses string, options ...client.ConsumerOption) (*client.Producer, *client.Receiver) {
+	c, err := client.New(addresses, client.WithLogger(nil))
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	p, err := c.Producer(client.SendLimit(limit))
+	require.NoError(t, err)
+	r, err := c.Receiver("transformers", append(options, client.Subscribe("inputs", ""), client.FromFirst())...)
+	require.NoError(t, err)
+	return p, r
+}
+
+func sendInputs(t *testing.T, p *client.Producer, from, to int) {
+	for i := from; i < to; i++ {
+		p.SendAsync(t.Context(), &client.Message{Topic: "inputs", Body: []byte(strconv.Itoa(i))}, nil)
+	}
+	require.NoError(t, p.Flush(t.Context()))
+}
+
+func (g group) putTransformTopics() {
+	for _, name := range []string{"inputs", "outputs"} {
+		g[0].putTopic(name, admin.TopicConfig{ReadQueues: 2, WriteQueues: 2, Perm: admin.PermRead | admin.PermWrite})
+	}
+}
+
+// TestTransformWorker is the process that TestEachInputHasOneOutput kills.
+func TestTransformWorker(t *testing.T) {
+	addresses := os.Getenv("METAQ_WORKER")
+	if addresses == "" {
+		t.Skip("started by another test")
+	}
+	p, r := transformClient(t, addresses, client.Invisible(3*time.Second))
+	var running sync.WaitGroup
+	for range 8 {
+		running.Go(func() {
+			t.Error(r.Transform(t.Context(), p, func(_ context.Context, d *client.Delivery) ([]*client.Message, error) {
+				return []*client.Message{{Topic: "outputs", Body: d.Body}}, nil
+			}))
+		})
+	}
+	running.Wait()
+}
+
+func TestEachInputHasOneOutputThroughKillsOfConsumersAndLeaders(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t).form(3)
+	g.putTransformTopics()
+	start := func() (kill func()) {
+		cmd := command(t.Context(), os.Args[0], "-test.run=^TestTransformWorker$")
+		cmd.Env = append(cmd.Env, "METAQ_BIN="+binary, "METAQ_WORKER="+g.addresses())
+		require.NoError(t, cmd.Start())
+		return func() {
+			require.NoError(t, cmd.Process.Kill())
+			cmd.Wait()
+		}
+	}
+	c, err := client.New(g.addresses(), client.WithLogger(nil))
+	require.NoError(t, err)
+	defer c.Close()
+	p, err := c.Producer(client.SendLimit(limit))
+	require.NoError(t, err)
+	const rounds, each = 3, 3000
+	awaitOutputs := func(n *node, least int) (outputs map[place]string) {
+		eventually(t, func() error {
+			if outputs = n.read("outputs"); len(outputs) < least {
+				return fmt.Errorf("%d of %d outputs", len(outputs), least)
+			}
+			return nil
+		})
+		return outputs
+	}
+	for round := range rounds {
+		sendInputs(t, p, round*each, (round+1)*each)
+		victim, done := g.at(g.awaitBalance()[round].Leader), len(g[0].read("outputs"))
+		other := g.without(victim)[0]
+		kill := start()
+		done = len(awaitOutputs(other, done+1))
+		kill()
+		kill = start()
+		done = len(awaitOutputs(other, min(done+1, (round+1)*each)))
+		victim.kill()
+		t.Logf("a leader is killed at %d outputs of %d", done, (round+1)*each)
+		awaitOutputs(other, (round+1)*each)
+		kill()
+		victim.start(g.join())
+		g.awaitBalance()
+	}
+	inputs, outputs := g[0].read("inputs"), g[0].read("outputs")
+	left := map[string]int{}
+	for at, body := range inputs {
+		left[at.shard+" "+body]++
+	}
+	for at, body := range outputs {
+		left[at.shard+" "+body]--
+	}
+	require.Len(t, inputs, rounds*each)
+	for input, n := range left {
+		require.Zero(t, n, "input %s has %d outputs", input, 1-n)
+	}
+	g[0].awaitAnswer(`"lag": 0`, "group", "show", "transformers", "--output=json")
+}
+
+// TestAckAndSendKeepsUpWithItsParts is a measurement, which needs the machine for itself.
+func TestAckAndSendKeepsUpWithItsParts(t *testing.T) {
+	if os.Getenv("METAQ_XA_RATE") == "" {
+		t.Skip("a measurement: set METAQ_XA_RATE")
+	}
+	for _, nodes := range []int{1, 3} {
+		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
+			g := newGroup(t)[:nodes]
+			if nodes > 1 {
+				g.form(nodes)
+			} else {
+				g[0].start()
+				g[0].awaitReady()
+			}
+			g.putTransformTopics()
+			p, r := transformClient(t, g.addresses())
+			rate := func(finish func(*client.Delivery, *client.Message) error) float64 {
+				const count = 8000
+				sendInputs(t, p, 0, count)
+				var left atomic.Int64
+				left.Store(count)
+				var running sync.WaitGroup
+				began := time.Now()
+				for range 16 {
+					running.Go(func() {
+						for left.Add(-1) >= 0 {
+							ds, err := r.Receive(t.Context(), 1)
+							if err == nil {
+								err = finish(ds[0], &client.Message{Topic: "outputs", Body: ds[0].Body})
+							}
+							if err != nil {
+								t.Error(err)
+								return
+							}
+						}
+					})
+				}
+				running.Wait()
+				return count / time.Since(began).Seconds()
+			}
+			var ratios []float64
+			for range 5 {
+				together := rate(func(d *client.Delivery, m *client.Message) error {
+					return r.AckAndSend(t.Context(), p, []*client.Delivery{d}, m)
+				})
+				apart := rate(func(d *client.Delivery, m *client.Message) error {
+					if _, err := p.Send(t.Context(), m); err != nil {
+						return err
+					}
+					return r.Ack(t.Context(), d)
+				})
+				t.Logf("%.0f a second together, %.0f apart", together, apart)
+				ratios = append(ratios, together/apart)
+			}
+			slices.Sort(ratios)
+			t.Logf("ratios: %.2f", ratios)
+			require.GreaterOrEqual(t, ratios[len(ratios)/2], 0.7)
+		})
+	}
+}
