@@ -1,4 +1,3 @@
-// Package xatest makes XA requests for tests, as a transaction manager would.
 package xatest
 
 import (
