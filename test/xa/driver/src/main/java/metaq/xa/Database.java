@@ -24,7 +24,7 @@ final class Database implements AutoCloseable {
 
     /** Connects for each call, since the server may have been killed since the last. */
     static XAResource forRecovery(String url) {
-        return Proxies.of(XAResource.class, (method, arguments) -> {
+        return new Delegate(Proxies.of(XAResource.class, (method, arguments) -> {
             if (method.getName().equals("toString")) {
                 return url;
             }
@@ -36,7 +36,7 @@ final class Database implements AutoCloseable {
             } catch (SQLException e) {
                 throw new XAException(XAException.XAER_RMFAIL).initCause(e);
             }
-        });
+        }));
     }
 
     void join(Transaction transaction) throws Exception {

@@ -26,7 +26,7 @@ final class Trap {
     Transaction around(Transaction transaction) {
         Map<String, Integer> calls = new HashMap<>();
         return Proxies.of(Transaction.class, (method, arguments) -> method.getName().equals("enlistResource")
-            ? transaction.enlistResource(around((XAResource) arguments[0], calls)) : Proxies.pass(transaction, method, arguments));
+            ? transaction.enlistResource(new Delegate(around((XAResource) arguments[0], calls))) : Proxies.pass(transaction, method, arguments));
     }
 
     private XAResource around(XAResource resource, Map<String, Integer> calls) {
