@@ -14,28 +14,45 @@ import (
 
 // These tests play the transaction manager through metaq.xa.ByHand, and expect the codes of the XA specification.
 
+const connectPatiently = "connect 60000 20000"
+
+// manualBank is a cluster, the driver, and the outputs that have been committed.
+type manualBank struct {
+	t       *testing.T
+	g       group
+	api     *apiClient
+	driver  *jvm
+	outputs []string
+}
+
+func (b *manualBank) requireOutputs(added ...string) {
+	b.t.Helper()
+	b.outputs = append(b.outputs, added...)
+	require.ElementsMatch(b.t, b.outputs, b.g[0].sortedBodies("out"))
+}
+
 func TestXABadInput(t *testing.T) {
 	t.Parallel()
-	g, api := newGroup(t).form(2), newAPIClient(t, "")
-	n := g[0]
-	api.createBank(n, 1000, "in", "out", "doomed")
-	j := startXADriver(t, g, quickJVM, "ByHand")
-	const connect = "connect 60000 20000"
-	var outputs []string
-	requireOutputs := func(added ...string) {
-		t.Helper()
-		outputs = append(outputs, added...)
-		require.ElementsMatch(t, outputs, n.sortedBodies("out"))
-	}
+	g := newGroup(t).form(2, "--set=auto-create-topics=false") // or a prepare makes a deleted topic anew, as any send does
+	b := &manualBank{t: t, g: g, api: newAPIClient(t, "")}
+	b.api.createBank(g[0], 1000, "in", "out", "doomed")
+	b.driver = startXADriver(t, g, quickJVM, "ByHand")
+	b.checkOrderOfCalls()
+	b.checkRefusedWork()
+	b.checkRecovery()
+}
+
+func (b *manualBank) checkOrderOfCalls() {
+	n, api, j := b.g[0], b.api, b.driver
 
 	// One phase, and a filter.
 	api.mustSend(n, "in", "tag=red&shard=broker-b", "first")
-	j.do(connect, "begin one-phase")
+	j.do(connectPatiently, "begin one-phase")
 	j.expect("receive in 60000 red||blue", "[first#1]")
 	j.do("send out one-phase")
-	requireOutputs()
+	b.requireOutputs()
 	j.do("commit-one-phase")
-	requireOutputs("one-phase")
+	b.requireOutputs("one-phase")
 
 	// Rollbacks before and after the prepare. The receives wait for less than the invisible time.
 	api.mustSend(n, "in", "", "second")
@@ -45,7 +62,7 @@ func TestXABadInput(t *testing.T) {
 		j.do(fmt.Sprint("send out attempt-", attempt))
 		j.do(steps...)
 	}
-	requireOutputs("attempt-3")
+	b.requireOutputs("attempt-3")
 	j.expect("rollback", "XAER_PROTO")
 
 	// Unknown, oversized and repeated XIDs.
@@ -60,13 +77,17 @@ func TestXABadInput(t *testing.T) {
 	j.do("rollback")
 	j.expect("recover", "["+longest+"]")
 	j.do("commit " + longest)
-	requireOutputs("original")
+	b.requireOutputs("original")
 
 	// A prepare that comes after its rollback.
 	j.do("begin late", "send out late 1 broker-a", "prepare", "rollback")
 	j.expect("commit", "XAER_RMERR")
 	j.do("begin late", "send out late 1 broker-a")
 	j.expect("prepare", "XA_RBROLLBACK")
+}
+
+func (b *manualBank) checkRefusedWork() {
+	t, n, api, j := b.t, b.g[0], b.api, b.driver
 
 	// An expired receipt: another transaction has the message by then.
 	api.mustSend(n, "in", "", "third")
@@ -81,7 +102,7 @@ func TestXABadInput(t *testing.T) {
 
 	// Too large: a message, the branch for an entry, and the branch for a request. The input is not lost.
 	api.mustSend(n, "in", "", "fourth")
-	j.do(connect)
+	j.do(connectPatiently)
 	for attempt, sizes := range [][]int{{5 << 20}, {3 << 20, 3 << 20, 3 << 20, 3 << 20, 3 << 20}, {3 << 20, 3 << 20, 3 << 20, 3 << 20, 3 << 20, 3 << 20}, {1}} {
 		j.do(fmt.Sprint("begin large-", attempt))
 		j.expect("receive in 30000", fmt.Sprintf("[fourth#%d]", attempt+1))
@@ -93,7 +114,7 @@ func TestXABadInput(t *testing.T) {
 		}
 	}
 	j.do("prepare", "commit")
-	requireOutputs("x")
+	b.requireOutputs("x")
 
 	// Topics that are missing, or deleted.
 	j.do("begin no-topic")
@@ -105,6 +126,10 @@ func TestXABadInput(t *testing.T) {
 	j.do("begin deleted", "send doomed refused 1 broker-a")
 	api.await(n, http.MethodDelete, "/topics/doomed", nil, nil)
 	j.expect("prepare", "XA_RBOTHER")
+}
+
+func (b *manualBank) checkRecovery() {
+	t, g, n, api, j := b.t, b.g, b.g[0], b.api, b.driver
 
 	// An operator's decisions.
 	for decision, code := range map[string]string{"commit": "XA_HEURCOM", "rollback": "XA_HEURRB"} {
@@ -119,7 +144,7 @@ func TestXABadInput(t *testing.T) {
 		j.do("forget " + name)
 		j.expect("recover", "[]")
 	}
-	requireOutputs("operator-commit")
+	b.requireOutputs("operator-commit")
 
 	// A shard that is added later, and takes a branch of another client.
 	j.expect("shards", "2")
@@ -128,7 +153,7 @@ func TestXABadInput(t *testing.T) {
 	other := startXADriver(t, g, quickJVM, "ByHand")
 	other.do("begin added")
 	eventually(t, func() error {
-		other.do(connect) // for a new route
+		other.do(connectPatiently) // for a new route
 		if answer := other.ask("send out added 1 broker-c"); answer != "ok" {
 			return fmt.Errorf("the send has %s", answer)
 		}
@@ -149,10 +174,10 @@ func TestXABadInput(t *testing.T) {
 		j.expect(call, "XAER_RMFAIL")
 	}
 	g.start()
-	j.do(connect)
+	j.do(connectPatiently)
 	j.expect("recover", "[added]")
 	j.do("commit added", "begin last")
-	requireOutputs("added")
+	b.requireOutputs("added")
 	j.expect("receive in 0", "[]")
 	require.Empty(t, api.branches(n))
 }
