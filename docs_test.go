@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq"
+	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/filter/sql"
 	"github.com/metaqio/metaq/internal/testing/doctest"
 	"github.com/metaqio/metaq/metaqtest"
@@ -104,4 +105,31 @@ func TestFailOver(t *testing.T) {
 	nodes.Send(metaqtest.Message{Topic: "orders", Body: []byte("order 7")})
 	nodes.Leader("").Kill() // of the first shard
 	require.Len(t, nodes.Messages("orders"), 1)
+}
+
+func TestTransformAsDocumented(t *testing.T) {
+	srv := metaqtest.Start(t)
+	srv.Send(metaqtest.Message{Topic: "orders", Body: []byte("order 7")})
+	c, err := client.New(srv.Addr())
+	require.NoError(t, err)
+	defer c.Shutdown(t.Context())
+	producer, err := c.Producer()
+	require.NoError(t, err)
+	receiver, err := c.Receiver("billing", client.Subscribe("orders", ""))
+	require.NoError(t, err)
+	invoiceOf := func(order []byte) []byte { return append([]byte("invoice of "), order...) }
+
+	ctx, stop := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = receiver.Transform(ctx, producer, func(ctx context.Context, d *client.Delivery) ([]*client.Message, error) {
+			return []*client.Message{{Topic: "invoices", Body: invoiceOf(d.Body)}}, nil
+		})
+	}()
+	require.Eventually(t, func() bool { return len(srv.Messages("invoices")) == 1 }, time.Minute, 10*time.Millisecond)
+	stop()
+	<-ended
+	require.ErrorIs(t, err, context.Canceled)
+	require.Equal(t, "invoice of order 7", string(srv.Messages("invoices")[0].Body))
 }

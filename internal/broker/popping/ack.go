@@ -110,7 +110,7 @@ func (p *Pass) held(r *Receipt, d *store.Topic, off message.QueueOffset, now int
 	case h == pop.HeldOut:
 		return true, nil
 	case h == pop.HeldOther:
-		return false, refusal.New(refusal.BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it was popped again since, is part of a prepared XA branch, or the receipt is forged",
+		return false, refusal.New(refusal.BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it is part of a prepared XA branch, or it was popped again since, or the receipt is forged",
 			off, r.Queue, d.Name, r.Group)
 	case h == pop.HeldEnded && r.Flags&Renewed != 0:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the server has stopped renewing it, and the message comes again", off, r.Queue, d.Name)
