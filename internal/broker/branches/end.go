@@ -97,7 +97,7 @@ func (st *step) publish(record []byte) error {
 		st.missing = r
 		return err
 	}
-	st.src.Store.Log.Error("the topic of a committed message is gone, so the message goes to "+message.TopicTransactionStale, "xid", st.xid, "topic", string(rec.Topic))
+	st.src.Store.Log.Error("the topic of a committed message is gone, so the message goes to another topic", "xid", st.xid, "topic", string(rec.Topic), "to", message.TopicTransactionStale)
 	r = sending.Copy(&rec, []byte(message.TopicTransactionStale), 0)
 	props := message.AppendPropertyAt(message.AppendWithout(nil, rec.Properties, message.PropertyRealTopic), 0, message.PropertyRealTopic, rec.Topic)
 	r.Properties, r.Arrived = sending.Fitting(props, &rec), true

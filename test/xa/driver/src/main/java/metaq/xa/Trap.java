@@ -31,7 +31,9 @@ final class Trap {
 
     private XAResource around(XAResource resource, Map<String, Integer> calls) {
         return Proxies.of(XAResource.class, (method, arguments) -> {
-            if (sprung.isDone() || !Set.of("prepare", "commit", "rollback").contains(method.getName())) {
+            // After a kill of the database, a transaction meets the broken connection and rolls back before it prepares.
+            boolean unprepared = method.getName().equals("rollback") && calls.getOrDefault("prepare", 0) < BRANCHES;
+            if (sprung.isDone() || unprepared || !Set.of("prepare", "commit", "rollback").contains(method.getName())) {
                 return Proxies.pass(resource, method, arguments);
             }
             String call = method.getName() + "-" + calls.merge(method.getName(), 1, Integer::sum);
