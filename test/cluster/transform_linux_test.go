@@ -115,7 +115,12 @@ func TestEachInputHasOneOutputThroughKillsOfConsumersAndLeaders(t *testing.T) {
 	for input, n := range left {
 		require.Zero(t, n, "input %s has %d outputs", input, 1-n)
 	}
-	g[0].awaitAnswer(`"lag": 0`, "group", "show", "transformers", "--output=json")
+	_, r := transformClient(t, g.addresses())
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // longer than the workers' invisible time
+	defer cancel()
+	again, err := r.Receive(ctx, 1)
+	require.Empty(t, again, "each input is acknowledged")
+	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
 // TestAckAndSendKeepsUpWithItsParts is a measurement, which needs the machine for itself.
