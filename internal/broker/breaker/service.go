@@ -109,6 +109,12 @@ func (s *Service) Delivered(r gate.Reader, d gate.Delivery) {
 	}
 }
 
+// NotDelivered takes back the first deliveries of a pop that was refused when its entry was applied. Its messages are popped again.
+func (s *Service) NotDelivered(group string, messages int, popped int64) {
+	c := s.find(group)
+	s.update(group, c, func(int64) { c.window.retract(popped, messages) })
+}
+
 // Failure is a delivery that a consumer has sent back, or whose lease has ended.
 type Failure struct {
 	First     bool  // it was no retry

@@ -33,6 +33,14 @@ func (w *window) deliver(now int64, messages int) {
 	w.buckets[w.newest%keptBuckets].delivered += uint32(messages)
 }
 
+// retract undoes a deliver of a time.
+func (w *window) retract(at int64, messages int) {
+	if n := at / bucketTime; n >= 0 && n <= w.newest && n > w.newest-keptBuckets {
+		b := &w.buckets[n%keptBuckets]
+		b.delivered -= min(b.delivered, uint32(messages))
+	}
+}
+
 // fail counts the failure of a message that was delivered at a time, and returns the sums of the 30 s up to that time.
 func (w *window) fail(now, at int64) (failed, delivered int64) {
 	w.slide(now)

@@ -29,11 +29,17 @@ func (p *Pass) passes(q *attempt) bool {
 func (g *Popped) asDelivery() gate.Delivery {
 	d := gate.Delivery{Messages: g.count, Bytes: g.bytes, Leased: true}
 	for i := range g.Parts {
-		if part := &g.Parts[i]; part.Kind == PopTopic && part.Count == 0 {
-			d.First += part.end - part.at
-		}
+		d.First += g.Parts[i].first()
 	}
 	return d
+}
+
+// first is how many of the messages are no retries.
+func (p *Part) first() int {
+	if p.Kind != PopTopic || p.Count != 0 {
+		return 0
+	}
+	return p.end - p.at
 }
 
 func (p *Pass) asReader(q *attempt) gate.Reader {

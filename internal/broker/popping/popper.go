@@ -210,7 +210,9 @@ func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
 					counts = false
 				}
 			}
-			part.Void = !counts
+			if part.Void = !counts; part.Void && p.takes && part.first() > 0 {
+				s.breakers.NotDelivered(p.by.group, part.first(), p.Time)
+			}
 			p.by.landed(part.Kind, part.Queue, counts, p.Order)
 		}
 		if p.fifo {
