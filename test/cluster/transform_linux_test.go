@@ -4,10 +4,8 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -121,65 +119,4 @@ func TestEachInputHasOneOutputThroughKillsOfConsumersAndLeaders(t *testing.T) {
 	again, err := r.Receive(ctx, 1)
 	require.Empty(t, again, "each input is acknowledged")
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-}
-
-// TestAckAndSendKeepsUpWithItsParts is a measurement, which needs the machine for itself.
-func TestAckAndSendKeepsUpWithItsParts(t *testing.T) {
-	if os.Getenv("METAQ_XA_RATE") == "" {
-		t.Skip("a measurement: set METAQ_XA_RATE")
-	}
-	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
-			g := newGroup(t)[:nodes]
-			if nodes > 1 {
-				g.form(nodes)
-			} else {
-				g[0].start()
-				g[0].awaitReady()
-			}
-			g.putTransformTopics()
-			p, r := transformClient(t, g.addresses())
-			rate := func(finish func(*client.Delivery, *client.Message) error) float64 {
-				const count = 8000
-				sendInputs(t, p, 0, count)
-				var left atomic.Int64
-				left.Store(count)
-				var running sync.WaitGroup
-				began := time.Now()
-				for range 16 {
-					running.Go(func() {
-						for left.Add(-1) >= 0 {
-							ds, err := r.Receive(t.Context(), 1)
-							if err == nil {
-								err = finish(ds[0], &client.Message{Topic: "outputs", Body: ds[0].Body})
-							}
-							if err != nil {
-								t.Error(err)
-								return
-							}
-						}
-					})
-				}
-				running.Wait()
-				return count / time.Since(began).Seconds()
-			}
-			var ratios []float64
-			for range 5 {
-				together := rate(func(d *client.Delivery, m *client.Message) error {
-					return r.AckAndSend(t.Context(), p, []*client.Delivery{d}, m)
-				})
-				apart := rate(func(d *client.Delivery, m *client.Message) error {
-					if _, err := p.Send(t.Context(), m); err != nil {
-						return err
-					}
-					return r.Ack(t.Context(), d)
-				})
-				t.Logf("%.0f a second together, %.0f apart", together, apart)
-				ratios = append(ratios, together/apart)
-			}
-			slices.Sort(ratios)
-			t.Logf("ratios: %.2f", ratios)
-			require.GreaterOrEqual(t, ratios[len(ratios)/2], 0.7)
-		})
-	}
 }

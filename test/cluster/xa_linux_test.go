@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -81,12 +82,13 @@ func TestXAKillsUnderAtomikos(t *testing.T) {
 
 // TestXAKillsUnderLoad also hits requests that are on their way.
 func TestXAKillsUnderLoad(t *testing.T) {
-	if !xaLong {
-		t.Skip("part of test/xa/run long")
-	}
 	t.Parallel()
 	b := startBank(t, "narayana", 4)
-	for round := range 12 {
+	rounds := 3 // one for each victim
+	if xaLong {
+		rounds = 12
+	}
+	for round := range rounds {
 		before := b.transfers
 		for range 20 {
 			var batch []object
@@ -222,6 +224,7 @@ func (b *bank) killAt(k xaKill) {
 		follower := b.entrance(shard) != leader
 		b.leaderKills[follower]++
 		note = fmt.Sprintf(" of %s (through a follower: %t)", shard, follower)
+		b.app.do("unpin") // another shard may be pinned to the victim
 		leader.kill()
 		b.app.do("resume")
 		leader.start(b.g.join())
@@ -231,21 +234,28 @@ func (b *bank) killAt(k xaKill) {
 	b.t.Logf("%s (%s): killed the %s%s; settled after %v", k.step, resource, k.victim, note, time.Since(begun).Round(100*time.Millisecond))
 }
 
-// steer moves each shard's lead to the node that the application talks to, or away from it.
+// steer has the application send the requests for each shard to a follower, or to the leader.
 func (b *bank) steer(throughFollower bool) {
-	for _, shard := range shardNames {
-		eventually(b.t, func() error {
-			to := b.entrance(shard)
-			if (to != b.leader(shard)) == throughFollower {
-				return nil
-			}
-			if throughFollower {
-				to = b.g.without(to)[0]
-			}
-			_, err := cluster.Operator{Address: to.address, Secret: secret, Shard: shard}.MoveLeader(b.t.Context(), to.address, false)
-			return err
-		})
+	shards := b.g.awaitBalance() // so that no lead moves
+	for _, s := range shards {
+		to := b.g.at(s.Leader)
+		b.awaitEntrance(s.Name, to)
+		if throughFollower {
+			follower := b.g.without(to)[0]
+			port := netip.MustParseAddrPort(b.app.ask("address", s.Name)).Port() - netip.MustParseAddrPort(to.address).Port() + netip.MustParseAddrPort(follower.address).Port()
+			b.app.do(fmt.Sprintf("pin %s %s:%d", s.Name, follower.host(), port))
+			b.awaitEntrance(s.Name, follower)
+		}
 	}
+}
+
+func (b *bank) awaitEntrance(shard string, want *node) {
+	eventually(b.t, func() error {
+		if got := b.entrance(shard); got != want {
+			return fmt.Errorf("requests for %s go to %s, not to %s", shard, got.address, want.address)
+		}
+		return nil
+	})
 }
 
 // commitByHand has an operator commit the branches of a dead application. Its recovery must learn of that, and have them forgotten.
@@ -306,14 +316,14 @@ func TestXAExample(t *testing.T) {
 	n.start()
 	n.awaitReady()
 	api.createBank(n, 1, "transfers", "booked")
-	for _, transfer := range []string{"alice bob 30", "alice bob 500", "bob alice 5"} {
+	for _, transfer := range []string{"alice bob 30", "alice bob 500", "alice bob -10", "bob alice 5"} {
 		api.mustSend(n, "transfers", "", transfer)
 	}
 	service := newJVM(t, group{n}, slices.Concat(quickJVM, []string{"-jar", inCheckout(t, "examples/java/transfers/target/transfers.jar")})...)
 	service.env = append(service.env, "DATABASE_URL="+db.jdbc())
 	service.start()
 
-	api.awaitLetters(n, "", letterCounts{Count: 1}) // alice cannot pay 500, which shows only after bob has got them
+	api.awaitLetters(n, "", letterCounts{Count: 2}) // -10 is refused, and alice cannot pay 500, which shows only after bob has got them
 	eventually(t, func() error {
 		if booked, prepared := n.sortedBodies("booked"), db.count("pg_prepared_xacts"); len(booked) < 2 || prepared > 0 {
 			return fmt.Errorf("%q are booked, and %d prepared", booked, prepared)

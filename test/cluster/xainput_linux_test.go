@@ -184,9 +184,6 @@ func (b *manualBank) checkRecovery() {
 
 // TestXARecoverWhileOneShardIsDown has five nodes, so that the name servers and the other shards go on.
 func TestXARecoverWhileOneShardIsDown(t *testing.T) {
-	if !xaLong {
-		t.Skip("part of test/xa/run long")
-	}
 	t.Parallel()
 	g, api := append(newGroup(t), newNode(t), newNode(t)).form(2, "--set=join-nodes=5"), newAPIClient(t, "")
 	api.createBank(g[0], 1, "out")

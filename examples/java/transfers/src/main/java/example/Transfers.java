@@ -28,6 +28,9 @@ public class Transfers {
         metaq.receive("bank", "transfers", Duration.ofSeconds(2)).ifPresent(transfer -> {
             String[] words = new String(transfer.getBody(), UTF_8).split(" ");
             long amount = Long.parseLong(words[2]);
+            if (amount <= 0) {
+                throw new IllegalArgumentException("the amount " + amount + " is not positive");
+            }
             add(words[1], amount);
             add(words[0], -amount);
             metaq.send(new Message("booked", transfer.getBody()));

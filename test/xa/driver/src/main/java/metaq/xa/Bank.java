@@ -10,10 +10,13 @@ import jakarta.transaction.TransactionManager;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import org.apache.rocketmq.common.MixAll;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
 import org.apache.rocketmq.remoting.RPCHook;
 import org.apache.rocketmq.remoting.protocol.RemotingCommand;
+import org.apache.rocketmq.remoting.protocol.RequestCode;
+import org.apache.rocketmq.remoting.protocol.body.ClusterInfo;
 import org.apache.rocketmq.remoting.protocol.header.PopMessageRequestHeader;
 
 /**
@@ -24,6 +27,8 @@ import org.apache.rocketmq.remoting.protocol.header.PopMessageRequestHeader;
  * sprung          waits for that, and answers the resource whose turn it is
  * resume          lets the transaction go on, and waits for its end
  * address SHARD   where the requests for a shard go
+ * pin SHARD TO    names this address as the leader's in each list of shards that the library gets
+ * unpin           ends that for all shards
  * </pre>
  */
 public final class Bank implements RPCHook {
@@ -32,6 +37,7 @@ public final class Bank implements RPCHook {
     private final MetaQXa metaq;
     private final ThreadLocal<Transaction> current = new ThreadLocal<>();
     private final Map<String, String> addresses = new ConcurrentHashMap<>();
+    private final Map<String, String> pinned = new ConcurrentHashMap<>();
     private volatile Trap trap;
     private volatile Trap inUse;
 
@@ -76,6 +82,12 @@ public final class Bank implements RPCHook {
                 return "ok";
             case "address":
                 return addresses.getOrDefault(words[1], "unknown");
+            case "pin":
+                pinned.put(words[1], words[2]);
+                return "ok";
+            case "unpin":
+                pinned.clear();
+                return "ok";
             default:
                 throw new IllegalArgumentException(words[0]);
         }
@@ -137,6 +149,10 @@ public final class Bank implements RPCHook {
 
     @Override
     public void doAfterResponse(String address, RemotingCommand request, RemotingCommand response) {
-        // Only requests are of interest.
+        if (!pinned.isEmpty() && request.getCode() == RequestCode.GET_BROKER_CLUSTER_INFO && response != null && response.getBody() != null) {
+            ClusterInfo info = ClusterInfo.decode(response.getBody(), ClusterInfo.class);
+            pinned.forEach((shard, to) -> info.getBrokerAddrTable().get(shard).getBrokerAddrs().put(MixAll.MASTER_ID, to));
+            response.setBody(info.encode());
+        }
     }
 }
