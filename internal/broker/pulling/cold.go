@@ -111,7 +111,7 @@ func (p *Pass) readCold() (err error) {
 		q.removing(&a.Result)
 		return nil
 	}
-	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, nil, entries, false)
+	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, make([]byte, 0, a.Bytes()), entries, false)
 	if errors.Is(err, commitlog.ErrDropped) && q.Queue.Compacted() {
 		q.removing(&a.Result)
 		return nil
