@@ -14,6 +14,8 @@ const (
 	// What no commit waits for is kept back for so long, or until it is so much, to travel with more: news of a commit, and entries for a spare follower.
 	lingerTime  = 5 * time.Millisecond
 	lingerBytes = 1 << 20
+	// farLingerTime is that of entries for another region. Each write costs the leader processor time, which its senders need.
+	farLingerTime = 25 * time.Millisecond
 )
 
 // outbox holds the messages of a route.
@@ -66,8 +68,15 @@ func (o *outbox) put(m raftlog.Message) {
 		o.wake()
 	} else if !o.lingers {
 		o.lingers = true
-		time.AfterFunc(lingerTime, o.endLinger)
+		time.AfterFunc(o.lingerTime(&m), o.endLinger)
 	}
+}
+
+func (o *outbox) lingerTime(m *raftlog.Message) time.Duration {
+	if o.far.Load() && m.IsAppend() { // late answers would shrink what can be under way
+		return farLingerTime
+	}
+	return lingerTime
 }
 
 // unconfirmedSince is when the first message came that no pulse has followed; zero if there is none. pulsed says that one has just arrived.

@@ -23,6 +23,9 @@ func (m *Message) IsHeartbeat() bool {
 	return m.raft.GetType() == raftpb.MsgHeartbeat || m.raft.GetType() == raftpb.MsgHeartbeatResp
 }
 
+// IsAppend says that the message brings a follower entries, or news of a commit.
+func (m *Message) IsAppend() bool { return m.raft.GetType() == raftpb.MsgApp }
+
 // CanWait says that no commit waits for the message, so that it may travel with later ones.
 func (m *Message) CanWait() bool { return m.spare || m.onlyCommits() }
 
