@@ -9,6 +9,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +22,7 @@ func TestSendsKeepTheirRateDuringABackup(t *testing.T) {
 	if os.Getenv("METAQ_BACKUP_RATE") == "" {
 		t.Skip("METAQ_BACKUP_RATE is not set")
 	}
-	const connections, turns, window, storedMiB = 64, 3, 3 * time.Second, 384
+	const connections, turns, window, storedMiB = 64, 8, 3 * time.Second, 1024
 	withPlaces(t, func(t *testing.T, p *backupPlace) {
 		g, c := newGroup(t).form(3), newAPIClient(t, "")
 		require.NoError(t, c.call(t.Context(), g[0], http.MethodPost, "/topics", object{"name": topic}, nil))
@@ -67,6 +68,7 @@ func TestSendsKeepTheirRateDuringABackup(t *testing.T) {
 		idle := func(ctx context.Context) { <-ctx.Done() }
 		during(idle)
 		var without, with int64
+		before := childrenTime(t)
 		for range turns {
 			without += during(idle)
 			with += during(func(ctx context.Context) {
@@ -75,12 +77,20 @@ func TestSendsKeepTheirRateDuringABackup(t *testing.T) {
 			})
 		}
 		stop()
+		t.Logf("the command took %.0f %% of a processor", 100*(childrenTime(t)-before).Seconds()/(turns*window.Seconds()))
 		rest, seconds := p.create(g, "--rate=0"), turns*window.Seconds()
 		t.Logf("%.0f sends/s without a backup, %.0f with one (%.0f %%), which copied %.0f MiB/s", float64(without)/seconds, float64(with)/seconds,
 			100*float64(with)/float64(without), float64(rest.Bytes-rest.Copied)/(1<<20)/seconds)
-		require.Less(t, rest.Copied, rest.Bytes, "the backup goes on where it was killed")
+		require.Greater(t, rest.Bytes-rest.Copied, int64(turns*32<<20), "the backup goes on where it was killed")
 		require.GreaterOrEqual(t, float64(with), 0.8*float64(without))
 		_, err := p.run(t.Context(), "verify", "--from", p.address)
 		require.NoError(t, err)
 	})
+}
+
+// childrenTime is the processor time of the child processes that have ended.
+func childrenTime(t *testing.T) time.Duration {
+	var usage syscall.Rusage
+	require.NoError(t, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &usage))
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -71,16 +71,13 @@ func TestSwitchoverAndBackLosesNothing(t *testing.T) {
 	east.form(3, "--allow-anonymous", "--region=east")
 	l := startLoad(east)
 	l.addJava(east, false)
-	alone := l.medianLatency()
+	alone := medianLatencies(l)[0]
 	for _, n := range west {
 		n.start(all.join(), "--allow-anonymous", "--region=west")
 	}
 	east[0].awaitAnswer("standby region west: 3 of 3 nodes are ready", "cluster", "status")
-	beside := l.medianLatency()
-	t.Logf("the median send of the Java client takes %v without a standby, and %v with one", alone, beside)
-	if beside > alone+alone/10 {
-		t.Error("the standby delays sends by more than 10 %")
-	}
+	t.Logf("the median send of the Java client takes %v before the standby joins, and %v with its nodes on the same machine", alone, medianLatencies(l)[0])
+	t.Run("latency", func(t *testing.T) { compareWithoutStandby(t, l) })
 	east[0].awaitAnswer(`name one of ["east" "west"]`, "cluster", "switchover", "north")
 	east[0].awaitAnswer("west would be the active region", "cluster", "switchover", "west", "--dry-run")
 
@@ -109,26 +106,44 @@ func TestSwitchoverAndBackLosesNothing(t *testing.T) {
 	l.check(east)
 }
 
-// medianLatency is that of the next sends of the Java client, or without it of ours.
-func (l *load) medianLatency() time.Duration {
-	const sends = 500
+// compareWithoutStandby runs the same load on a cluster without a standby, at the same time. The standby's nodes take this machine's processors and
+// disk, which those of another region would not, and so both clusters lose as much.
+func compareWithoutStandby(t *testing.T, l *load) {
+	control := newGroup(t).form(3)
+	same := startLoad(control)
+	same.addJava(control, false)
+	took := medianLatencies(same, l)
+	t.Logf("side by side, it takes %v without a standby, and %v with one", took[0], took[1])
+	if took[1] > took[0]+took[0]/10 {
+		t.Error("the standby delays sends by more than 10 %")
+	}
+}
+
+// medianLatencies are those of the next sends of each load's Java client, or without it of ours.
+func medianLatencies(loads ...*load) (medians []time.Duration) {
+	const sends = 1000
 	sender := goPlain
-	if _, java := l.acks()[javaPlain]; java {
+	if _, java := loads[0].acks()[javaPlain]; java {
 		sender = javaPlain
 	}
-	var took []time.Duration
-	from := len(l.acks()[sender]) + sends // after a warm-up
-	eventually(l.t, func() error {
-		if acked := l.acks()[sender]; len(acked) < from+sends {
-			return fmt.Errorf("%s has sent only %d messages", sender, len(acked))
-		}
-		return nil
-	})
-	for _, a := range l.acks()[sender][from:] {
-		took = append(took, a.took)
+	var from []int
+	for _, l := range loads {
+		from = append(from, len(l.acks()[sender])+sends) // after a warm-up
 	}
-	slices.Sort(took)
-	return took[len(took)/2]
+	for i, l := range loads {
+		eventually(l.t, func() error {
+			if acked := l.acks()[sender]; len(acked) < from[i]+sends {
+				return fmt.Errorf("%s has sent only %d messages", sender, len(acked))
+			}
+			return nil
+		})
+		var took []time.Duration
+		for _, a := range l.acks()[sender][from[i]:] {
+			took = append(took, a.took)
+		}
+		medians = append(medians, percentile(took, 50))
+	}
+	return medians
 }
 
 // sendTimers sends messages that are due before, during and after a switchover that begins now.
