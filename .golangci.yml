@@ -3,7 +3,7 @@ version: "2"
 
 run:
   timeout: 15m
-  build-tags: [deploy, apache, floods, xa]
+  build-tags: [deploy, apache, floods, xa, export]
 
 linters:
   default: none

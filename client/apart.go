@@ -1,25 +1,23 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/base/largebody"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // TopicBodies is where bodies lie that are too large for a message, in pieces. See [LargeBodies].
 const TopicBodies = "METAQ_BODIES"
 
-// propertyApart marks a message whose body is an [apart].
-const propertyApart = "METAQ_BODY"
+const propertyApart = largebody.Property
 
 // BodyStore keeps large bodies outside of the servers: see [WithBodyStore], and package client/bodies for folders and S3. It never deletes; that
 // is up to whoever runs it, after the time for which servers keep messages.
@@ -31,28 +29,10 @@ type BodyStore interface {
 }
 
 // ErrNoBody says that the body of a message is damaged, or gone from where it was kept apart: the message is a dead letter.
-var ErrNoBody = errors.New("the body is lost")
+var ErrNoBody error = largebody.ErrLost
 
-// apart stands in a message in place of a body that is kept elsewhere, as JSON.
-type apart struct {
-	ID     string  `json:"id"`             // of the message that it is of
-	Size   int     `json:"size"`           // as it is stored
-	Flag   int32   `json:"flag,omitempty"` // how it is compressed
-	Ref    string  `json:"ref,omitempty"`  // in the application's store
-	Pieces []piece `json:"pieces,omitempty"`
-}
-
-// piece is the place of a part of a body in [TopicBodies].
-type piece struct {
-	Broker string `json:"broker"`
-	Queue  int32  `json:"queue"`
-	Offset int64  `json:"offset"`
-}
-
-const (
-	pieceSize    = 1 << 20 // bytes of a piece, at most
-	piecesAtOnce = 4       // that are on their way: each has to arrive before its time is over, on a slow line too
-)
+// piecesAtOnce are on their way: each has to arrive before its time is over, on a slow line too.
+const piecesAtOnce = 4
 
 // learnFrom is from what size of a body on the brokers are asked, once each, how much they take.
 const learnFrom = 256 << 10
@@ -91,7 +71,7 @@ func (p *Producer) putApart(ctx context.Context, pc *parcel) error {
 			return err
 		}
 	}
-	a := apart{ID: pc.id, Size: len(pc.body), Flag: pc.sysFlag}
+	a := largebody.Reference{ID: pc.id, Size: len(pc.body), Flag: pc.sysFlag}
 	var err error
 	if store := p.c.o.bodies; store != nil {
 		a.Ref, err = store.Put(ctx, pc.id, pc.body)
@@ -110,18 +90,18 @@ func (p *Producer) putApart(ctx context.Context, pc *parcel) error {
 }
 
 // sendPieces sends a body in pieces, a few at a time.
-func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]piece, error) {
-	n := (len(body) + pieceSize - 1) / pieceSize
-	pieces := make([]piece, n)
+func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]largebody.Piece, error) {
+	n := (len(body) + largebody.PieceSize - 1) / largebody.PieceSize
+	pieces := make([]largebody.Piece, n)
 	errs, free := make(chan error, n), make(chan struct{}, piecesAtOnce)
 	i := 0
-	for part := range slices.Chunk(body, pieceSize) {
+	for part := range slices.Chunk(body, largebody.PieceSize) {
 		at := &pieces[i]
 		i++
 		pc := p.parcel(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
 		pc.piece = true
 		pc.notify = func(s Sent, err error) {
-			*at = piece{s.Queue.Broker, int32(s.Queue.ID), s.Offset}
+			*at = largebody.Piece{Broker: s.Queue.Broker, Queue: int32(s.Queue.ID), Offset: s.Offset}
 			errs <- err
 			<-free
 		}
@@ -140,48 +120,23 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]pi
 	return pieces, errors.Join(all...)
 }
 
-// fetch gets a body that is kept apart, and tells how it is compressed.
-func (c *Client) fetch(ctx context.Context, stored []byte) ([]byte, int32, error) {
-	var a apart
-	if err := json.Unmarshal(stored, &a); err != nil {
-		return nil, 0, fmt.Errorf("%w: read where it is: %w", ErrNoBody, err)
+// storedBody reads a body from the application's store.
+func (c *Client) storedBody(ctx context.Context, ref string) ([]byte, error) {
+	if c.o.bodies == nil {
+		return nil, invalid("the body is in a store outside of the servers: this client needs the option WithBodyStore")
 	}
-	if a.Size < 0 || a.Size > compress.MaxSize || len(a.Pieces) > 1+compress.MaxSize/pieceSize {
-		return nil, 0, fmt.Errorf("%w: it is said to have %d bytes in %d pieces, more than allowed", ErrNoBody, a.Size, len(a.Pieces))
-	}
-	var body []byte
-	switch {
-	case a.Ref == "":
-		for _, at := range a.Pieces {
-			part, err := c.fetchPiece(ctx, a.ID, at)
-			if err != nil {
-				return nil, 0, err
-			}
-			body = append(slices.Grow(body, a.Size-len(body)), part...)
-			if len(body) > a.Size {
-				break
-			}
-		}
-	case c.o.bodies == nil:
-		return nil, 0, invalid("the body is in a store outside of the servers: this client needs the option WithBodyStore")
-	default:
-		var err error
-		if body, err = c.o.bodies.Get(ctx, a.Ref); err != nil {
-			return nil, 0, goneOr(fmt.Errorf("get body %s: %w", a.Ref, err))
-		}
-	}
-	if len(body) != a.Size {
-		return nil, 0, fmt.Errorf("%w: %d bytes are there of %d", ErrNoBody, len(body), a.Size)
-	}
-	return body, a.Flag, nil
+	return c.o.bodies.Get(ctx, ref)
 }
 
-// fetchPiece reads one message of [TopicBodies].
-func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, error) {
+// pullPiece reads one record of [TopicBodies].
+func (c *Client) pullPiece(ctx context.Context, at largebody.Piece) ([]byte, error) {
 	topic := c.o.ns.Wrap(TopicBodies)
 	b, err := c.routes.Of(ctx, topic, at.Broker)
+	if errors.Is(err, ErrNoTopic) {
+		return nil, errors.Join(ErrNoBody, err)
+	}
 	if err != nil {
-		return nil, goneOr(err)
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.Patience())
 	defer cancel()
@@ -191,24 +146,9 @@ func (c *Client) fetchPiece(ctx context.Context, id string, at piece) ([]byte, e
 	})
 	switch {
 	case answered(err, protocol.RespPullNotFound, protocol.RespPullOffsetMoved, protocol.RespPullRetryImmediately):
-		return nil, fmt.Errorf("%w: there is nothing at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
+		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("get a large body: %w", err)
-	}
-	d, err := parseDelivery(bytes.Clone(answer.Body))
-	if err != nil {
 		return nil, err
 	}
-	if d.Offset != at.Offset || !slices.Contains(d.Keys(), id) {
-		return nil, fmt.Errorf("%w: another message is at %s/%d, offset %d", ErrNoBody, at.Broker, at.Queue, at.Offset)
-	}
-	return d.Body, nil
-}
-
-// goneOr makes an error say that a body is gone, if that is what it says.
-func goneOr(err error) error {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, ErrNoTopic) {
-		return errors.Join(ErrNoBody, err)
-	}
-	return err
+	return answer.Body, nil
 }

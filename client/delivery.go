@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"runtime/debug"
 
-	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/base/largebody"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -45,24 +45,15 @@ func (d *Delivery) fill(r *message.Record) {
 }
 
 // open makes Body what the producer sent.
-func (d *Delivery) open(ctx context.Context, c *Client) (err error) {
-	body, flag := d.Body, d.sysFlag
-	_, apart := message.Property(d.props, propertyApart)
-	if d.raw != nil || !apart && flag&message.FlagCompressed == 0 {
+func (d *Delivery) open(ctx context.Context, c *Client) error {
+	if d.raw != nil || largebody.Plain(d.sysFlag, d.props) {
 		return nil
 	}
-	if apart {
-		if body, flag, err = c.fetch(ctx, body); err != nil {
-			return err
-		}
+	body, err := largebody.Reader{Pull: c.pullPiece, Get: c.storedBody}.Open(ctx, d.Body, d.sysFlag, d.props)
+	if err == nil {
+		d.raw, d.Body = d.Body, body
 	}
-	if flag&message.FlagCompressed != 0 {
-		if body, err = compress.Unpack(body, flag); err != nil {
-			return fmt.Errorf("%w: %w", ErrNoBody, err)
-		}
-	}
-	d.raw, d.Body = d.Body, body
-	return nil
+	return err
 }
 
 // panicked is a panic of a handler.

@@ -21,11 +21,15 @@ type Outgoing struct {
 	Keys       string // separated by spaces
 	Properties [][2]string
 	Body       []byte
+	ID         string // the unique key; a new one if empty
+	Flag       int32  // the producer's own number
 }
 
 // properties gives the message's properties string and its unique key.
 func (m *Outgoing) properties() (props []byte, key string, err error) {
-	key = message.NewUniqueKey()
+	if key = m.ID; key == "" {
+		key = message.NewUniqueKey()
+	}
 	add := func(name, value string) {
 		if err == nil && !message.ValidProperty(name, value) {
 			err = fmt.Errorf("property %q=%q: neither may be empty or contain the bytes 1 and 2", name, value)
@@ -104,9 +108,9 @@ func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 			return sendRequest{}, err
 		}
 		if len(messages) > 1 {
-			body = message.AppendBatchMember(body, 0, messages[i].Body, props)
+			body = message.AppendBatchMember(body, messages[i].Flag, messages[i].Body, props)
 		} else {
-			body = messages[i].Body
+			body, h.Flag = messages[i].Body, messages[i].Flag
 		}
 	}
 	if len(messages) > 1 {
@@ -211,40 +215,15 @@ type Pulled struct {
 	Min, Max int64 // as in GroupOffset
 }
 
-// Bits of a pull's sysFlag.
-const (
-	pullHold      = 2
-	pullSubscribe = 4
-)
-
 // Pull reads up to n messages of a queue from an offset on that have one of the tags: an expression like "a || b", or "*". If there is
 // nothing, the broker waits for as long as hold says.
 func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags string, hold time.Duration) (Pulled, error) {
-	addr, err := c.queueAddr(ctx, q)
+	r, err := c.pull(ctx, ConsumerGroup, q, offset, n, tags, hold)
 	if err != nil {
 		return Pulled{}, err
 	}
-	h := &protocol.PullMessageRequest{
-		ConsumerGroup: []byte(ConsumerGroup), Topic: []byte(q.Topic), QueueId: q.ID, QueueOffset: offset, MaxMsgNums: int32(n),
-		SysFlag: pullSubscribe, SuspendTimeoutMillis: hold.Milliseconds(), Subscription: []byte(tags),
-		ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(q.Broker), Lo: true,
-	}
-	if hold > 0 {
-		h.SysFlag |= pullHold
-	}
-	answer, err := c.callFor(ctx, hold+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
-		protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved)
-	if err != nil {
-		return Pulled{}, err
-	}
-	var r protocol.PullMessageResponse
-	if err := r.Decode(&answer.Ext); err != nil {
-		return Pulled{}, err
-	}
-	p := Pulled{Next: r.NextBeginOffset, Min: r.MinOffset, Max: r.MaxOffset}
-	if answer.Code == protocol.RespSuccess {
-		p.Messages, err = c.parseMessages(q.Broker, answer.Body)
-	}
+	p := Pulled{Next: r.Next, Min: r.Min, Max: r.Max}
+	p.Messages, err = c.parseMessages(q.Broker, r.Bytes)
 	return p, err
 }
 

@@ -267,10 +267,7 @@ func (c *Client) ApplyReset(ctx context.Context, group string, plan []Reset) err
 			Topic: r.Topic, Group: group, QueueId: r.ID, Offset: r.To, IsForce: true,
 		}, nil)
 		if answered(err, protocol.RespRequestCodeNotSupported, protocol.RespConsumerNotOnline, protocol.RespSubscriptionGroupNotExist) {
-			_, err = c.call(ctx, r.addr, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
-				ConsumerGroup: []byte(group), Topic: []byte(r.Topic), QueueId: r.ID, HasQueueId: true, CommitOffset: r.To, HasCommitOffset: true,
-				Bname: []byte(r.Broker), Lo: true,
-			}, nil)
+			err = c.Commit(ctx, group, r.Queue, r.To)
 		}
 		if err != nil {
 			return fmt.Errorf("reset queue %d of %s on %s: %w", r.ID, r.Topic, r.Broker, err)

@@ -27,7 +27,8 @@ type sendFlags struct {
 	body, file, lines    string
 	keys, properties     []string
 	count, batch         int
-	inFlight             int
+	inFlight, rate, skip int
+	parquet              string
 	delay                time.Duration
 	only                 *cli.Queues
 	quiet                bool
@@ -41,11 +42,13 @@ func newMessageSend() *cobra.Command {
 		Long: "Sends messages: one with the body given by --body or --file, or one for each line of --lines or standard input that is not empty.\n" +
 			"They go to the queues of the topic in turn, or all to the queue of their --order-key; in a compacted topic, of their --key.\n" +
 			"Each queue stores its lines in their order. After a failure, the error says which lines were sent.\n" +
+			"--from-parquet replays the files of `metaq export parquet`, with their IDs, tags, keys and properties, and in the order of each queue.\n" +
 			"A topic that does not exist is made by the first message, if the server does so.",
 		Example: "  metaq message send --topic orders --body 'hello' --tag new --key 4711 --property customer=7\n" +
 			"  metaq message send --topic orders --file order.json --delay 10m\n" +
 			"  metaq message send --topic orders --lines events.jsonl --order-key customer-7 --quiet\n" +
-			"  seq 1000 | metaq message send --topic orders --batch 100",
+			"  seq 1000 | metaq message send --topic orders --batch 100\n" +
+			"  metaq message send --topic orders-again --from-parquet ./orders/date=2026-11-30 --rate 5000",
 		Args: cli.Args(cobra.NoArgs),
 	}
 	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
@@ -60,24 +63,36 @@ func newMessageSend() *cobra.Command {
 	flags.StringVarP(&f.body, "body", "b", "", "`TEXT` of the body")
 	flags.StringVarP(&f.file, "file", "f", "", "`FILE` that is the body, byte for byte; - is standard input")
 	flags.StringVar(&f.lines, "lines", "", "text `FILE` with a body in each line; - is standard input")
+	flags.StringVar(&f.parquet, "from-parquet", "", "`PLACE` with a message in each row: a Parquet file, a folder, or a prefix of a bucket")
+	flags.IntVar(&f.skip, "skip", 0, "with --from-parquet, leave out so many rows at the start")
+	flags.IntVar(&f.rate, "rate", 0, fmt.Sprintf("messages a second; 0: no limit. With --from-parquet, %d by default", replayRate))
 	flags.IntVarP(&f.count, "count", "c", 1, "how often each message is sent")
 	flags.IntVar(&f.batch, "batch", 1, "messages that are sent together")
 	flags.IntVar(&f.inFlight, "in-flight", feed.MaxInFlight, "requests that are under way at once; under a rate limit, give less than a second's worth")
 	flags.BoolVar(&f.quiet, "quiet", false, "do not print where each message went, only how many were sent")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		f.bodyGiven = flags.Changed("body")
-		if err := f.check(cmd); err != nil {
+		if err := cmp.Or(f.check(cmd), f.checkReplay(cmd)); err != nil {
 			return err
 		}
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			return f.withSource(cmd, func(source *feed.Source) error { return f.send(ctx, cmd, c, source, *output) })
+			if f.parquet != "" {
+				return f.replay(ctx, cmd, c)
+			}
+			return f.withSource(cmd, func(source *feed.Source) error {
+				queues, err := f.queues(ctx, c)
+				if err != nil {
+					return err
+				}
+				return f.send(ctx, cmd, c, source, queues, *output)
+			})
 		})
 	}
 	return cmd
 }
 
 func (f *sendFlags) check(cmd *cobra.Command) error {
-	for _, name := range []string{"file", "lines", "order-key"} { // an unset variable of a script
+	for _, name := range []string{"file", "lines", "order-key", "from-parquet"} { // an unset variable of a script
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return cli.Usagef("--%s is empty", name)
 		}
@@ -95,6 +110,8 @@ func (f *sendFlags) check(cmd *cobra.Command) error {
 		return cli.Usagef("--delay must be at least 1ms")
 	case f.inFlight < 1 || f.inFlight > feed.MaxInFlight:
 		return cli.Usagef("--in-flight must be 1 to %d", feed.MaxInFlight)
+	case f.rate < 0 || f.skip < 0:
+		return cli.Usagef("--rate and --skip cannot be negative")
 	case f.delay != 0 && f.batch > 1:
 		return cli.Usagef("--delay and --batch exclude each other: a server cannot delay a batch")
 	}
@@ -138,7 +155,7 @@ func (f *sendFlags) withSource(cmd *cobra.Command, send func(*feed.Source) error
 }
 
 func (f *sendFlags) linesFromStdin() bool {
-	return !f.bodyGiven && f.file == "" && (f.lines == "" || f.lines == cli.Stdin)
+	return !f.bodyGiven && f.file+f.parquet == "" && (f.lines == "" || f.lines == cli.Stdin)
 }
 
 // ownProperties are the properties that flags other than --property stand for.
@@ -163,11 +180,8 @@ func (f *sendFlags) message() admin.Outgoing {
 }
 
 // send sends all bodies, and prints where they went. What was stored before an error is printed too.
-func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Client, source *feed.Source, output cli.Format) (err error) {
-	o := feed.Options{Message: f.message(), Batch: f.batch, InFlight: f.inFlight}
-	if o.Queues, err = f.queues(ctx, c, o.Message.Keys); err != nil {
-		return err
-	}
+func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Client, source *feed.Source, queues []admin.Queue, output cli.Format) error {
+	o := feed.Options{Queues: queues, Message: f.message(), Batch: f.batch, InFlight: f.inFlight, Rate: f.rate}
 	var sent []admin.Sent
 	if !f.quiet {
 		o.Stored = func(s []admin.Sent) { sent = append(sent, s...) }
@@ -185,7 +199,7 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	n, err := feed.Send(ctx, c, source, o)
 	status.Clear()
 	switch {
-	case n == 0 && err == nil && !f.linesFromStdin():
+	case n == 0 && err == nil && !f.linesFromStdin() && f.parquet == "":
 		return cli.Usagef("--lines: %s has only empty lines or none, so nothing was sent", f.lines)
 	case n == 0 && err == nil && !f.quiet:
 		cli.Done(cmd, "0 messages sent")
@@ -202,30 +216,32 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	return errors.Join(cli.Print(cmd, output, sent, g), err)
 }
 
-// queues gives the queues to send to.
-func (f *sendFlags) queues(ctx context.Context, c *admin.Client, keys string) ([]admin.Queue, error) {
+// writeQueues gives the queues that the flags allow, and says whether keys have to choose among them, because the topic is compacted.
+func (f *sendFlags) writeQueues(ctx context.Context, c *admin.Client, withKeys bool) (queues []admin.Queue, byKeys bool, err error) {
 	r, fresh, err := c.SendRoute(ctx, f.topic)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	queues, err := f.only.Select(f.topic, r.WriteQueues(), "written")
-	if err != nil {
-		return nil, err
+	if queues, err = f.only.Select(f.topic, r.WriteQueues(), "written"); err != nil || !withKeys || len(queues) == 1 || fresh {
+		return queues, false, err
 	}
-	orderKey := f.orderKey
-	if orderKey == "" && keys != "" && len(queues) > 1 && !fresh {
-		// Compaction keeps a value for each key in each queue. Apache RocketMQ may refuse to tell a producer the attributes.
-		t, err := c.Topic(ctx, f.topic)
-		if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused && !errors.Is(err, admin.ErrNotThere) {
-			return nil, err
-		}
-		if slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction }) {
-			orderKey = keys
-		}
+	// Compaction keeps a value for each key in each queue. Apache RocketMQ may refuse to tell a producer the attributes.
+	t, err := c.Topic(ctx, f.topic)
+	if _, refused := errors.AsType[*admin.Error](err); err != nil && !refused && !errors.Is(err, admin.ErrNotThere) {
+		return nil, false, err
 	}
-	if orderKey == "" {
-		return queues, nil
+	return queues, slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction }), nil
+}
+
+// queues gives the queues to send to.
+func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue, error) {
+	orderKey, keys := f.orderKey, strings.Join(f.keys, " ")
+	queues, byKeys, err := f.writeQueues(ctx, c, orderKey == "" && keys != "")
+	if byKeys {
+		orderKey = keys
 	}
-	hash := message.TagHash([]byte(orderKey))
-	return queues[int(max(hash, -hash, 0))%len(queues):][:1], nil
+	if err != nil || orderKey == "" {
+		return queues, err
+	}
+	return queues[feed.QueueOfKey(orderKey, len(queues)):][:1], nil
 }

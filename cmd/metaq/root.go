@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/clustercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/definitionscmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/exportcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/importcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/limitcmd"
@@ -58,6 +59,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newDoctor(),
 		newHealth(),
 		approvalcmd.NewEnvironment(),
+		exportcmd.New(),
 		newGroup(),
 		importcmd.New(),
 		limitcmd.New(),

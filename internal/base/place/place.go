@@ -3,6 +3,9 @@ package place
 import (
 	"context"
 	"errors"
+	"io"
+	"io/fs"
+	"iter"
 	"strings"
 	"time"
 
@@ -13,10 +16,16 @@ import (
 type Place interface {
 	// Put stores a file whole or not at all, and returns when the file is durable.
 	Put(ctx context.Context, name string, content []byte) error
+	// Create begins a file of any size that must not exist yet.
+	Create(name string) (Draft, error)
+	// Has says whether a file exists, and is durable.
+	Has(ctx context.Context, name string) (bool, error)
 	// Get reads a file. The error of a missing one is [io/fs.ErrNotExist].
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the files directly in a folder, in the order of their names. A missing folder is empty.
 	List(ctx context.Context, folder string) ([]File, error)
+	// Walk yields all files at any depth, and ends after an error.
+	Walk(ctx context.Context) iter.Seq2[File, error]
 	// Delete removes a file, if it is there.
 	Delete(ctx context.Context, name string) error
 	// String names the place without any secret.
@@ -30,16 +39,46 @@ type File struct {
 	Modified time.Time
 }
 
-// Open returns the place with an address: the path of a folder, or https://host/bucket/prefix. It makes no request. The keys of a bucket come from the
-// variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN alone, never from a cloud's metadata service.
-func Open(address string, getenv func(string) string) (Place, error) {
-	switch scheme, _, isURL := strings.Cut(address, "://"); {
+// Draft is a file that readers do not see yet.
+type Draft interface {
+	io.Writer
+	// Publish makes the file visible and durable. If the name is taken, the error is [io/fs.ErrExist], and the other file stays as it is.
+	Publish(ctx context.Context) error
+	// Discard releases the draft. It has to be called after Publish too.
+	Discard()
+}
+
+// PutNew is Put for a file that must not exist yet, with the errors of [Draft.Publish].
+func PutNew(ctx context.Context, p Place, name string, content []byte) error {
+	d, err := p.Create(name)
+	if err != nil {
+		return err
+	}
+	defer d.Discard()
+	if _, err := d.Write(content); err != nil {
+		return err
+	}
+	return d.Publish(ctx)
+}
+
+// The permissions of new folders, before the umask.
+const (
+	Private fs.FileMode = 0o700
+	Shared  fs.FileMode = 0o777
+)
+
+// Open returns the place with an address: the path of a folder, s3://bucket/prefix, or https://host/bucket/prefix. It makes no request. The keys of a
+// bucket come from the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN alone, never from a cloud's metadata service.
+func Open(address string, mode fs.FileMode, getenv func(string) string) (Place, error) {
+	switch scheme, rest, isURL := strings.Cut(address, "://"); {
 	case address == "":
-		return nil, errors.New("name a folder, or a bucket as https://HOST/BUCKET/PREFIX")
+		return nil, errors.New("name a folder, or a bucket as s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	case !isURL:
-		return Folder(disk.Default, address), nil
+		return &folder{fs: disk.Default, root: address, mode: mode}, nil
 	case scheme == "http" || scheme == "https":
 		return openBucket(address, getenv)
+	case scheme == "s3" || scheme == "s3a":
+		return openBucketByName(rest, getenv)
 	}
-	return nil, errors.New("the address of a bucket names its service: https://HOST/BUCKET/PREFIX, such as https://s3.eu-west-1.amazonaws.com/backups/metaq")
+	return nil, errors.New("a bucket is s3://BUCKET/PREFIX, or https://HOST/BUCKET/PREFIX, such as https://s3.eu-west-1.amazonaws.com/backups/metaq")
 }

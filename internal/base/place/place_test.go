@@ -32,17 +32,17 @@ func TestAFolderKeepsWhatWasPutOverAPowerCut(t *testing.T) {
 func TestWrongAddressesAreExplained(t *testing.T) {
 	for address, want := range map[string]string{
 		"":                              "name a folder",
-		"s3://bucket/prefix":            "https://HOST/BUCKET/PREFIX",
+		"ftp://bucket/prefix":           "https://HOST/BUCKET/PREFIX",
 		"http://k:secret@127.0.0.1/bkt": "not in its address",
 		"http://127.0.0.1":              "names no bucket",
 		"http://127.0.0.1/bkt/a/../b":   "one of dots",
 		"http://bkt.s3.test/prefix":     "seems to begin with a bucket",
 	} {
-		_, err := Open(address, keys)
+		_, err := Open(address, Private, keys)
 		require.ErrorContains(t, err, want, address)
 		require.NotContains(t, err.Error(), "secret")
 	}
-	_, err := Open("http://127.0.0.1/bkt", func(string) string { return "" })
+	_, err := Open("http://127.0.0.1/bkt", Private, func(string) string { return "" })
 	require.ErrorContains(t, err, "AWS_ACCESS_KEY_ID")
 }
 
@@ -55,8 +55,45 @@ func TestAnUnreachableBucketIsNotAnEmptyOne(t *testing.T) {
 			c.Close()
 		}
 	}()
-	p, err := Open("http://"+ln.Addr().String()+"/bkt/prefix", keys)
+	p, err := Open("http://"+ln.Addr().String()+"/bkt/prefix", Private, keys)
 	require.NoError(t, err)
 	_, err = p.List(t.Context(), "backups")
 	require.ErrorContains(t, err, "/bkt/prefix cannot be reached; check its address")
+}
+
+func TestABucketByNameFindsItsService(t *testing.T) {
+	for want, variables := range map[string]map[string]string{
+		"https://s3.us-east-1.amazonaws.com/bkt/a b":     {},
+		"https://s3.eu-west-1.amazonaws.com/bkt/a b":     {"AWS_DEFAULT_REGION": "eu-west-1"},
+		"https://s3.cn-north-1.amazonaws.com.cn/bkt/a b": {"AWS_REGION": "cn-north-1"},
+		"http://127.0.0.1:9000/bkt/a b":                  {"AWS_ENDPOINT_URL": "http://127.0.0.1:9000/"},
+	} {
+		variables["AWS_ACCESS_KEY_ID"], variables["AWS_SECRET_ACCESS_KEY"] = "static", "static"
+		p, err := Open("s3://bkt/a b", Private, func(name string) string { return variables[name] })
+		require.NoError(t, err)
+		require.Equal(t, want, p.String())
+	}
+}
+
+func TestADraftIsHiddenAndReplacesNothing(t *testing.T) {
+	disk, ctx := vfs.NewCrashableMem(), t.Context()
+	p := Folder(disk, "root")
+	d, err := p.Create("a/b.parquet")
+	require.NoError(t, err)
+	files, err := p.List(ctx, "a")
+	require.NoError(t, err)
+	require.Regexp(t, `^a/\.`, files[0].Name)
+	final, _ := Unfinished(files[0].Name)
+	require.Equal(t, "a/b.parquet", final)
+
+	require.NoError(t, PutNew(ctx, p, final, []byte("first")))
+	require.ErrorIs(t, d.Publish(ctx), fs.ErrExist)
+	d.Discard()
+	content, err := Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "root").Get(ctx, final)
+	require.NoError(t, err)
+	require.Equal(t, "first", string(content))
+	for file, err := range p.Walk(ctx) {
+		require.NoError(t, err)
+		require.Equal(t, final, file.Name)
+	}
 }

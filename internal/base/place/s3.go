@@ -2,10 +2,16 @@ package place
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -22,6 +28,23 @@ const requestTime = 5 * time.Minute
 type s3 struct {
 	client              *minio.Client
 	name, prefix, shown string // the prefix is empty, or ends with a slash
+}
+
+// openBucketByName finds the service of bucket/prefix as Amazon's tools do.
+func openBucketByName(name string, getenv func(string) string) (Place, error) {
+	region := cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"))
+	host := "s3." + cmp.Or(region, "us-east-1") + ".amazonaws.com"
+	if strings.HasPrefix(region, "cn-") {
+		host += ".cn"
+	}
+	u, err := url.Parse(cmp.Or(getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), "https://"+host))
+	if err != nil || u.Host == "" {
+		return nil, errors.New("AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL has to be a URL like https://HOST, and AWS_REGION a name like eu-west-1")
+	}
+	if u.Path = "/" + name; region != "" {
+		u.RawQuery = url.Values{"region": {region}}.Encode()
+	}
+	return openBucket(u.String(), getenv)
 }
 
 func openBucket(address string, getenv func(string) string) (Place, error) {
@@ -81,24 +104,92 @@ func (p *s3) Get(ctx context.Context, name string) (content []byte, err error) {
 	return content, err
 }
 
+func (p *s3) Has(ctx context.Context, name string) (bool, error) {
+	for file, err := range p.list(ctx, minio.ListObjectsOptions{Prefix: p.prefix + name, MaxKeys: 1}) { // the answer to HEAD names no cause
+		return file.Name == name, err
+	}
+	return false, nil
+}
+
 func (p *s3) List(ctx context.Context, folder string) (files []File, err error) {
-	err = p.do(ctx, "s3:ListBucket", func(ctx context.Context) error {
-		for o := range p.client.ListObjectsIter(ctx, p.name, minio.ListObjectsOptions{Prefix: p.prefix + folder + "/"}) {
-			if o.Err != nil {
-				return o.Err
-			}
-			if !strings.HasSuffix(o.Key, "/") {
-				files = append(files, File{strings.TrimPrefix(o.Key, p.prefix), o.Size, o.LastModified})
-			}
+	for file, err := range p.list(ctx, minio.ListObjectsOptions{Prefix: p.prefix + folder + "/"}) {
+		if err != nil {
+			return nil, err
 		}
-		return ctx.Err() // the list ends silently then
-	})
+		files = append(files, file)
+	}
 	slices.SortFunc(files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
-	return files, err
+	return files, nil
+}
+
+func (p *s3) Walk(ctx context.Context) iter.Seq2[File, error] {
+	return p.list(ctx, minio.ListObjectsOptions{Prefix: p.prefix, Recursive: true})
+}
+
+func (p *s3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Seq2[File, error] {
+	return func(yield func(File, error) bool) {
+		err := p.do(ctx, "s3:ListBucket", func(ctx context.Context) error {
+			for o := range p.client.ListObjectsIter(ctx, p.name, options) {
+				if o.Err != nil {
+					return o.Err
+				}
+				if !strings.HasSuffix(o.Key, "/") && !yield(File{strings.TrimPrefix(o.Key, p.prefix), o.Size, o.LastModified}, nil) {
+					return nil
+				}
+			}
+			return ctx.Err() // the list ends silently then
+		})
+		if err != nil {
+			yield(File{}, err)
+		}
+	}
 }
 
 func (p *s3) Delete(ctx context.Context, name string) error {
 	return p.do(ctx, "s3:DeleteObject", func(ctx context.Context) error {
 		return p.client.RemoveObject(ctx, p.name, p.prefix+name, minio.RemoveObjectOptions{})
 	})
+}
+
+// upload is a draft in a temporary file, which one request stores.
+type upload struct {
+	*os.File
+	place *s3
+	key   string
+}
+
+func (p *s3) Create(name string) (Draft, error) {
+	file, err := os.CreateTemp("", "metaq-upload-")
+	if err != nil {
+		return nil, fmt.Errorf("%w (TMPDIR names the folder for temporary files)", err)
+	}
+	_ = os.Remove(file.Name()) // so that a killed process leaves nothing; on Windows, Discard removes the file
+	return &upload{file, p, p.prefix + name}, nil
+}
+
+func (u *upload) Publish(ctx context.Context) error {
+	size, err := u.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	options := bucket.Whole
+	options.SetMatchETagExcept("*")
+	return u.place.do(ctx, "s3:PutObject", func(ctx context.Context) error {
+		for {
+			_, err := u.place.client.PutObject(ctx, u.place.name, u.key, io.NewSectionReader(u.File, 0, size), size, options)
+			switch answer := minio.ToErrorResponse(err); {
+			case answer.StatusCode == http.StatusPreconditionFailed:
+				return fmt.Errorf("%s: %w", u.key, fs.ErrExist)
+			case answer.StatusCode == http.StatusNotImplemented:
+				return fmt.Errorf("%w (the service has to support conditional writes, by If-None-Match)", err)
+			case answer.Code != "ConditionalRequestConflict": // another upload of the name was under way
+				return err
+			}
+		}
+	})
+}
+
+func (u *upload) Discard() {
+	_ = u.Close()           // the content is not needed
+	_ = os.Remove(u.Name()) // see Create
 }

@@ -58,6 +58,8 @@ var floors = []room{
 	{path: "internal/daemon", floor: 1, onlyBy: "cmd internal/server internal/operations/doctor"},
 
 	{path: "internal/transport/remoting", floor: 2},
+	{path: "internal/base/largebody", floor: 2},
+	{path: "internal/operations/export/table", floor: 3, onlyBy: "cmd internal/operations/export test"},
 	{path: "internal/operations/definitions", floor: 2},
 	{path: "internal/transport/peertls", floor: 2},
 	{path: "client/internal/progress", floor: 2},
@@ -72,6 +74,8 @@ var floors = []room{
 	{path: "client/admin", floor: 3},
 	{path: "internal/operations/bench", floor: 3, onlyBy: "cmd"},
 	{path: "internal/operations/importer/source", floor: 4, onlyBy: "cmd internal/operations/importer"},
+
+	{path: "internal/operations/export", floor: 4, onlyBy: "cmd"},
 
 	{path: "client", floor: 4},
 	{path: "internal/cluster/handshake", floor: 3},
@@ -176,7 +180,7 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":       {"message", "internal/base/period", "internal/base/compress", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client":       {"message", "internal/base/period", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/admin": {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 
@@ -203,6 +207,7 @@ var owners = []owner{
 	},
 	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/operations/exporter"}, why: "a client that wants no spans should not compile them"},
 	{module: "github.com/minio/minio-go/v7", by: []string{"internal/base/bucket", "internal/base/place", "client/bodies", "test/client/bodies", "test/cluster"}, why: "who stores no bodies in S3 should not compile its client"},
+	{module: "github.com/parquet-go", by: []string{"internal/operations/export/table"}, why: "one package knows the file format"},
 	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
 	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},
 	{module: "github.com/jackc/pgx/v5", by: []string{"test/testdb"}, why: "which driver an application has is its choice"},

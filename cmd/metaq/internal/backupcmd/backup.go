@@ -34,7 +34,7 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 	address := cmd.Flags().String(name, "", "the `PLACE` of the backups: a folder, or https://HOST/BUCKET/PREFIX")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
-		p, err := place.Open(*address, os.Getenv)
+		p, err := place.Open(*address, place.Private, os.Getenv)
 		if err != nil {
 			return cli.Usagef("--%s: %w", name, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/metaqio/metaq/client/admin"
 )
 
@@ -23,6 +25,7 @@ type Options struct {
 	Message  admin.Outgoing // all but the body
 	Batch    int            // messages in a request
 	InFlight int            // pending requests; 0: MaxInFlight
+	Rate     int            // messages a second; 0: no limit
 
 	Stored   func([]admin.Sent)                // gets the result of each request, in order; may be nil
 	Progress func(messages int, share float64) // share is of the input, and negative if unknown; may be nil
@@ -38,6 +41,7 @@ type request struct {
 type sender struct {
 	Options
 	pipeline *admin.Pipeline
+	pace     *rate.Limiter
 	outcome  outcome
 
 	pending      []request // the oldest first
@@ -57,7 +61,10 @@ func Send(ctx context.Context, c *admin.Client, source *Source, o Options) (int,
 	progress := time.NewTicker(progressPeriod)
 	defer progress.Stop()
 
-	s := &sender{Options: o, pipeline: c.Pipeline(), outcome: outcome{unit: source.unit}, next: 1, largest: -1}
+	s := &sender{Options: o, pipeline: c.Pipeline(), outcome: outcome{unit: source.unit}, next: max(source.first, 1), largest: -1}
+	if o.Rate > 0 {
+		s.pace = rate.NewLimiter(rate.Limit(o.Rate), max(o.Batch, o.Rate/100))
+	}
 	var stopped error // why the requests from s.next on were not started
 	for ended := false; !ended && stopped == nil && s.outcome.cause == nil; {
 		var oldest <-chan struct{}
@@ -96,12 +103,19 @@ func (s *sender) start(ctx context.Context, b batch) error {
 	if s.next = b.items[0].number; b.err != nil {
 		return fmt.Errorf("read the input: %w", b.err)
 	}
-	messages := make([]admin.Outgoing, len(b.items))
+	if s.pace != nil {
+		if err := s.pace.WaitN(ctx, len(b.items)); err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	messages, queue := make([]admin.Outgoing, len(b.items)), s.started%len(s.Queues)
 	for i, it := range b.items {
-		messages[i] = s.Message
+		if messages[i] = s.Message; it.message != nil {
+			messages[i], queue = *it.message, it.queue
+		}
 		messages[i].Body = it.body
 	}
-	send, err := s.pipeline.Start(ctx, s.Queues[s.started%len(s.Queues)], messages...)
+	send, err := s.pipeline.Start(ctx, s.Queues[queue], messages...)
 	if err != nil {
 		return err
 	}

@@ -68,6 +68,9 @@ func (o *outcome) err() error {
 	if o.unknown != nil {
 		facts = append(facts, "may or may not be stored: "+o.unknown.text(o.unit))
 	}
+	if o.unit == "row" {
+		facts = append(facts, fmt.Sprintf("to go on with row %d, add --skip %d", o.first, o.first-1))
+	}
 	return fmt.Errorf("%s %d %s: %w\n%s\nnothing else was sent", o.unit, o.first, verdict, o.cause, strings.Join(facts, "\n"))
 }
 

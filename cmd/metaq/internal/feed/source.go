@@ -10,6 +10,7 @@ import (
 	"os"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
@@ -18,8 +19,9 @@ const MaxBody = 64 << 20
 
 // Source gives the bodies to send.
 type Source struct {
-	unit string // what has a number in errors: "line" or "message"
-	next func() (item, error)
+	unit  string // what has a number in errors: "line", "row" or "message"
+	first int    // the first number, unless that is 1
+	next  func() (item, error)
 
 	size int64        // of the input in bytes; 0 if unknown
 	read atomic.Int64 // bytes
@@ -30,6 +32,9 @@ type item struct {
 	body   []byte
 	number int  // of its line, or of the message
 	last   bool // no further message has the number
+
+	message *admin.Outgoing // in place of that of Options; may be nil
+	queue   int             // of message: its index in Options.Queues
 }
 
 // Body gives one body several times.
@@ -39,7 +44,7 @@ func Body(body []byte, count int) *Source {
 		if number++; number > count {
 			return item{}, io.EOF
 		}
-		return item{body, number, true}, nil
+		return item{body: body, number: number, last: true}, nil
 	}}
 }
 
@@ -107,6 +112,12 @@ func (s *Source) readBatches(ctx context.Context, size int, out chan<- batch) {
 	var b batch
 	for {
 		it, err := s.next()
+		if err == nil && len(b.items) > 0 && it.queue != b.items[0].queue {
+			if !emit(b) {
+				return
+			}
+			b = batch{}
+		}
 		if err == nil {
 			b.items, b.bytes = append(b.items, it), b.bytes+len(it.body)
 		}

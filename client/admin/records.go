@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// Records is what a pull found, as it is stored.
+type Records struct {
+	Bytes    []byte // a run of records, for [message.Record.Parse]
+	Next     int64  // offset to go on with
+	Min, Max int64  // as in GroupOffset
+	Moved    bool   // the offset is outside of the queue, or the group was reset to Next
+}
+
+// Bits of a pull's sysFlag.
+const (
+	pullHold      = 2
+	pullSubscribe = 4
+)
+
+// PullRecords is Pull in the name of a group, without a filter and without decoding. It commits nothing.
+func (c *Client) PullRecords(ctx context.Context, group string, q Queue, offset int64, n int, hold time.Duration) (Records, error) {
+	return c.pull(ctx, group, q, offset, n, protocol.SubscribeAll, hold)
+}
+
+func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, n int, tags string, hold time.Duration) (Records, error) {
+	addr, err := c.queueAddr(ctx, q)
+	if err != nil {
+		return Records{}, err
+	}
+	h := &protocol.PullMessageRequest{
+		ConsumerGroup: []byte(group), Topic: []byte(q.Topic), QueueId: q.ID, QueueOffset: offset, MaxMsgNums: int32(n),
+		SysFlag: pullSubscribe, SuspendTimeoutMillis: hold.Milliseconds(), Subscription: []byte(tags),
+		ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(q.Broker), Lo: true,
+	}
+	if hold > 0 {
+		h.SysFlag |= pullHold
+	}
+	answer, err := c.callFor(ctx, hold+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
+		protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved)
+	if err != nil {
+		return Records{}, err
+	}
+	var result protocol.PullMessageResponse
+	if err := result.Decode(&answer.Ext); err != nil {
+		return Records{}, err
+	}
+	r := Records{Next: result.NextBeginOffset, Min: result.MinOffset, Max: result.MaxOffset, Moved: answer.Code == protocol.RespPullOffsetMoved}
+	if answer.Code == protocol.RespSuccess {
+		r.Bytes = answer.Body
+	}
+	return r, nil
+}
+
+// Commit stores the offset of the next message that a group is to consume in a queue.
+func (c *Client) Commit(ctx context.Context, group string, q Queue, offset int64) error {
+	addr, err := c.queueAddr(ctx, q)
+	if err != nil {
+		return err
+	}
+	_, err = c.call(ctx, addr, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+		ConsumerGroup: []byte(group), Topic: []byte(q.Topic), QueueId: q.ID, HasQueueId: true, CommitOffset: offset, HasCommitOffset: true,
+		Bname: []byte(q.Broker), Lo: true,
+	}, nil)
+	return err
+}
+
+// Heartbeat tells the brokers of a route that this client pulls the topic as a member of a group. Brokers forget a member after two minutes.
+func (c *Client) Heartbeat(ctx context.Context, r Route, group, clientID string) error {
+	body := protocol.AppendJSON(nil, &protocol.HeartbeatData{
+		ClientID: clientID, ProducerDataSet: []protocol.ProducerData{},
+		ConsumerDataSet: []protocol.ConsumerData{{
+			GroupName: c.ns.Wrap(group), ConsumeType: protocol.ConsumeActively, MessageModel: protocol.Clustering, ConsumeFromWhere: protocol.FromFirstOffset,
+			SubscriptionDataSet: []protocol.SubscriptionData{{
+				Topic: c.ns.Wrap(r.Topic), SubString: protocol.SubscribeAll, ExpressionType: protocol.ExpressionTag, CodeSet: []int32{}, TagsSet: []string{},
+			}},
+		}},
+	})
+	var errs []error
+	for _, b := range r.Brokers {
+		_, err := c.call(ctx, b.Addr, protocol.ReqHeartBeat, noHeader{}, body)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
