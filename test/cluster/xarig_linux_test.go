@@ -3,10 +3,8 @@
 package cluster_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -17,7 +15,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -27,26 +24,9 @@ import (
 
 var xaLong = os.Getenv("METAQ_XA_FORM") == "long"
 
-// quickJVM suits programs that are started often and do little.
-var quickJVM = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
-
 func inCheckout(t testing.TB, path string) string {
 	require.NotEmpty(t, os.Getenv("METAQ_XA"), "use test/xa/run")
 	return filepath.Join(os.Getenv("METAQ_XA"), path)
-}
-
-// logFile collects the output of a program over its restarts. A failed test shows the end.
-func logFile(t testing.TB) *os.File {
-	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		file.Close()
-		if text, _ := os.ReadFile(file.Name()); t.Failed() {
-			lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.HasPrefix(line, "\tat ") })
-			t.Logf("a program said last:\n%s", strings.Join(lines[max(len(lines)-2*lastLines, 0):], "\n"))
-		}
-	})
-	return file
 }
 
 // postgres is a server with its default durability.
@@ -169,24 +149,6 @@ func (p *postgres) openAccounts(accounts int) {
 		INSERT INTO accounts SELECT id, %d FROM generate_series(0, %d) id; ANALYZE accounts`, openingBalance, accounts-1))
 }
 
-// jvm is a Java program that can be started again.
-type jvm struct {
-	t       testing.TB
-	args    []string
-	env     []string
-	dir     string
-	log     *os.File
-	cmd     *exec.Cmd
-	in      io.Writer
-	answers chan string
-}
-
-func newJVM(t testing.TB, g group, args ...string) *jvm {
-	j := &jvm{t: t, args: args, env: []string{"NAMESRV_ADDR=" + g.addresses()}, dir: t.TempDir(), log: logFile(t)}
-	t.Cleanup(j.kill)
-	return j
-}
-
 // startXADriver starts a class of test/xa/driver, whose comment lists its commands.
 func startXADriver(t testing.TB, g group, options []string, class string, args ...string) *jvm {
 	target := inCheckout(t, "test/xa/driver/target")
@@ -195,75 +157,6 @@ func startXADriver(t testing.TB, g group, options []string, class string, args .
 	j := newJVM(t, g, slices.Concat(options, []string{"-cp", target + "/classes:" + string(libraries), "metaq.xa." + class}, args)...)
 	j.restart()
 	return j
-}
-
-func (j *jvm) start() {
-	j.cmd = command(j.t.Context(), "java", append([]string{"-Duser.home=" + j.dir, "-XX:-UsePerfData"}, j.args...)...)
-	j.cmd.Dir, j.cmd.Env, j.cmd.Stderr = j.dir, append(j.cmd.Env, j.env...), j.log
-	if j.answers == nil {
-		j.cmd.Stdout = j.log
-		require.NoError(j.t, j.cmd.Start())
-		return
-	}
-	out, err := j.cmd.StdoutPipe()
-	require.NoError(j.t, err)
-	j.in, err = j.cmd.StdinPipe()
-	require.NoError(j.t, err)
-	require.NoError(j.t, j.cmd.Start())
-	go func(answers chan<- string) {
-		defer close(answers)
-		for lines := bufio.NewScanner(out); lines.Scan(); {
-			answers <- lines.Text()
-		}
-	}(j.answers)
-}
-
-// restart starts a driver, and waits until it takes commands.
-func (j *jvm) restart() {
-	j.t.Helper()
-	j.answers = make(chan string, 1)
-	j.start()
-	require.Equal(j.t, "ready", j.answer("the start"))
-}
-
-func (j *jvm) kill() {
-	if j.cmd != nil {
-		j.cmd.Process.Kill()
-		j.cmd.Wait()
-		j.cmd = nil
-	}
-}
-
-func (j *jvm) answer(to string) string {
-	j.t.Helper()
-	select {
-	case line, ok := <-j.answers:
-		require.True(j.t, ok, "the program ended at: %s", to)
-		return line
-	case <-time.After(limit):
-		j.t.Fatalf("no answer to: %s", to)
-		return ""
-	}
-}
-
-func (j *jvm) ask(words ...any) string {
-	j.t.Helper()
-	_, err := fmt.Fprintln(j.in, words...)
-	require.NoError(j.t, err)
-	return j.answer(strings.TrimSpace(fmt.Sprintln(words...)))
-}
-
-// do gives commands that must succeed.
-func (j *jvm) do(commands ...string) {
-	j.t.Helper()
-	for _, c := range commands {
-		j.expect(c, "ok")
-	}
-}
-
-func (j *jvm) expect(command, answer string) {
-	j.t.Helper()
-	require.Equal(j.t, answer, j.ask(command), command)
 }
 
 // createBank makes the group "bank" and topics for it.
