@@ -140,6 +140,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	} else if !k.Used.Load() && !k.Used.Swap(true) {
 		signal(p.c.wake) // a new connection gets its heartbeat now, not within 30 s
 	}
+	p.merger.flush()
 	pc.began, pc.link = time.Now(), k
 	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {
 		return Sent{}, p.unanswered(pc, err)
@@ -182,6 +183,10 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	if p.o.fastest {
 		pc.to.Took(time.Since(pc.began))
 	}
+	if pc.crowded {
+		added, _ := answer.Ext.Get(protocol.FieldMerge)
+		p.merger.learn(pc, added)
+	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	if pc.makes || spooled { // after a spooled send, another node may know a leader
 		p.c.routes.Soon(pc.topic)
@@ -212,27 +217,39 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 		go p.rest(ctx, pc, 0)
 		return
 	}
+	if p.linger == nil && pc.mergeable() && p.merger.add(pc) {
+		return
+	}
+	p.merger.flush()
 	pc.link.Go(p.request(pc), pc.answer)
+}
+
+// outcome reads the answer to the first attempt, or the error in its place.
+func (pc *parcel) outcome(answer *protocol.Command, err error) (Sent, error) {
+	if err != nil {
+		return Sent{}, pc.p.unanswered(pc, err)
+	}
+	return pc.p.judge(pc, answer)
 }
 
 // answered takes the answer to the first attempt.
 func (pc *parcel) answered(answer *protocol.Command, err error) {
-	p := pc.p
-	var sent Sent
+	sent, err := pc.outcome(answer, err)
 	if err != nil {
-		err = p.unanswered(pc, err)
-	} else {
-		sent, err = p.judge(pc, answer)
+		pc.p.retry(pc, err)
+		return
 	}
-	switch {
-	case err == nil:
-		p.stats.sent.Add(pc.count)
-		p.finish(pc, sent, nil)
-	case p.o.retries > 0 && p.again(err) && p.grace.Err() == nil:
+	pc.p.stats.sent.Add(pc.count)
+	pc.p.finish(pc, sent, nil)
+}
+
+// retry goes on with a parcel whose first attempt has failed, or gives it up.
+func (p *Producer) retry(pc *parcel, err error) {
+	if p.o.retries > 0 && p.again(err) && p.grace.Err() == nil {
 		go p.rest(pc.ctx, pc, 1)
-	default:
-		p.finish(pc, sent, p.fail(pc, err))
+		return
 	}
+	p.finish(pc, Sent{}, p.fail(pc, err))
 }
 
 // rest sends a parcel for which nobody waits.

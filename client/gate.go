@@ -37,6 +37,7 @@ func (g *gate) fits(bytes, messages int64) bool {
 func (g *gate) enter(ctx context.Context, pc *parcel, fail bool) (waited bool, err error) {
 	bytes, messages := pc.size(), pc.count
 	g.mu.Lock()
+	pc.crowded = g.messages >= mergeFrom && pc.detached()
 	switch {
 	case g.closed:
 		g.mu.Unlock()

@@ -120,11 +120,11 @@ func (p *Producer) finishParts(batch *parcel) {
 		}()
 		return
 	}
-	for i, sent := range batch.spread() {
-		if batch.err != nil {
-			sent = Sent{}
-		}
-		batch.parts[i].conclude(sent, batch.err)
+	if batch.err == nil {
+		batch.spread()
+	}
+	for _, pc := range batch.parts {
+		pc.conclude(pc.sent, batch.err)
 	}
 	p.gate.callBack(batch.parts...)
 }

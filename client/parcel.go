@@ -35,6 +35,8 @@ type parcel struct {
 	probe   bool              // a connection has failed: the next one has to answer before it gets the message
 	doubt   bool              // an attempt that has failed may have stored it
 	piece   bool              // of a large body: its message has not left yet
+	crowded bool              // it is asynchronous, and has entered beside many others
+	added   string            // the properties that the server would add, if it is merged
 	cohort  *cohort           // with which Flush waits for it, or nil
 	done    func(Sent, error) // the application's callback
 	notify  func(Sent, error) // ours, which waits for nothing
@@ -211,35 +213,37 @@ func (p *Producer) depart(pc *parcel) {
 
 // together makes a batch of messages of one topic.
 func (p *Producer) together(parts []*parcel) *parcel {
+	size := 0
+	for _, pc := range parts {
+		size += len(pc.body) + len(pc.props) + memberBytes
+	}
+	body := make([]byte, 0, size)
+	for _, pc := range parts {
+		body = message.AppendBatchMember(body, pc.m.Flag, pc.body, pc.props)
+	}
+	return p.batchOf(parts, body)
+}
+
+// batchOf makes a batch whose members are encoded in body.
+func (p *Producer) batchOf(parts []*parcel, body []byte) *parcel {
 	first := parts[0]
 	batch := p.empty()
 	batch.m, batch.topic, batch.id, batch.at, batch.born, batch.began = first.m, first.topic, first.id, first.at, first.born, first.began
-	batch.batch, batch.parts, batch.count = true, parts, int64(len(parts))
-	size := 0
-	for _, pc := range parts {
-		size += len(pc.body) + len(pc.props) + 32
-	}
-	batch.body = make([]byte, 0, size)
-	for _, pc := range parts {
-		batch.body = message.AppendBatchMember(batch.body, pc.m.Flag, pc.body, pc.props)
-	}
+	batch.batch, batch.parts, batch.count, batch.body = true, parts, int64(len(parts)), body
 	batch.props = message.AppendProperty(batch.props, message.PropertyUniqueKey, first.id)
 	return batch
 }
 
-// spread gives each message of a batch its place: they lie one behind the other.
-func (pc *parcel) spread() []Sent {
-	all := make([]Sent, len(pc.parts))
-	ids := strings.Split(pc.sent.OffsetID, ",")
+// spread gives each message of a stored batch its place: they lie one behind the other.
+func (pc *parcel) spread() {
+	ids := pc.sent.OffsetID
 	for i, part := range pc.parts {
-		if all[i] = pc.sent; !pc.sent.Spooled {
-			all[i].Offset += int64(i)
+		if part.sent = pc.sent; !pc.sent.Spooled {
+			part.sent.Offset += int64(i)
 		}
-		if all[i].ID, all[i].OffsetID = part.id, ""; i < len(ids) {
-			all[i].OffsetID = ids[i]
-		}
+		part.sent.ID = part.id
+		part.sent.OffsetID, ids, _ = strings.Cut(ids, ",")
 	}
-	return all
 }
 
 // AppendRequest implements remoting.Request: the frame of a send to pc.to.

@@ -22,6 +22,7 @@ type Producer struct {
 	gate   gate
 	turn   atomic.Uint32
 	linger *lingerer // nil without option Linger
+	merger merger
 	large  sync.Map  // topics with large messages that were warned of
 	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
 	stats  producerStats
@@ -65,6 +66,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages, cohort: new(cohort)}
+	p.merger.wake = make(chan struct{}, 1)
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
 	if p.o.linger > 0 {
@@ -193,6 +195,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		return err
 	}
 	p.oneWay.Store(true)
+	p.merger.flush()
 	return cluster.Unanswered(k.Oneway(p.request(pc)))
 }
 
@@ -234,9 +237,10 @@ func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
 		abandon(batch.parts, err)
 		return nil, err
 	}
-	all := batch.spread()
+	batch.spread()
+	all := make([]Sent, len(batch.parts))
 	for i, pc := range batch.parts {
-		pc.sent = all[i]
+		all[i] = pc.sent
 		pc.tell()
 	}
 	return all, nil

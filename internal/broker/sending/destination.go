@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -20,17 +21,18 @@ import (
 
 // destination is a topic as a send needs it.
 type destination struct {
-	name   []byte
-	topic  *topic.Topic
-	queues *queue.Topic
-	odd    bool // sends to it are checked further: see oddDestination
-	ruled  bool // it has rules
-	warned bool // the log has told of an unnameable tag in it
-	trial  bool // nothing is stored or counted: see Service.Try
-	rules  rules
-	keys   key.Hash      // of its messages' keys
-	lights bool          // its messages stand in the light queues that they name
-	window *dedup.Window // nil: messages are stored as often as they are sent
+	name      []byte
+	topic     *topic.Topic
+	queues    *queue.Topic
+	odd       bool // sends to it are checked further: see oddDestination
+	ruled     bool // it has rules
+	warned    bool // the log has told of an unnameable tag in it
+	mergeable bool // see Sent.Mergeable
+	trial     bool // nothing is stored or counted: see Service.Try
+	rules     rules
+	keys      key.Hash      // of its messages' keys
+	lights    bool          // its messages stand in the light queues that they name
+	window    *dedup.Window // nil: messages are stored as often as they are sent
 
 	admitted bool // a controlled environment lets producer send to it
 	producer []byte
@@ -59,6 +61,9 @@ func (p *Pass) learn(name []byte) *destination {
 		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
 	d.ruled = d.rules != rules{}
+	refusesSome := d.rules != rules{kind: d.rules.kind} || d.rules.kind != "" && p.tx.Config.CheckTypes
+	limited := t.Attributes[limits.Messages] != "" || t.Attributes[limits.Bytes] != ""
+	d.mergeable = d.window == nil && !d.odd && !refusesSome && !limited && len(name) <= message.MaxTopic
 	if len(p.known) >= store.MaxKnown {
 		clear(p.known)
 	}

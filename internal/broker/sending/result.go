@@ -44,6 +44,7 @@ type Sent struct {
 	Handle    []byte              // by which a timed message can be recalled; empty for others
 	Host      netip.AddrPort      // in their ids, if an earlier leader has stored them; else not valid
 	Spooled   bool                `cbor:",omitempty"` // they wait on one node's disk for a leader, and have neither offset nor positions
+	Mergeable bool                `cbor:"-"`          // the topic takes the members of a batch as it would take each alone
 }
 
 // Clone copies a result with everything that it refers to.
@@ -63,7 +64,7 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
 	}
 	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, t.Key(batch)
-	sent.Positions, sent.Handle = sent.Positions[:0], sent.Handle[:0]
+	sent.Positions, sent.Handle, sent.Mergeable = sent.Positions[:0], sent.Handle[:0], t.to.mergeable
 	for i := range int(t.count) {
 		sent.Positions = append(sent.Positions, batch.Position(int(t.first)+i))
 	}

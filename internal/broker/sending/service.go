@@ -8,6 +8,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
@@ -72,9 +73,15 @@ func (p *Pass) refresh() {
 	c := p.tx.Config
 	p.version, p.last = p.tx.Version, nil
 	clear(p.known)
-	p.own = message.AppendProperty(p.own[:0], message.PropertyRegion, c.Region)
-	p.own = message.AppendProperty(p.own, message.PropertyTraceOn, strconv.FormatBool(c.TraceOn))
-	p.own = message.AppendProperty(p.own, message.PropertyCluster, c.Cluster)
+	p.own = AppendOwnProperties(p.own[:0], c)
+}
+
+// AppendOwnProperties appends the properties that the broker adds to a message that is sent alone.
+func AppendOwnProperties(dst []byte, c *config.Config) []byte {
+	start := len(dst)
+	dst = message.AppendPropertyAt(dst, start, message.PropertyRegion, c.Region)
+	dst = message.AppendPropertyAt(dst, start, message.PropertyTraceOn, strconv.FormatBool(c.TraceOn))
+	return message.AppendPropertyAt(dst, start, message.PropertyCluster, c.Cluster)
 }
 
 // Send is Stage and Submit: it returns when the messages are stored.

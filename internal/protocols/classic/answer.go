@@ -64,6 +64,10 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 		if len(sent.Handle) > 0 {
 			dst = protocol.AppendField(dst, "recallHandle", sent.Handle)
 		}
+		if sent.Mergeable && to.Tag&tagOwnClient != 0 && conf.MaxMessageBytes >= protocol.MergeBytes {
+			dst = protocol.BeginField(dst, protocol.FieldMerge)
+			dst = protocol.EndField(sending.AppendOwnProperties(dst, conf), len(dst))
+		}
 		dst = protocol.EndBinary(dst, at)
 	} else {
 		dst = append(beginJSON(dst), c.heads(to).sentHead(conf)...)
