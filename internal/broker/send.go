@@ -24,7 +24,7 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 		l.b.answerSend(to, nil, err)
 		return
 	}
-	if !l.limit(c, r, to) {
+	if len(l.held) == 0 && l.pass.limit.Unlimited(r.Topic, c.User) || !l.limit(c, r, to) {
 		l.store(c, r, to)
 	}
 }

@@ -121,6 +121,12 @@ func targetOf(t *topic.Topic) *target {
 // Importance is that of a topic.
 func (p *Pass) Importance(name []byte) Importance { return p.target(name).importance }
 
+// Unlimited says that Decide would let a send pass and charge nothing. It knows that only for the topic and the user of the send before.
+func (p *Pass) Unlimited(topic []byte, user string) bool {
+	t := p.last
+	return t != nil && t.rate == limits.Rate{} && p.rate == limits.Rate{} && user == p.user && p.node.Step() < limits.StepReads && bytes.Equal(t.name, topic)
+}
+
 // Decide charges a send to its topic and its user, unless it refuses the send. It allocates only for a refusal, and when a limit is first used.
 func (p *Pass) Decide(s *Send) Verdict {
 	t := p.target(s.Topic)
