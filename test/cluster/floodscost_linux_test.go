@@ -48,20 +48,17 @@ func TestFloodCost(t *testing.T) {
 	printRow("Medians, and ratios to e55e5b8", "messages/s", "server µs each", "ratio of rates", "ratio of µs")
 	for _, load := range costLoads {
 		t.Run(load.name, func(t *testing.T) {
-			var nodes []*node
-			for _, s := range servers {
-				n := startServers(t, 1, s.program)[0]
-				n.putTopicWith(topic, 16, s.limits)
-				if strings.HasPrefix(load.args, "consume") {
-					startBench[bench.ProduceResult](n, "produce --connections 4 --in-flight 1024 --count 200000 --topic "+topic)()
-				}
-				n.turn(load.args, s.limits) // warms up
-				nodes = append(nodes, n)
-			}
 			var rates, costs [3][]float64
+			var nodes [3]*node
 			for round := range *costRounds {
+				order := func(place int) int { return (round + place*(1+round/3%2)) % len(nodes) } // all six orders
 				for place := range nodes {
-					i := (round + place*(1+round/3%2)) % len(nodes) // all six orders
+					if i := order(place); round%2 == 0 { // two processes of one program differ too, by the memory and the disk blocks that they get
+						nodes[i] = renewForCost(t, nodes[i], servers[i].program, load.args, servers[i].limits)
+					}
+				}
+				for place := range nodes {
+					i := order(place)
 					rate, cost := nodes[i].turn(load.args, servers[i].limits)
 					rates[i], costs[i] = append(rates[i], rate), append(costs[i], cost)
 				}
@@ -77,6 +74,21 @@ func TestFloodCost(t *testing.T) {
 			}
 		})
 	}
+}
+
+// renewForCost replaces a server, which may be nil, by one that is warm.
+func renewForCost(t *testing.T, old *node, program, args string, limits attributes) *node {
+	if old != nil {
+		old.kill()
+		require.NoError(t, os.RemoveAll(old.path("data")))
+	}
+	n := startServers(t, 1, program)[0]
+	n.putTopicWith(topic, 16, limits)
+	if strings.HasPrefix(args, "consume") {
+		startBench[bench.ProduceResult](n, "produce --connections 4 --in-flight 1024 --count 200000 --topic "+topic)()
+	}
+	n.turn(args, limits)
+	return n
 }
 
 // turn runs a load, and returns its rate and the microseconds of the server's processor time for each message.
