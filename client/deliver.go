@@ -140,7 +140,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	} else if !k.Used.Load() && !k.Used.Swap(true) {
 		signal(p.c.wake) // a new connection gets its heartbeat now, not within 30 s
 	}
-	p.merger.flush()
+	p.merger.Flush()
 	pc.began, pc.link = time.Now(), k
 	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {
 		return Sent{}, p.unanswered(pc, err)
@@ -185,7 +185,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	}
 	if pc.crowded {
 		added, _ := answer.Ext.Get(protocol.FieldMerge)
-		p.merger.learn(pc, added)
+		p.merger.Learn(pc.target(), added)
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	if pc.makes || spooled { // after a spooled send, another node may know a leader
@@ -217,10 +217,10 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 		go p.rest(ctx, pc, 0)
 		return
 	}
-	if p.linger == nil && pc.mergeable() && p.merger.add(pc) {
+	if p.merge(pc) {
 		return
 	}
-	p.merger.flush()
+	p.merger.Flush()
 	pc.link.Go(p.request(pc), pc.answer)
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"sync"
+
+	"github.com/metaqio/metaq/client/internal/merge"
 )
 
 // gate bounds how much is under way, in bytes and in messages. Who finds no room waits in line.
@@ -37,7 +39,7 @@ func (g *gate) fits(bytes, messages int64) bool {
 func (g *gate) enter(ctx context.Context, pc *parcel, fail bool) (waited bool, err error) {
 	bytes, messages := pc.size(), pc.count
 	g.mu.Lock()
-	pc.crowded = g.messages >= mergeFrom && pc.detached()
+	pc.crowded = g.messages >= merge.From && pc.detached()
 	switch {
 	case g.closed:
 		g.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -36,7 +37,6 @@ type parcel struct {
 	doubt   bool              // an attempt that has failed may have stored it
 	piece   bool              // of a large body: its message has not left yet
 	crowded bool              // it is asynchronous, and has entered beside many others
-	added   string            // the properties that the server would add, if it is merged
 	cohort  *cohort           // with which Flush waits for it, or nil
 	done    func(Sent, error) // the application's callback
 	notify  func(Sent, error) // ours, which waits for nothing
@@ -215,7 +215,7 @@ func (p *Producer) depart(pc *parcel) {
 func (p *Producer) together(parts []*parcel) *parcel {
 	size := 0
 	for _, pc := range parts {
-		size += len(pc.body) + len(pc.props) + memberBytes
+		size += len(pc.body) + len(pc.props) + merge.MemberBytes
 	}
 	body := make([]byte, 0, size)
 	for _, pc := range parts {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
@@ -22,7 +23,7 @@ type Producer struct {
 	gate   gate
 	turn   atomic.Uint32
 	linger *lingerer // nil without option Linger
-	merger merger
+	merger *merge.Merger[*parcel]
 	large  sync.Map  // topics with large messages that were warned of
 	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
 	stats  producerStats
@@ -66,7 +67,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages, cohort: new(cohort)}
-	p.merger.wake = make(chan struct{}, 1)
+	p.merger = merge.New(p.sendMerged)
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
 	if p.o.linger > 0 {
@@ -195,7 +196,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		return err
 	}
 	p.oneWay.Store(true)
-	p.merger.flush()
+	p.merger.Flush()
 	return cluster.Unanswered(k.Oneway(p.request(pc)))
 }
 
