@@ -100,6 +100,10 @@ func TestEveryTestIsInTheWorkspace(t *testing.T) {
 			return err
 		case e.IsDir() && path != root && (e.Name()[0] == '.' || slices.Contains([]string{"data", "testdata", "node_modules"}, e.Name())):
 			return fs.SkipDir
+		case filepath.Dir(path) == filepath.Join(root, "test", "compare") && strings.HasSuffix(path, ".go"): // the stage lint tests that module
+			src, err := os.ReadFile(path)
+			report(t, checkSource("test/compare/"+e.Name(), src))
+			return err
 		case strings.HasSuffix(path, "_test.go") && !slices.ContainsFunc(listed, func(p pkg) bool { return p.Dir == filepath.Dir(path) }):
 			t.Errorf("%s is never run: add its module to go.work", path)
 		}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEachLoadRunsOnMetaQ(t *testing.T) {
+	dir := t.TempDir()
+	metaq, raw := filepath.Join(dir, "metaq"), filepath.Join(dir, "raw.jsonl")
+	build := exec.CommandContext(t.Context(), "go", "build", "-C", "../..", "-ldflags", "-s -w", "-o", metaq, "./cmd/metaq")
+	build.Env = append(os.Environ(), "GOWORK=")
+	_, err := output(build)
+	require.NoError(t, err)
+
+	o, err := parseFlags([]string{
+		"-metaq", metaq, "-json", raw, "-rounds", "1", "-duration", "60ms", "-window", "16", "-targets", "metaq-async,classic-async,baseline-async",
+	})
+	require.NoError(t, err)
+	c, err := newComparison(o, t.Output())
+	require.NoError(t, err)
+	c.findPrograms(t.Context())
+	var printed, again strings.Builder
+	require.NoError(t, c.run(t.Context(), &printed))
+	require.Contains(t, printed.String(), "- Baseline is left out: -baseline names no earlier build\n")
+
+	records, err := readRecords(raw)
+	require.NoError(t, err)
+	for _, l := range loads {
+		require.Contains(t, printed.String(), "## "+l.title)
+		for _, target := range []string{"metaq-async", "classic-async"} {
+			list := runsOf(records, l.name, target)
+			require.Len(t, list, 1, "%s on %s", l, target)
+			require.Positive(t, list[0].ClientCPU, "%s on %s", l, target)
+		}
+	}
+	report(&again, records, o.against)
+	require.Equal(t, printed.String(), again.String())
+}
+
+func TestRatiosAreTakenWithinRounds(t *testing.T) {
+	var records []record
+	for round, rates := range [][2]float64{{1, 100}, {1000, 500}, {2000, 4000}, {9000, 6000}} { // round 0 is the warm-up
+		for i, target := range []string{"metaq-async", "kafka"} {
+			records = append(records, record{Round: round, Load: "together", Target: target, measurement: measurement{Rate: rates[i]}})
+		}
+	}
+	records = append(records,
+		record{Round: 4, Load: "together", Target: "metaq-async", measurement: measurement{Rate: 4000}},
+		record{Round: 4, Load: "together", Target: "kafka", Error: "refused"},
+		record{Round: 1, Load: "batches", Target: "classic-async", measurement: measurement{Rate: 1, P999: 5000}},
+		record{Round: 1, Load: "batches", Target: "wire", measurement: measurement{Rate: 1, P999: 1000}},
+	)
+	var printed strings.Builder
+	report(&printed, records, "kafka")
+	for _, want := range []string{
+		"- kafka failed in round 4 of together: refused",
+		"| metaq-async | 3,000 (1,000 to 9,000) | 1.50 (0.50 to 2.00) |",
+		"| metaq-async to kafka | 1.50 (0.50 to 2.00) | ≥ 1.3, met | 3 |",
+		"| classic-async to wire | 5.00 (5.00 to 5.00) | ≤ 4, missed | 1 |",
+	} {
+		require.Contains(t, printed.String(), want)
+	}
+}
+
+func TestEveryGoalHasItsTurns(t *testing.T) {
+	c, err := newComparison(options{targets: "all", loads: "all", goalsOnly: true, baseline: "earlier"}, t.Output())
+	require.NoError(t, err)
+	var turns []string
+	for _, turn := range c.turns {
+		turns = append(turns, turn.load.name+" "+turn.target.name)
+	}
+	for _, g := range goals {
+		require.Subset(t, turns, []string{g.load + " " + g.target, g.load + " " + g.against})
+	}
+	_, err = newComparison(options{targets: "kafak", loads: "all"}, t.Output())
+	require.ErrorContains(t, err, `unknown target "kafak"`)
+}

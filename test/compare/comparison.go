@@ -1,0 +1,222 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+	"time"
+)
+
+// A comparison is the turns of one command.
+type comparison struct {
+	options
+	turns    []turn // of one round
+	programs map[string]program
+	progress io.Writer
+
+	kept    map[string]*server // the JVMs, suspended between their turns
+	topics  int
+	records []record
+	raw     *json.Encoder
+}
+
+type turn struct {
+	load   load
+	target target
+}
+
+// A job is one run of a load.
+type job struct {
+	options
+	load   load
+	server *server
+	topic  string
+}
+
+func newComparison(o options, progress io.Writer) (*comparison, error) {
+	chosenTargets, err1 := choose("target", targets, o.targets)
+	chosenLoads, err2 := choose("load", loads, o.loads)
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, err
+	}
+	c := &comparison{options: o, progress: progress, kept: map[string]*server{}}
+	for _, l := range chosenLoads {
+		for _, t := range chosenTargets {
+			needs := func(g goal) bool {
+				return g.load == l.name && (g.target == t.name || g.against == t.name) && (o.baseline != "" || !g.needsBaseline())
+			}
+			if (t.loads == nil || slices.Contains(t.loads, l.name)) && (!o.goalsOnly || slices.ContainsFunc(goals, needs)) {
+				c.turns = append(c.turns, turn{l, t})
+			}
+		}
+	}
+	if len(c.turns) == 0 {
+		return nil, errors.New("none of these targets runs any of these loads")
+	}
+	return c, nil
+}
+
+func (c *comparison) findPrograms(ctx context.Context) {
+	c.programs = map[string]program{}
+	for _, t := range c.turns {
+		if _, ok := c.programs[t.target.system]; ok {
+			continue
+		}
+		p, err := findProgram(ctx, t.target.system, c.options)
+		if err != nil {
+			p = program{Missing: err.Error()}
+		}
+		c.programs[t.target.system] = p
+	}
+}
+
+// run takes all turns and prints the report, even if it is interrupted. Its error says whether a run failed.
+func (c *comparison) run(ctx context.Context, out io.Writer) (err error) {
+	if p := c.programs[metaQ]; p.Missing != "" {
+		return errors.New(p.Missing)
+	}
+	if err := os.MkdirAll(filepath.Dir(c.json), 0o755); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(c.json, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	c.raw = json.NewEncoder(file)
+	defer func() {
+		for _, s := range c.kept {
+			err = errors.Join(err, s.stop())
+		}
+	}()
+	err = errors.Join(c.describe(), c.takeTurns(ctx))
+	report(out, c.records, c.against)
+	fmt.Fprintln(c.progress, "raw results:", c.json)
+	if slices.ContainsFunc(c.records, func(r record) bool { return r.Error != "" }) {
+		err = errors.Join(err, errors.New("some runs failed"))
+	}
+	return err
+}
+
+// describe notes the machine and the systems, and drops the turns of those that are missing.
+func (c *comparison) describe() error {
+	notes := []string{machine(), fmt.Sprintf("Rounds: %d, with runs of %v. Bodies have %d bytes; the window is %d messages.", c.rounds, c.duration, c.size, c.window)}
+	for _, t := range c.turns {
+		system, p := t.target.system, c.programs[t.target.system]
+		note := system + ": " + p.Version
+		if p.Missing != "" {
+			note = system + " is left out: " + p.Missing
+		}
+		if !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	if c.targets == "all" {
+		notes = append(notes, "Apache Iggy is left out: neither Debian nor conda-forge has its server.")
+	}
+	c.turns = slices.DeleteFunc(c.turns, func(t turn) bool { return c.programs[t.target.system].Missing != "" })
+	for _, note := range notes {
+		if err := c.keep(record{Note: note}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// takeTurns plays the rounds. Round 0 only warms up the JVMs.
+func (c *comparison) takeTurns(ctx context.Context) error {
+	for round := range c.rounds + 1 {
+		for _, t := range c.turns {
+			o := c.options
+			if round == 0 {
+				if o.duration = c.warm; !t.target.jvm || c.warm == 0 {
+					continue
+				}
+			}
+			m, err := c.take(ctx, t, o)
+			if ctx.Err() != nil {
+				return fmt.Errorf("interrupted in round %d", round)
+			}
+			r := record{Round: round, Load: t.load.name, Target: t.target.name, measurement: m}
+			if err != nil {
+				r.measurement, r.Error = measurement{}, err.Error()
+			}
+			if err := c.keep(r); err != nil {
+				return err
+			}
+		}
+		slices.Reverse(c.turns) // so that no target always follows the same other one
+	}
+	return nil
+}
+
+func (c *comparison) keep(r record) error {
+	fmt.Fprintln(c.progress, r)
+	c.records = append(c.records, r)
+	return c.raw.Encode(r)
+}
+
+// take runs one load on one target, while no other server runs.
+func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*startLimit+10*o.duration)
+	defer cancel()
+	s, started := c.kept[t.target.name]
+	if !started {
+		s = &server{program: c.programs[t.target.system].Path}
+		if s.dir, err = os.MkdirTemp("", "metaq-compare-"); err != nil {
+			return m, err
+		}
+		if err := t.target.start(ctx, s); err != nil {
+			return m, errors.Join(err, s.stop())
+		}
+	}
+	s.signal(syscall.SIGCONT)
+	// Neither dirty pages nor garbage of the previous run may slow this one down.
+	syscall.Sync()
+	runtime.GC()
+	c.topics++
+	if err = s.await(ctx, s.listening); err == nil {
+		m, err = t.target.drive(ctx, job{o, t.load, s, fmt.Sprintf("compare-%d", c.topics)})
+	}
+	if t.target.jvm {
+		s.signal(syscall.SIGSTOP)
+		c.kept[t.target.name] = s
+		return m, err
+	}
+	return m, errors.Join(err, s.stop())
+}
+
+// A measurement is the outcome of one run. Times are in microseconds, and processor time is for one message.
+type measurement struct {
+	Messages  int64   `json:"messages,omitempty"`
+	Rate      float64 `json:"rate,omitempty"`
+	P50       float64 `json:"p50_us,omitempty"`
+	P99       float64 `json:"p99_us,omitempty"`
+	P999      float64 `json:"p999_us,omitempty"`
+	ServerCPU float64 `json:"server_cpu_us,omitempty"`
+	ClientCPU float64 `json:"client_cpu_us,omitempty"`
+	Others    float64 `json:"other_work,omitempty"` // share of the processors that anything else took
+}
+
+// startMeter begins a measurement. The function that ends it takes the processor time of a client outside this process.
+func startMeter(s *server) func(messages int64, child time.Duration) measurement {
+	began, server, client, all := time.Now(), s.cpu(), ownCPU(), machineCPU()
+	return func(messages int64, child time.Duration) measurement {
+		took := time.Since(began).Seconds()
+		server, client, all := s.cpu()-server, ownCPU()-client+child, machineCPU()-all
+		n := float64(max(messages, 1))
+		return measurement{
+			Messages: messages, Rate: float64(messages) / took, ServerCPU: micros(server) / n, ClientCPU: micros(client) / n,
+			Others: max(0, (all-server-client).Seconds()/took/float64(runtime.NumCPU())),
+		}
+	}
+}
+
+func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }

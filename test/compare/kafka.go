@@ -1,0 +1,145 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func startKafka(ctx context.Context, s *server) error {
+	s.addrs = []string{loopback(freePort())}
+	// The long session outlasts a suspension. The short delays remove a deleted topic before the next turn.
+	settings := fmt.Appendf(nil, `process.roles=broker,controller
+node.id=1
+controller.quorum.voters=1@%[2]s
+controller.listener.names=CONTROLLER
+listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
+advertised.listeners=PLAINTEXT://%[1]s
+log.dirs=%[3]s/data
+auto.create.topics.enable=false
+broker.session.timeout.ms=3600000
+log.segment.delete.delay.ms=10
+log.initial.task.delay.ms=100
+`, s.addrs[0], loopback(freePort()), s.dir)
+	file := s.dir + "/server.properties"
+	if err := os.WriteFile(file, settings, 0o644); err != nil {
+		return err
+	}
+	const clusterID = "bWV0YXEtY29tcGFyaXNvbg"
+	if _, err := output(exec.CommandContext(ctx, "java", "-cp", s.program, "kafka.tools.StorageTool", "format", "-t", clusterID, "-c", file)); err != nil {
+		return err
+	}
+	// These are the options of Kafka's start script.
+	return s.launch("java", "-Xms1g", "-Xmx1g", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		"-XX:+ExplicitGCInvokesConcurrent", "-XX:MaxInlineLevel=15", "-Djava.awt.headless=true", "-cp", s.program, "kafka.Kafka", file)
+}
+
+type kafkaTopic struct {
+	name   string
+	server *server
+	admin  *kadm.Client
+}
+
+func openKafka(ctx context.Context, j job) (topic, error) {
+	t := &kafkaTopic{name: j.topic, server: j.server}
+	c, err := t.connect()
+	if err != nil {
+		return nil, err
+	}
+	t.admin = kadm.NewClient(c)
+	// A producer that met a partition without a leader would wait for seconds.
+	err = j.server.await(ctx, func(ctx context.Context) error {
+		if _, err := t.admin.CreateTopic(ctx, queues, 1, nil, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+		c.PurgeTopicsFromClient(t.name) // it remembers that there was no such topic
+		ends, err := t.admin.ListEndOffsets(ctx, t.name)
+		if err == nil && len(ends[t.name]) < queues {
+			err = errors.New("partitions are missing")
+		}
+		return errors.Join(err, ends.Error())
+	})
+	if err != nil {
+		c.Close()
+	}
+	return t, err
+}
+
+func (t *kafkaTopic) connect(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, kgo.SeedBrokers(t.server.addrs...))...)
+}
+
+// close waits until the files are gone, which frees their pages as the end of another server does.
+func (t *kafkaTopic) close(ctx context.Context) error {
+	defer t.admin.Close()
+	if _, err := t.admin.DeleteTopic(ctx, t.name); err != nil {
+		return err
+	}
+	return t.server.await(ctx, func(context.Context) error {
+		left, err := filepath.Glob(t.server.dir + "/data/" + t.name + "-*")
+		if len(left) > 0 {
+			return errors.New("the deleted topic still has files")
+		}
+		return err
+	})
+}
+
+func (t *kafkaTopic) consume(ctx context.Context, arrived func(int)) error {
+	c, err := t.connect(kgo.ConsumeTopics(t.name))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	for {
+		fetches := c.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return err
+		}
+		arrived(fetches.NumRecords())
+	}
+}
+
+type kafkaProducer struct {
+	client    *kgo.Client
+	partition int32
+	done      func(*kgo.Record, error)
+}
+
+func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (producer, error) {
+	// With a window, the default linger of 10 ms only leaves the broker idle.
+	batching := kgo.ProducerLinger(0)
+	if j.load.batch > 1 { // here the linger holds a batch together, and ProduceSync ends it
+		batching = kgo.RecordPartitioner(kgo.ManualPartitioner())
+	}
+	c, err := t.connect(batching, kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(j.window+batchSize))
+	if err != nil {
+		return nil, err
+	}
+	if _, _, err := c.ProducerID(ctx); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return &kafkaProducer{client: c, done: func(_ *kgo.Record, err error) { done(err) }}, nil
+}
+
+func (p *kafkaProducer) send(ctx context.Context, bodies [][]byte) error {
+	p.partition = (p.partition + 1) % queues
+	records := make([]*kgo.Record, len(bodies))
+	for i, body := range bodies {
+		records[i] = &kgo.Record{Partition: p.partition, Value: body}
+	}
+	return p.client.ProduceSync(ctx, records...).FirstErr()
+}
+
+func (p *kafkaProducer) sendAsync(ctx context.Context, body []byte) {
+	p.client.Produce(ctx, &kgo.Record{Value: body}, p.done)
+}
+
+func (p *kafkaProducer) close() { p.client.Close() }

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// options are the flags of one comparison.
+type options struct {
+	targets, loads  string
+	goalsOnly       bool
+	rounds          int
+	duration, warm  time.Duration
+	size, window    int
+	metaq, baseline string
+	against         string
+	json, read      string
+}
+
+func parseFlags(args []string) (options, error) {
+	var o options
+	f := flag.NewFlagSet("compare", flag.ExitOnError)
+	f.StringVar(&o.targets, "targets", "all", "some of "+strings.Join(names(targets), ","))
+	f.StringVar(&o.loads, "loads", "all", "some of "+strings.Join(names(loads), ","))
+	f.BoolVar(&o.goalsOnly, "goals", false, "only the runs that the table of goals needs")
+	f.IntVar(&o.rounds, "rounds", 5, "how often each load runs on each target")
+	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured time of a run; a third of it is added to warm up")
+	f.DurationVar(&o.warm, "warm", 15*time.Second, "how long each load warms up a JVM before the first round")
+	f.IntVar(&o.size, "size", 100, "bytes of a body")
+	f.IntVar(&o.window, "window", 1024, "messages that an asynchronous producer has in flight")
+	f.StringVar(&o.metaq, "metaq", "bin/metaq", "the program that is measured; it is also the load generator")
+	f.StringVar(&o.baseline, "baseline", "", "an earlier build of MetaQ, for the targets baseline-async and baseline-sync")
+	f.StringVar(&o.against, "against", "metaq-async", "the target to which the tables of loads give ratios")
+	f.StringVar(&o.json, "json", time.Now().Format("bin/compare-20060102-150405.jsonl"), "new `file` for the raw results")
+	f.StringVar(&o.read, "read", "", "run nothing, and print the tables of this `file` of raw results")
+	_ = f.Parse(args) // exits on an error
+	switch {
+	case f.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
+	case o.rounds < 1 || o.duration < time.Millisecond || o.window < 1 || o.size < 1 || o.warm < 0:
+		return o, errors.New("-rounds, -duration, -window and -size must be positive, and -warm must not be negative")
+	}
+	_, err := choose("target", targets, o.against)
+	return o, err
+}
+
+func names[T fmt.Stringer](all []T) (list []string) {
+	for _, v := range all {
+		list = append(list, v.String())
+	}
+	return list
+}
+
+// choose picks from all by a list of names with commas.
+func choose[T fmt.Stringer](kind string, all []T, list string) ([]T, error) {
+	if list == "all" {
+		return all, nil
+	}
+	wanted := strings.Split(list, ",")
+	for _, name := range wanted {
+		if !slices.Contains(names(all), name) {
+			return nil, fmt.Errorf("unknown %s %q; there are %s", kind, name, strings.Join(names(all), ", "))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(v T) bool { return !slices.Contains(wanted, v.String()) }), nil
+}
+
+func main() {
+	err := run(os.Args[1:])
+	if child, ok := err.(*exec.ExitError); ok && child.Exited() { //nolint:errorlint // only isolate returns it unwrapped, and the child has said why
+		os.Exit(child.ExitCode())
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "compare:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	if len(args) == 3 && args[0] == wireCommand {
+		return serveWire(args[1], args[2])
+	}
+	o, err := parseFlags(args)
+	if err != nil {
+		return err
+	}
+	if o.read != "" {
+		records, err := readRecords(o.read)
+		if err == nil {
+			report(os.Stdout, records, o.against)
+		}
+		return err
+	}
+	c, err := newComparison(o, os.Stderr)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	if c.programs, err = enterNamespace(); err != nil {
+		return err
+	}
+	if c.programs == nil {
+		c.findPrograms(ctx)
+		if err := isolate(ctx, c.programs); !errors.Is(err, errNoNamespace) {
+			return err
+		}
+		c.programs[rocketMQ] = program{Missing: "its replication port listens on all addresses, and this user cannot make a network namespace"}
+	}
+	return c.run(ctx, os.Stdout)
+}

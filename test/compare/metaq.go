@@ -1,0 +1,158 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/admin"
+)
+
+// startMetaQ gives each node a loopback address of its own, so that a route shows which node leads a shard.
+func startMetaQ(nodes int, durability string) func(context.Context, *server) error {
+	return func(ctx context.Context, s *server) error {
+		s.brokers = nodes
+		names, broker := strconv.Itoa(freePort()), strconv.Itoa(freePort())
+		var hosts, join []string
+		for i := range nodes {
+			host := fmt.Sprintf("127.0.0.%d", i+1)
+			hosts, join, s.addrs = append(hosts, host), append(join, host+":"+broker), append(s.addrs, host+":"+names)
+		}
+		for _, host := range hosts {
+			args := []string{
+				s.program, "server", "--data", host, "--ready-file", host + ".ready", "--durability", durability, "--bind", host,
+				"--nameserver-port", names, "--broker-port", broker, "--vip-port", "-1", "--grpc-port", "0", "--http-port", "0",
+			}
+			if nodes > 1 {
+				args = append(args, "--join", strings.Join(join, ","))
+			}
+			if err := s.launch(args...); err != nil {
+				return err
+			}
+		}
+		return s.await(ctx, func(context.Context) (err error) {
+			for _, host := range hosts {
+				_, missing := os.Stat(s.dir + "/" + host + ".ready")
+				err = errors.Join(err, missing)
+			}
+			return err
+		})
+	}
+}
+
+// createTopic serves MetaQ and Apache. It waits until each node leads a shard, since leaders that move would disturb the run.
+func createTopic(ctx context.Context, j job) error {
+	return j.server.await(ctx, func(ctx context.Context) error {
+		c, err := admin.Connect(ctx, strings.Join(j.server.addrs, ";"), admin.Options{})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }() // it has no error to give
+		if err := c.PutTopic(ctx, j.topic, admin.TopicConfig{ReadQueues: queues, WriteQueues: queues, Perm: admin.PermRead | admin.PermWrite}); err != nil {
+			return err
+		}
+		route, err := c.Route(ctx, j.topic)
+		if err != nil {
+			return err
+		}
+		leaders := map[string]bool{}
+		for _, b := range route.Brokers {
+			host, _, _ := net.SplitHostPort(b.Addr)
+			leaders[host] = true
+		}
+		if len(leaders) < j.server.brokers {
+			return fmt.Errorf("%d of %d nodes lead a shard", len(leaders), j.server.brokers)
+		}
+		return nil
+	})
+}
+
+type metaqTopic struct {
+	name, servers string
+	options       []client.Option
+}
+
+func openMetaQ(config *tls.Config) func(context.Context, job) (topic, error) {
+	return func(ctx context.Context, j job) (topic, error) {
+		t := &metaqTopic{name: j.topic, servers: strings.Join(j.server.addrs, ",")}
+		if config != nil {
+			t.options = append(t.options, client.WithTLS(config))
+		}
+		return t, createTopic(ctx, j)
+	}
+}
+
+func (t *metaqTopic) close(context.Context) error { return nil }
+
+func (t *metaqTopic) consume(ctx context.Context, arrived func(int)) (err error) {
+	c, err := client.New(t.servers, t.options...)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.Close()) }()
+	p, err := c.Puller(group, client.FromFirst())
+	if err != nil {
+		return err
+	}
+	all, err := p.Queues(ctx, t.name)
+	if err != nil {
+		return err
+	}
+	if err := p.Assign(ctx, all...); err != nil {
+		return err
+	}
+	for {
+		got, err := p.Poll(ctx, 1024)
+		if err != nil {
+			return err
+		}
+		arrived(len(got))
+	}
+}
+
+type metaqProducer struct {
+	client   *client.Client
+	producer *client.Producer
+	messages []*client.Message // the client lets them be used again
+	done     func(client.Sent, error)
+}
+
+func (t *metaqTopic) producer(_ context.Context, _ job, done func(error)) (producer, error) {
+	c, err := client.New(t.servers, t.options...)
+	if err != nil {
+		return nil, err
+	}
+	p := &metaqProducer{client: c, done: func(_ client.Sent, err error) { done(err) }}
+	for range batchSize {
+		p.messages = append(p.messages, &client.Message{Topic: t.name})
+	}
+	if p.producer, err = c.Producer(); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return p, nil
+}
+
+func (p *metaqProducer) send(ctx context.Context, bodies [][]byte) (err error) {
+	for i, body := range bodies {
+		p.messages[i].Body = body
+	}
+	if len(bodies) == 1 {
+		_, err = p.producer.Send(ctx, p.messages[0])
+	} else {
+		_, err = p.producer.SendBatch(ctx, p.messages[:len(bodies)])
+	}
+	return err
+}
+
+func (p *metaqProducer) sendAsync(ctx context.Context, body []byte) {
+	p.messages[0].Body = body
+	p.producer.SendAsync(ctx, p.messages[0], p.done)
+}
+
+func (p *metaqProducer) close() { _ = p.client.Close() } // every send has had its result

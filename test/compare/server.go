@@ -1,0 +1,177 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// startLimit bounds the wait for a server, and for a new topic.
+const startLimit = 90 * time.Second
+
+// A server is the processes of one system, with their data folder.
+type server struct {
+	program   string
+	dir       string
+	addrs     []string // what clients are given
+	brokers   int      // that a topic of RocketMQ's protocol has
+	processes []*process
+}
+
+type process struct {
+	cmd   *exec.Cmd
+	log   string
+	ended chan struct{}
+}
+
+// launch starts a process that cannot outlive this one.
+func (s *server) launch(args ...string) error {
+	log, err := os.Create(filepath.Join(s.dir, fmt.Sprintf("%d.log", len(s.processes))))
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	cmd := exec.Command(args[0], args[1:]...)
+	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
+	cmd.Env = append(cleanEnvironment(), "ROCKETMQ_HOME="+s.dir)
+	// With a session of its own, the kernel schedules it as it would a service.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	p := &process{cmd, log.Name(), make(chan struct{})}
+	s.processes = append(s.processes, p)
+	go func() {
+		_ = cmd.Wait() // await reports an early end, with the log
+		close(p.ended)
+	}()
+	return nil
+}
+
+// cleanEnvironment keeps the user's settings, servers and logins away from what is measured.
+func cleanEnvironment() []string {
+	env := []string{"METAQ_LOGIN_FILE=" + os.DevNull}
+	for _, v := range os.Environ() {
+		if !strings.HasPrefix(v, "METAQ_") && !strings.HasPrefix(v, "NAMESRV_ADDR=") {
+			env = append(env, v)
+		}
+	}
+	return env
+}
+
+// signal goes by process handle, so it cannot hit a later process with the same number.
+func (s *server) signal(sig syscall.Signal) {
+	for _, p := range s.processes {
+		_ = p.cmd.Process.Signal(sig) // it may have ended
+	}
+}
+
+// stop kills the processes, since nobody needs their data.
+func (s *server) stop() error {
+	s.signal(syscall.SIGKILL)
+	for _, p := range s.processes {
+		<-p.ended
+	}
+	return os.RemoveAll(s.dir)
+}
+
+// await repeats try until it succeeds, a process ends, or startLimit is over.
+func (s *server) await(ctx context.Context, try func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	for {
+		once, cancel := context.WithTimeout(ctx, 5*time.Second) // a cluster without a leader may never answer
+		err := try(once)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		for _, p := range s.processes {
+			select {
+			case <-p.ended:
+				log, _ := os.ReadFile(p.log) // only adds to the error
+				return fmt.Errorf("the server ended: %s", bytes.TrimSpace(log[max(0, len(log)-600):]))
+			default:
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(ctx.Err(), err)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// listening tells whether all addresses accept connections.
+func (s *server) listening(ctx context.Context) error {
+	for _, addr := range s.addrs {
+		c, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return err
+		}
+		c.Close()
+	}
+	return nil
+}
+
+// freePort returns a port that is free, with its neighbours, which RocketMQ takes too. It lies below the ports of outgoing connections.
+func freePort() int {
+	for {
+		port, free := 12000+rand.IntN(20000), true
+		for p := port - 2; p <= port+1 && free; p++ {
+			l, err := net.Listen("tcp", loopback(p))
+			if err == nil {
+				l.Close()
+			}
+			free = !errors.Is(err, syscall.EADDRINUSE)
+		}
+		if free {
+			return port
+		}
+	}
+}
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
+
+// cpu is the processor time that the server's processes have used.
+func (s *server) cpu() (sum time.Duration) {
+	for _, p := range s.processes {
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)) // the load fails if the process has ended
+		sum += ticks(stat[bytes.LastIndexByte(stat, ')')+1:], 11, 12)
+	}
+	return sum
+}
+
+// machineCPU is the processor time of all processes, and what the hypervisor took away.
+func machineCPU() time.Duration {
+	stat, _ := os.ReadFile("/proc/stat") // without it, no other work is reported
+	return ticks(stat, 1, 2, 3, 6, 7, 8)
+}
+
+// ticks adds fields that count hundredths of a second.
+func ticks(text []byte, fields ...int) (sum time.Duration) {
+	all := bytes.Fields(text)
+	for _, i := range fields {
+		if i < len(all) {
+			n, _ := strconv.Atoi(string(all[i]))
+			sum += time.Duration(n) * 10 * time.Millisecond
+		}
+	}
+	return sum
+}
+
+func ownCPU() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"strings"
+)
+
+// A target is a server in one configuration, and the client that drives it.
+type target struct {
+	name   string
+	system string
+	start  func(ctx context.Context, s *server) error
+	drive  driver
+	loads  []string // nil for all
+	jvm    bool     // lives through all rounds so that it stays warm; other servers start afresh for each run
+}
+
+func (t target) String() string { return t.name }
+
+// A driver runs a load in a new topic.
+type driver func(ctx context.Context, j job) (measurement, error)
+
+var (
+	ownClient     = library(openMetaQ(nil))
+	ownClientTLS  = library(openMetaQ(&tls.Config{InsecureSkipVerify: true})) // the server makes its certificate when it starts
+	classicClient = generator{protocol: "classic"}.drive
+	grpcClient    = generator{protocol: "grpc", window: 64}.drive
+	wireClient    = generator{protocol: "classic", anyTopic: true}.drive
+
+	clusterLoads = []string{"together", "pipelined", "connections"}
+)
+
+// Targets whose ratio is a goal are close to each other, so that their runs are too.
+var targets = []target{
+	{name: "metaq-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: ownClient},
+	{name: "kafka", system: kafka, start: startKafka, drive: library(openKafka), jvm: true},
+	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient},
+	{name: "redis", system: redisDB, start: startRedis, drive: library(openRedis)},
+	{name: "metaq-tls", system: metaQ, start: startMetaQ(1, "async"), drive: ownClientTLS},
+	{name: "nats", system: natsJS, start: startNATS(1), drive: library(openNATS)},
+	{name: "wire", system: bareWire, start: startWire, drive: wireClient, loads: []string{"pipelined", "single", "batches"}},
+	{name: "classic-async", system: metaQ, start: startMetaQ(1, "async"), drive: classicClient},
+	{name: "baseline-async", system: baseline, start: startMetaQ(1, "async"), drive: classicClient},
+	{name: "classic-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: classicClient},
+	{name: "baseline-sync", system: baseline, start: startMetaQ(1, "sync"), drive: classicClient},
+	{name: "rocketmq", system: rocketMQ, start: startRocketMQ, drive: classicClient, jvm: true},
+	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: []string{"pipelined", "single", "connections", "batches"}},
+	{name: "metaq-3-async", system: metaQ, start: startMetaQ(3, "async"), drive: ownClient, loads: clusterLoads},
+	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads},
+	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
+	{name: "classic-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: classicClient, loads: clusterLoads},
+}
+
+// A goal is a ratio that MetaQ should reach.
+type goal struct {
+	title                 string
+	load, target, against string
+	ratio                 float64 // 0 where the ratio is only shown
+	tail                  bool    // of the p99.9 latency, which must stay below the ratio; otherwise of the rate
+}
+
+var goals = append([]goal{
+	{"Producers and a consumer", "together", "metaq-async", "kafka", 1.3, false},
+	{"Pipelined sends", "pipelined", "metaq-async", "kafka", 1.5, false},
+	{"Pipelined sends, only MetaQ syncs", "pipelined", "metaq-sync", "kafka", 1.2, false},
+	{"One connection, one message at a time", "single", "metaq-async", "redis", 1, false},
+	{"Three nodes, 64 connections, only MetaQ syncs", "connections", "metaq-3-sync", "nats-3", 1.6, false},
+	{"The same, classic client", "connections", "classic-3-sync", "nats-3", 0, false},
+	{"p99.9 with batches of 32", "batches", "classic-async", "wire", 4, true},
+	{"Pipelined sends with TLS", "pipelined", "metaq-tls", "metaq-async", 0, false},
+}, baselineGoals()...)
+
+func baselineGoals() (list []goal) {
+	for _, l := range loads {
+		for _, durability := range []string{"async", "sync"} {
+			list = append(list, goal{l.title, l.name, "classic-" + durability, "baseline-" + durability, 0.97, false})
+		}
+	}
+	return list
+}
+
+func (g goal) needsBaseline() bool { return strings.HasPrefix(g.against, "baseline-") }
