@@ -26,7 +26,7 @@ SLOW     := $(addprefix $(MODULE)/,test/% examples/% client $(addprefix internal
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop bench fuzz lint tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop bench compare fuzz lint tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -78,8 +78,12 @@ race: ## the Go tests with the race detector (needs a C compiler)
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
 
-bench: build ## measure the figures of docs/performance.md (or run the comparison tool in the folder $PEERS)
-	@scripts/bench
+bench: build ## measure the figures of docs/performance.md
+	@scripts/figures $(BENCH_ARGS)
+
+compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns; ARGS=-h lists the flags
+	GOWORK=off $(GO) -C test/compare build -o ../../bin/
+	@bin/compare $(ARGS)
 
 fuzz: ## run each fuzz target for FUZZTIME (60s)
 	@FUZZTIME='$(FUZZTIME)' scripts/fuzz
@@ -88,9 +92,11 @@ lint: ## golangci-lint with .golangci.yml (built once from the tools module)
 	GOWORK=off $(GO) -C tools build -o ../bin/ tool
 	bin/golangci-lint run $$($(GO) list -m -f '{{.Dir}}/...')
 	cd tools/dist && GOWORK=off ../../bin/golangci-lint run
+	cd test/compare && GOWORK=off ../../bin/golangci-lint run
 
-tidy: ## go mod tidy in each module of go.work
+tidy: ## go mod tidy in each module of go.work, and in test/compare
 	$(GO) list -m -f '{{.Dir}}' | xargs -I{} $(GO) -C {} mod tidy
+	GOWORK=off $(GO) -C test/compare mod tidy
 
 dist: build bin/dist $(PLATFORMS:%=bin/%/metaq) ## archives, packages and images for PLATFORMS, with checksums, in dist/
 	rm -rf dist
