@@ -29,6 +29,7 @@ var (
 	wireClient    = generator{protocol: "classic", anyTopic: true}.drive
 
 	clusterLoads = []string{"together", "pipelined", "connections"}
+	sendLoads    = []string{"pipelined", "single", "connections", "batches"}
 )
 
 // Targets whose ratio is a goal are close to each other, so that their runs are too.
@@ -39,13 +40,13 @@ var targets = []target{
 	{name: "redis", system: redisDB, start: startRedis, drive: library(openRedis)},
 	{name: "metaq-tls", system: metaQ, start: startMetaQ(1, "async"), drive: ownClientTLS},
 	{name: "nats", system: natsJS, start: startNATS(1), drive: library(openNATS)},
-	{name: "wire", system: bareWire, start: startWire, drive: wireClient, loads: []string{"pipelined", "single", "batches"}},
+	{name: "wire", system: bareWire, start: startWire, drive: wireClient, loads: sendLoads},
 	{name: "classic-async", system: metaQ, start: startMetaQ(1, "async"), drive: classicClient},
 	{name: "baseline-async", system: baseline, start: startMetaQ(1, "async"), drive: classicClient},
 	{name: "classic-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: classicClient},
 	{name: "baseline-sync", system: baseline, start: startMetaQ(1, "sync"), drive: classicClient},
 	{name: "rocketmq", system: rocketMQ, start: startRocketMQ, drive: classicClient, jvm: true},
-	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: []string{"pipelined", "single", "connections", "batches"}},
+	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: sendLoads},
 	{name: "metaq-3-async", system: metaQ, start: startMetaQ(3, "async"), drive: ownClient, loads: clusterLoads},
 	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},

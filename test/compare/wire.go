@@ -1,16 +1,18 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
-	"sync"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -18,8 +20,8 @@ import (
 const (
 	wireCommand = "serve-wire"
 	wireLog     = 256 << 20
-	wireBuffer  = 1 << 20 // also the limit of a frame
-	recordFixed = 91      // bytes of RocketMQ's stored record, besides body, topic and properties
+	wireBuffer  = 256 << 10 // also the limit of a frame
+	recordFixed = 91        // bytes of RocketMQ's stored record, besides body, topic and properties
 )
 
 func startWire(_ context.Context, s *server) error {
@@ -29,11 +31,16 @@ func startWire(_ context.Context, s *server) error {
 
 // A wire does the least that a broker must: it parses sends, writes records with a checksum to a file, and answers.
 type wire struct {
-	route []byte
-	log   *os.File
+	route   []byte
+	records []byte // not yet in the log
+	log     *os.File
+	at      int64
+}
 
-	mu sync.Mutex
-	at int64
+type wireConn struct {
+	fd      int
+	decoder protocol.Decoder
+	in, out []byte
 }
 
 // serveWire runs until it is killed.
@@ -58,62 +65,101 @@ func serveWire(addr, file string) error {
 	if err != nil {
 		return err
 	}
+	listener, err := l.(*net.TCPListener).File()
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	return w.loop(int(listener.Fd()))
+}
+
+// loop serves all connections on one thread: it reads those that are ready, writes to the log once, and answers.
+func (w *wire) loop(listener int) error {
+	runtime.LockOSThread()
+	poll, err := unix.EpollCreate1(0)
+	watch := func(fd int) error {
+		return unix.EpollCtl(poll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(fd)})
+	}
+	if err := errors.Join(err, watch(listener)); err != nil {
+		return err
+	}
+	conns, events := map[int]*wireConn{}, make([]unix.EpollEvent, 256)
+	var ready []*wireConn
 	for {
-		c, err := l.Accept()
-		if err != nil {
+		n, err := unix.EpollWait(poll, events, -1)
+		if err != nil && !errors.Is(err, unix.EINTR) {
 			return err
 		}
-		go func() {
-			defer c.Close()
-			fmt.Fprintln(os.Stderr, w.serve(c))
-		}()
+		ready = ready[:0]
+		for _, event := range events[:max(n, 0)] {
+			switch fd := int(event.Fd); {
+			case fd == listener:
+				if fd, _, err = unix.Accept(listener); err != nil {
+					return err
+				}
+				conns[fd] = &wireConn{fd: fd, in: make([]byte, 0, wireBuffer)}
+				if err := errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1), watch(fd)); err != nil {
+					return err
+				}
+			case w.read(conns[fd]) == nil:
+				ready = append(ready, conns[fd])
+			default:
+				delete(conns, fd)
+				unix.Close(fd)
+			}
+		}
+		if err := w.store(); err != nil {
+			return err
+		}
+		for _, c := range ready {
+			c.answer()
+		}
 	}
 }
 
-// serve writes once to the log and once to the connection for all requests that have arrived.
-func (w *wire) serve(c net.Conn) error {
-	in := bufio.NewReaderSize(c, wireBuffer)
-	var decoder protocol.Decoder
-	var records, answers []byte
-	for {
-		head, err := in.Peek(4)
+// read turns all whole requests into records and answers.
+func (w *wire) read(c *wireConn) error {
+	n, err := unix.Read(c.fd, c.in[len(c.in):cap(c.in)])
+	if n <= 0 {
+		return errors.Join(io.EOF, err)
+	}
+	for rest := c.in[:len(c.in)+n]; ; {
+		size, err := protocol.FrameSize(rest, wireBuffer)
 		if err != nil {
 			return err
 		}
-		frame, err := in.Peek(int(binary.BigEndian.Uint32(head)) + 4)
+		if size == 0 || size > len(rest) {
+			c.in = append(c.in[:0], rest...)
+			return nil
+		}
+		request, err := c.decoder.Decode(rest[:size])
 		if err != nil {
 			return err
 		}
-		request, err := decoder.Decode(frame)
-		if err != nil {
+		if w.records, err = appendRecords(w.records, request); err != nil {
 			return err
 		}
-		if records, err = appendRecords(records, request); err != nil {
-			return err
-		}
-		answers = w.appendAnswer(answers, request)
-		_, _ = in.Discard(len(frame)) // it is in the buffer
-		if in.Buffered() > 0 && len(records) < wireBuffer/8 {
-			continue
-		}
-		if err := w.store(records); err != nil {
-			return err
-		}
-		if _, err := c.Write(answers); err != nil {
-			return err
-		}
-		records, answers = records[:0], answers[:0]
+		c.out, rest = w.appendAnswer(c.out, request), rest[size:]
 	}
 }
 
-func (w *wire) store(records []byte) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.at+int64(len(records)) > wireLog {
+func (c *wireConn) answer() {
+	for rest := c.out; len(rest) > 0; {
+		n, err := unix.Write(c.fd, rest)
+		if err != nil && !errors.Is(err, unix.EINTR) {
+			break // the next read fails too
+		}
+		rest = rest[max(n, 0):]
+	}
+	c.out = c.out[:0]
+}
+
+func (w *wire) store() error {
+	if w.at+int64(len(w.records)) > wireLog {
 		w.at = 0
 	}
-	n, err := w.log.WriteAt(records, w.at)
-	w.at += int64(n)
+	n, err := w.log.WriteAt(w.records, w.at)
+	w.at, w.records = w.at+int64(n), w.records[:0]
 	return err
 }
 
