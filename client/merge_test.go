@@ -95,13 +95,13 @@ func TestMergedSendsAreStoredAsSingleOnesAndInOrder(t *testing.T) {
 	require.NoError(t, err)
 	b.untilMerged()
 	for i := range 1500 {
-		switch m := b.message(); {
-		case i%300 == 299:
+		switch m := b.message(); i % 300 {
+		case 299:
 			_, err := b.Send(t.Context(), m)
 			require.NoError(t, err)
-		case i%300 == 199:
+		case 199:
 			require.NoError(t, b.SendOneWay(t.Context(), m))
-		case i%300 == 99:
+		case 99:
 			m.Body = append(m.Body, strings.Repeat(" ", 5<<10)...)
 			b.send(t.Context(), m)
 		default:

@@ -43,7 +43,7 @@ func sendForExport(t *testing.T, g group) string {
 			messages := make([]admin.Outgoing, batch)
 			for i := range messages {
 				tag := []string{"new", "paid", "退款"}[rand.N(3)]
-				body := fmt.Appendf(nil, "%d/%d\xff%s", n, i, strings.Repeat(fmt.Sprint(rand.Int32()), rand.N(20)))
+				body := fmt.Appendf(nil, "%d/%d\xff%s", n, i, strings.Repeat(fmt.Sprint(rand.Int32()), rand.N(100)))
 				messages[i] = admin.Outgoing{Tag: tag, Keys: tag + " all", Properties: [][2]string{{"region", "eu"}, {"n", fmt.Sprint(n)}}, Body: body}
 			}
 			sent, err := a.Send(ctx, queues[n%len(queues)], messages...)
@@ -123,6 +123,7 @@ func TestAKilledExportHasEachMessageOnce(t *testing.T) {
 				require.ErrorContains(t, cmd.Wait(), "killed")
 			}
 		}
+		t.Logf("the killed exporters have made %d plans", p.plans())
 		victim, last, other := g.at(g.awaitBalance()[0].Leader), export("1MiB"), export("512KiB")
 		before := p.plans()
 		require.NoError(t, last.Start())

@@ -31,7 +31,7 @@ var codecs = map[string]compress.Codec{"snappy": &parquet.Snappy, "zstd": &zstd.
 
 // Writer writes one file, for one goroutine.
 type Writer struct {
-	file  *parquet.Writer
+	file  *parquet.GenericWriter[row]
 	shard []byte
 
 	pending    [columns][]parquet.Value
@@ -44,7 +44,7 @@ type property struct{ name, value []byte }
 
 // NewWriter begins a file with the messages of a shard.
 func NewWriter(w io.Writer, shard, compression string) *Writer {
-	return &Writer{shard: []byte(shard), file: parquet.NewWriter(w, schema,
+	return &Writer{shard: []byte(shard), file: parquet.NewGenericWriter[row](w, schema,
 		parquet.Compression(codecs[compression]), parquet.WriteBufferSize(256<<10), parquet.CreatedBy(application, "1.0.0", "parquet-go"),
 		parquet.DataPageVersion(1), parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.Plain), // for old readers
 		parquet.DataPageStatistics(false), parquet.SkipPageBounds("body"), parquet.SkipPageBounds("properties", "key_value", "value"), // bounds are whole values
