@@ -57,7 +57,7 @@ def check_duckdb(sent: Sent) -> None:
     expect("DuckDB", db.execute(f"SELECT id, tag, md5(body) {rows}").fetchall(), sent)
     wrong = "make_timestamp(epoch_us(stored) // 3600000000 * 3600000000) <> date + to_hours(hour::INT) OR keys <> [tag, 'all']"
     expect("DuckDB, rows with a wrong hour or wrong keys", db.execute(f"SELECT id {rows} WHERE {wrong}").fetchall(), [])
-    expect_counts("DuckDB, the manual's query", db.execute(example("sql")).fetchall(), sent)
+    expect_counts("DuckDB, the manual's query", db.execute(example("duckdb")).fetchall(), sent)
 
 
 def check_spark(sent: Sent) -> None:
