@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/server/shards"
@@ -26,15 +27,15 @@ func (n *Server) retentionUse(lag cluster.StandbyLag) (share float64) {
 	if b == nil {
 		return 0
 	}
-	c, disk := b.Config(), b.Sampler.Latest().Replica
+	c, replica := b.Config(), b.Sampler.Latest().Replica
 	if c.RetentionTime > 0 {
 		share = float64(lag.Age) / float64(c.RetentionTime)
 	}
-	room := disk.LogBytes + int64(float64(disk.DiskSize)*max(c.DiskMaxUse-disk.DiskUse, 0))
+	room := replica.LogBytes + disk.FreeBelow(replica.DiskFree, replica.DiskUse, c.DiskMaxUse)
 	if c.RetentionBytes > 0 {
 		share = max(share, float64(lag.Bytes)/float64(c.RetentionBytes))
 	}
-	if disk.DiskSize > 0 && room > 0 {
+	if replica.DiskSize > 0 && room > 0 {
 		share = max(share, float64(lag.Bytes)/float64(room))
 	}
 	return share

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/cluster"
@@ -263,7 +264,7 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, m
 		percent = 100
 	}
 	for _, s := range shards {
-		if usable := max(s.DiskFree-s.DiskSize/100*(100-percent), 0); s.DiskSize > 0 && needed > usable {
+		if usable := disk.FreeBelow(s.DiskFree, s.DiskUse, float64(percent)/100); s.DiskSize > 0 && needed > usable {
 			plan.block("a node needs up to %s more, and has %s until it deletes old messages (disk-max-use): add space", Size(needed), Size(usable))
 			break
 		}

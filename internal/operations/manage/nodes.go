@@ -20,6 +20,7 @@ type ShardInfo struct {
 	Oldest       time.Time `json:"oldest,omitzero" doc:"When the log's oldest entry was written."`
 	DiskSize     int64     `json:"disk_size" doc:"In bytes."`
 	DiskFree     int64     `json:"disk_free"`
+	DiskUse      float64   `json:"disk_use" doc:"From 0 to 1, as df reports it: without the blocks that the file system reserves."`
 	InRate       float64   `json:"in_rate" doc:"Messages a second, in the last ten."`
 	OutRate      float64   `json:"out_rate"`
 	Clients      int       `json:"clients"`
@@ -32,7 +33,7 @@ type ShardInfo struct {
 var shardOp = Define("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
-		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree,
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
 		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
 	}
 	if err := s.Ready(); err != nil {
