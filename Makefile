@@ -78,7 +78,7 @@ race: ## the Go tests with the race detector (needs a C compiler)
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
 
-bench: build ## measure the figures of docs/performance.md
+bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/costs.md
 	@scripts/figures $(BENCH_ARGS)
 
 compare: build ## measure MetaQ, Kafka, NATS, Redis and Apache RocketMQ in turns; ARGS=-h lists the flags

@@ -140,7 +140,7 @@ var Table = append([]Setting{
 		binding: size(func(s *Settings) *int64 { return &s.SpoolBytes }, 0, 1<<40),
 	}, {
 		Name: "spare-processor", Group: "Cluster", Default: "true",
-		Help:    "On Linux, a node of a cluster gives Go's scheduler one more processor, which [saves wake-ups](performance.md#the-spare-processor). The node then reads its container's processor limit only at its start.",
+		Help:    "On Linux, a node of a cluster gives Go's scheduler one more processor, which [saves wake-ups](costs.md#the-spare-processor). The node then reads its container's processor limit only at its start.",
 		binding: toggle(func(s *Settings) *bool { return &s.SpareProcessor }),
 	},
 
