@@ -101,7 +101,7 @@ func MaxInFlight(bytes int64, messages int) ProducerOption {
 func FailWhenFull() ProducerOption { return func(o *producerOptions) { o.fail = true } }
 
 // Linger has messages to the same topic travel together: they wait for each other so long at most, and until there are so many bytes. It
-// makes sends several times as fast, each a little later. Delayed messages and transactions are not concerned.
+// makes sends faster, each a little later; with MetaQ, a busy producer merges asynchronous sends without it. Delayed messages and transactions are not concerned.
 func Linger(d time.Duration, bytes int) ProducerOption {
 	return func(o *producerOptions) {
 		if d <= 0 || bytes <= 0 {

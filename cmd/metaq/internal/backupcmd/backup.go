@@ -22,7 +22,7 @@ const livePeriod, printPeriod = 100 * time.Millisecond, 30 * time.Second
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "backup", Short: "Back up a running server or cluster, and restore it", GroupID: cli.GroupAdmin,
-		Long:    "A place is a folder on this machine, or an S3 bucket: https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+		Long:    "A place is a folder on this machine, or an S3 bucket: s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
 		Example: "  metaq backup create --to /backup/metaq\n  metaq backup restore --from /backup/metaq --data ./restored",
 	})
 	cmd.AddCommand(newCreate(), newList(), newVerify(), newRestore())
@@ -31,7 +31,7 @@ func New() *cobra.Command {
 
 // placeFlag adds the flag that names a place. The result opens the place, and calls run with a context that a signal ends.
 func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
-	address := cmd.Flags().String(name, "", "the `PLACE` of the backups: a folder, or https://HOST/BUCKET/PREFIX")
+	address := cmd.Flags().String(name, "", "the `PLACE` of the backups: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
 		p, err := place.Open(*address, place.Private, os.Getenv)
