@@ -2,12 +2,24 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
+
+// asIfUpgraded runs f while a node believes that another one reads a format. The lock keeps gossip from correcting that.
+func asIfUpgraded(believer, other *site, format int, f func()) {
+	believer.mu.Lock()
+	defer believer.mu.Unlock()
+	r := *believer.record.Load()
+	r.Known = slices.Clone(r.Known)
+	r.Known[slices.IndexFunc(r.Known, func(m Member) bool { return m.ID == other.Self().ID })].Format = format
+	believer.record.Store(&r)
+	f()
+}
 
 func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 	all, folder, diskErr := sites(t, 3), 0, error(nil)
@@ -22,15 +34,14 @@ func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 	require.Zero(t, folder)
 	require.Equal(t, first.shared(), a.shared(), "the first release demands that")
 
-	upgraded := first.Self()
-	upgraded.Format = 6
-	a.learn(upgraded, nil)
-	require.ErrorContains(t, a.Require(6), b.address+" reads only up to 5")
-	diskErr = errors.New("no room")
-	require.ErrorIs(t, a.Require(5), diskErr)
-	diskErr, folder = nil, 0
-	require.NoError(t, a.Require(5))
-	require.Equal(t, 5, folder)
+	asIfUpgraded(a, first, 6, func() {
+		require.ErrorContains(t, a.Require(6), b.address+" reads only up to 5")
+		diskErr = errors.New("no room")
+		require.ErrorIs(t, a.Require(5), diskErr)
+		diskErr, folder = nil, 0
+		require.NoError(t, a.Require(5))
+		require.Equal(t, 5, folder)
+	})
 
 	require.NoError(t, a.check(b.Self(), b.shared()))
 	for _, pair := range [][2]*site{{a, first}, {first, a}} { // it was downgraded again
