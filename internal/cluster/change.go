@@ -65,7 +65,7 @@ func (n *Node) change(ctx context.Context, from *state, voters, learners []uint6
 			break
 		}
 	}
-	return errors.New("the change was begun, but is not confirmed: see `metaq cluster status`, and repeat it if need be")
+	return pending("the change of members is begun, and not confirmed yet")
 }
 
 func noMember(address string) error {
