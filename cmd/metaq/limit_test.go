@@ -23,9 +23,16 @@ import (
 // startAtFollower starts three nodes, and aims the commands at one that does not lead the first shard.
 func startAtFollower(t *testing.T) (*live, *metaqtest.Cluster) {
 	c := metaqtest.StartCluster(t, metaqtest.Setting("sample-interval", "1s"))
-	leader := c.Leader("broker-a")
-	followers := slices.DeleteFunc(c.Nodes(), func(n *metaqtest.Node) bool { return n == leader })
-	return &live{t: t, server: followers[0].Addr()}, c
+	spread := func() bool { // until then, leads move
+		a, b, other := c.Leader("broker-a"), c.Leader("broker-b"), c.Leader("broker-c")
+		return a != b && b != other && other != a
+	}
+	require.Eventually(t, spread, time.Minute, 10*time.Millisecond)
+	return &live{t: t, server: addressBesides(c, c.Leader("broker-a"))}, c
+}
+
+func addressBesides(c *metaqtest.Cluster, node *metaqtest.Node) string {
+	return slices.DeleteFunc(c.Nodes(), func(n *metaqtest.Node) bool { return n == node })[0].Addr()
 }
 
 func TestLimitsAreSetAndShownThroughAFollower(t *testing.T) {
@@ -82,12 +89,12 @@ func TestTheLimitOfAUserSlowsNobodyElse(t *testing.T) {
 func TestABreakerHoldsAGroupAcrossAChangeOfLeader(t *testing.T) {
 	const messages = 360
 	l, c := startAtFollower(t)
-	l.ok("topic create orders --queues 1")
+	c.CreateTopic("orders", 1) // each shard has it before the first message
 	l.ok("group create billing --retry-max 1 --attribute breaker.mode=hold")
-	l.ok(fmt.Sprint("message send --topic orders --body x --quiet --count ", messages))
+	l.ok(fmt.Sprint("message send --topic orders --body x --quiet --timeout 1m --count ", messages))
 	var mended atomic.Bool
 	var consumed sync.Map
-	quiet, err := client.New(l.server, client.WithLogger(slog.New(slog.DiscardHandler)))
+	quiet, err := client.New(c.Addr(), client.WithLogger(slog.New(slog.DiscardHandler)))
 	require.NoError(t, err)
 	defer quiet.Close()
 	_, err = quiet.Consumer("billing", func(_ context.Context, d *client.Delivery) error {
@@ -105,9 +112,11 @@ func TestABreakerHoldsAGroupAcrossAChangeOfLeader(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return strings.Count(l.ok("breaker history billing"), "tripped") == 3 }, time.Minute, 50*time.Millisecond)
 	l.until("breaker list", "billing")
-	l.ok(fmt.Sprint("message send --topic orders --body x --quiet --count ", messages))
+	l.ok(fmt.Sprint("message send --topic orders --body x --quiet --timeout 1m --count ", messages))
 	require.Eventually(t, allHeld, time.Minute, 50*time.Millisecond, "the first probe fails")
-	c.Leader("broker-a").Kill()
+	leader := c.Leader("broker-a")
+	l.server = addressBesides(c, leader)
+	leader.Kill()
 	require.Eventually(t, allHeld, time.Minute, 50*time.Millisecond)
 
 	mended.Store(true)
