@@ -26,6 +26,8 @@ type outageRig struct {
 	running sync.WaitGroup
 	sent    int
 
+	dropsAnswers bool // the first one of each probe
+
 	mu         sync.Mutex
 	fails      func(number int) bool
 	consumed   map[int]bool
@@ -90,6 +92,7 @@ func (r *outageRig) check(err error) {
 }
 
 func (r *outageRig) pull(topic string) {
+	dropped := -1
 	for pull := anyPull(); r.ctx.Err() == nil; {
 		if _, ok := r.b.Topic(topic); !ok {
 			<-time.After(time.Second)
@@ -98,6 +101,10 @@ func (r *outageRig) pull(topic string) {
 		pull.Topic, pull.Suspend = []byte(topic), 15*time.Second
 		res, records, err := r.b.Pull(r.ctx, tester, pull)
 		r.check(err)
+		if b, _ := r.status(); r.dropsAnswers && len(records) > 0 && b.State == sample.BreakerProbing && b.Probes > dropped {
+			dropped = b.Probes
+			continue
+		}
 		pull.Offset = res.Next
 		for i := range records {
 			if !r.handle(&records[i]) {
@@ -173,6 +180,19 @@ func TestAnOutageOfTenMinutesMakesNoDeadLetter(t *testing.T) {
 		require.Zero(t, r.b.Stats.DeadLetters.Load())
 		require.Equal(t, sample.BreakerClosed, b.State)
 		require.Equal(t, []string{breaker.Tripped, breaker.Recovered}, events)
+	})
+}
+
+// After a rebalance, the former owner of a queue drops what its last pull brings.
+func TestADroppedAnswerDoesNotPassAProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newOutageRig(t, breaker.Hold, func(int) bool { return true })
+		r.dropsAnswers = true
+		r.running.Go(func() { r.pull("T") })
+		r.send(900, 200*time.Millisecond)
+		b, events := r.status()
+		require.Equal(t, []string{breaker.Tripped}, events)
+		require.GreaterOrEqual(t, b.Probes, 3)
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 const (
@@ -65,6 +66,30 @@ type probe struct {
 	taken, failed int
 	last          int64 // the time of the latest delivery
 	pulled        bool
+	pulls         [2 * probeSize]probePull
+}
+
+// probePull is what a pull has taken of a probe. An unused one has no messages.
+type probePull struct {
+	queue    *queue.Queue
+	offset   int64
+	messages int
+}
+
+// retract takes back the messages that a reader pulls again. Their first answer was dropped, as in a rebalance, so its silence is no success.
+func (p *probe) retract(r gate.Reader) {
+	for i, e := range p.pulls {
+		if e.messages > 0 && e.queue == r.Queue && e.offset >= r.Offset {
+			p.taken, p.pulls[i] = p.taken-e.messages, probePull{}
+		}
+	}
+}
+
+func (p *probe) deliver(now int64, r gate.Reader, d gate.Delivery) {
+	p.taken, p.last, p.pulled = p.taken+d.Messages, now, p.pulled || !d.Leased
+	if i := slices.Index(p.pulls[:], probePull{}); i >= 0 && !d.Leased && d.Messages > 0 {
+		p.pulls[i] = probePull{queue: r.Queue, offset: r.Offset, messages: d.Messages}
+	}
 }
 
 func (c *circuit) note(e Event) {
@@ -93,10 +118,10 @@ func (c *circuit) close(now int64, what, user string) {
 	c.note(Event{At: timeOf(now), What: what, User: user})
 }
 
-func (c *circuit) deliver(now int64, d gate.Delivery) {
+func (c *circuit) deliver(now int64, r gate.Reader, d gate.Delivery) {
 	c.window.deliver(now, d.First)
-	if p := &c.probe; c.Trip != nil && now >= c.Until {
-		p.taken, p.last, p.pulled = p.taken+d.Messages, now, p.pulled || !d.Leased
+	if c.Trip != nil && now >= c.Until {
+		c.probe.deliver(now, r, d)
 	}
 }
 

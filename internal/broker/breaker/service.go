@@ -95,6 +95,7 @@ func (s *Service) Allow(r gate.Reader) (g gate.Grant) {
 		c := s.find(r.Group.Name)
 		s.update(r.Group.Name, c, func(now int64) {
 			c.advance(now, true)
+			c.probe.retract(r)
 			g = c.grant(now, message.IsRetryTopic(r.Topic.Name))
 		})
 	}
@@ -105,7 +106,7 @@ func (s *Service) Allow(r gate.Reader) (g gate.Grant) {
 func (s *Service) Delivered(r gate.Reader, d gate.Delivery) {
 	if !r.Broadcast && !message.IsLight(r.Group.Name) {
 		c := s.circuit(r.Group.Name)
-		s.update(r.Group.Name, c, func(now int64) { c.deliver(now, d) })
+		s.update(r.Group.Name, c, func(now int64) { c.deliver(now, r, d) })
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
@@ -19,6 +20,9 @@ type Reader struct {
 	User  string // "": anonymous
 	// Broadcast says that the reader gets all messages, whatever the other members get.
 	Broadcast bool
+	// Queue and Offset are where a pull begins. Pops leave them zero.
+	Queue  *queue.Queue
+	Offset int64
 }
 
 // Delivery is what a read has taken.

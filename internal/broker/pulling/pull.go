@@ -246,7 +246,8 @@ func (q *pull) passes(res *Result) bool {
 }
 
 func (q *pull) asReader() gate.Reader {
-	return gate.Reader{Group: q.group, Topic: q.dest.Config, User: q.user, Broadcast: q.role.Consumer != nil && !q.role.Divides()}
+	broadcast := q.role.Consumer != nil && !q.role.Divides()
+	return gate.Reader{Group: q.group, Topic: q.dest.Config, User: q.user, Broadcast: broadcast, Queue: q.Queue, Offset: int64(q.Offset)}
 }
 
 // lead notes that the answer says where to go on.
