@@ -19,10 +19,10 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	if err := r.checkAtomic(p, ds); err != nil {
 		return err
 	}
-	if !p.gate.visit() {
+	if !p.gate.Visit() {
 		return fmt.Errorf("producer: %w", ErrClosed)
 	}
-	defer p.gate.depart()
+	defer p.gate.Depart()
 	var work protocol.XAWork
 	var parcels []*parcel
 	defer func() { abandon(parcels, err) }() // which tells the observers of a success too

@@ -78,7 +78,7 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 
 // deliverAndStay is deliver for a call that goes on afterwards, until depart, and waits for what may need the parcel's room.
 func (p *Producer) deliverAndStay(ctx context.Context, pc *parcel) (Sent, error) {
-	defer p.gate.stay(pc.size(), pc.count)
+	defer p.gate.Stay(&pc.flight)
 	return p.deliver(ctx, pc, 0)
 }
 
@@ -88,7 +88,7 @@ func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
-	case p.gate.isClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
+	case p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
 		return false
 	}
 	return len(p.c.routes.All()) > 0 // else the address may be wrong, which is better said at once
@@ -184,8 +184,8 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		pc.to.Took(time.Since(pc.began))
 	}
 	if pc.crowded {
-		added, _ := answer.Ext.Get(protocol.FieldMerge)
-		p.merger.Learn(pc.target(), added)
+		_, allowed := answer.Ext.Get(protocol.FieldMerge)
+		p.merger.Learn(pc.target(), allowed)
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	if pc.makes || spooled { // after a spooled send, another node may know a leader
@@ -204,6 +204,10 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 
 // start sends a parcel for the first time and returns: the answer comes later. What does not go at once is left to a goroutine.
 func (p *Producer) start(ctx context.Context, pc *parcel) {
+	pc.ctx = ctx
+	if p.o.pick == nil && pc.m.OrderKey == "" && p.merge(pc, "") { // first, because only a message that begins a batch takes a queue's turn
+		return
+	}
 	if err := p.choose(ctx, pc, pc.began); err != nil {
 		if ctx.Err() == nil && p.again(err) && p.awaits(ctx, pc, err) {
 			go p.rest(ctx, pc, 0)
@@ -212,12 +216,11 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 		p.finish(pc, Sent{}, p.fail(pc, err))
 		return
 	}
-	pc.ctx, pc.link = ctx, pc.to.Conn()
-	if pc.link == nil {
+	if pc.link = pc.to.Conn(); pc.link == nil {
 		go p.rest(ctx, pc, 0)
 		return
 	}
-	if p.merge(pc) {
+	if p.merge(pc, pc.to.Name) {
 		return
 	}
 	p.merger.Flush()
@@ -267,7 +270,8 @@ func (p *Producer) finish(pc *parcel, sent Sent, err error) {
 		p.finishParts(pc)
 		return
 	}
-	p.gate.callBack(pc)
+	pc.dropBody()
+	p.gate.CallBack(&pc.flight)
 }
 
 // conclude notes what became of a parcel.

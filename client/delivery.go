@@ -10,18 +10,26 @@ import (
 )
 
 // parseDeliveries reads the stored records of an answer. They alias b.
-func parseDeliveries(dst []Delivery, b []byte) ([]Delivery, error) {
-	for len(b) > 0 {
-		var r message.Record
+func parseDeliveries(b []byte) ([]Delivery, error) {
+	count := 0
+	for rest := b; len(rest) > 0; count++ {
+		n, err := message.RecordSize(rest)
+		if err != nil {
+			return nil, fmt.Errorf("read message %d of an answer: %w", count, err)
+		}
+		rest = rest[n:]
+	}
+	all := make([]Delivery, count)
+	var r message.Record
+	for i := range all {
 		n, err := r.Parse(b)
 		if err != nil {
-			return dst, fmt.Errorf("read message %d of an answer: %w", len(dst), err)
+			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)
 		}
-		dst = append(dst, Delivery{})
-		dst[len(dst)-1].fill(&r)
+		all[i].fill(&r)
 		b = b[n:]
 	}
-	return dst, nil
+	return all, nil
 }
 
 // parseDelivery reads a single record.

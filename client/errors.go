@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -43,7 +44,7 @@ var (
 	// ErrNoQueue says that the topic has no queue that may be used so: no permission, or no broker with it is registered.
 	ErrNoQueue = cluster.ErrNoQueue
 	// ErrFull says that too much is under way (option [MaxInFlight]), and that the producer was told not to wait.
-	ErrFull = errors.New("too many messages under way")
+	ErrFull = inflight.ErrFull
 	// ErrLost says that a queue is no longer ours, so that nothing can be committed for it.
 	ErrLost = errors.New("queue belongs to somebody else now")
 	// ErrExpired says that the time is over for which a [Receiver] had a message: it comes again, or somebody else has it. Apache's brokers do not

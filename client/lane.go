@@ -128,9 +128,14 @@ func (l *lane) full() bool {
 func (m *member) portion() int64 { return m.o.total / max(m.owned.Load(), 1) / 2 }
 
 // did notes that a message is done, whatever became of it.
-func (l *lane) did(b *batch, i int) {
-	b.done[i/64].Or(1 << (i % 64))
-	if b.left.Add(-1) > 0 {
+func (l *lane) did(b *batch, i int) { l.didAll(b, i, i+1) }
+
+// didAll is did for the messages from an index up to another one.
+func (l *lane) didAll(b *batch, from, to int) {
+	for i := from; i < to; i = i/64*64 + 64 {
+		b.done[i/64].Or((1<<min(to-i, 64) - 1) << (i % 64))
+	}
+	if b.left.Add(int64(from-to)) > 0 {
 		return
 	}
 	l.mu.Lock()

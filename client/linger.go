@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -51,7 +52,7 @@ func (l *lingerer) add(ctx context.Context, pc *parcel) {
 	}
 	b.parts = append(b.parts, pc)
 	b.bytes += int(pc.size())
-	full := l.closed || pc.cohort.sealed.Load() || b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
+	full := l.closed || pc.flight.Cohort.Sealed() || b.bytes >= l.p.o.batchBytes || len(b.parts) == message.MaxBatch
 	if full {
 		delete(l.bags, key)
 		b.timer.Stop()
@@ -123,8 +124,11 @@ func (p *Producer) finishParts(batch *parcel) {
 	if batch.err == nil {
 		batch.spread()
 	}
-	for _, pc := range batch.parts {
+	sends := make([]*inflight.Send, len(batch.parts))
+	for i, pc := range batch.parts {
 		pc.conclude(pc.sent, batch.err)
+		pc.dropBody()
+		sends[i] = &pc.flight
 	}
-	p.gate.callBack(batch.parts...)
+	p.gate.CallBack(sends...)
 }

@@ -1,52 +1,139 @@
 package client
 
 import (
+	"context"
+
+	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
 )
+
+// mergedSend is a message in a merged batch. The first one has a parcel, which has chosen queue and connection; most others have none.
+type mergedSend struct {
+	pc   *parcel
+	ctx  context.Context //nolint:containedctx // for its retries
+	done func(Sent, error)
+}
 
 func (pc *parcel) target() merge.Target { return merge.Target{Topic: pc.topic, Broker: pc.to.Name} }
 
-// merge offers the merger a parcel that has its queue and its connection.
-func (p *Producer) merge(pc *parcel) bool {
-	return pc.crowded && p.linger == nil && pc.sysFlag == 0 &&
-		p.merger.Add(merge.Queue{Target: pc.target(), ID: pc.to.ID, Link: pc.link}, merge.Message{Flag: pc.m.Flag, Body: pc.body, Properties: pc.props}, pc)
+// join adds a message to a waiting batch without making a parcel. It does nothing unless that works at once, and nobody else has to see the message.
+func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error)) bool {
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // a batch has a valid topic
+		return false
+	}
+	key := merge.Key{Topic: p.c.o.ns.Wrap(m.Topic)}
+	if m.OrderKey != "" {
+		r := p.c.routes.Known(key.Topic)
+		if r == nil || len(r.Write) == 0 {
+			return false
+		}
+		key.Queue = p.fixed(m, r)
+	}
+	var properties [256]byte
+	msg := merge.Message{Flag: m.Flag, ID: m.ID, Body: m.Body, Properties: m.appendProperties(properties[:0])}
+	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
+		return p.merger.Add(key, c, "", &msg, mergedSend{ctx: ctx, done: done})
+	})
+}
+
+// joinLimit is the size from which a body needs a parcel.
+func (p *Producer) joinLimit() int {
+	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
+		return 0
+	}
+	if p.o.apartAt > 0 {
+		return min(merge.MaxMessageBytes, p.o.compressAt, p.o.apartAt)
+	}
+	return min(merge.MaxMessageBytes, p.o.compressAt)
+}
+
+// merge offers a parcel to the merger. With the name of its broker, and a connection, the parcel may begin a batch.
+func (p *Producer) merge(pc *parcel, broker string) bool {
+	if !pc.crowded || p.linger != nil || pc.sysFlag != 0 {
+		return false
+	}
+	msg := merge.Message{Flag: pc.m.Flag, ID: pc.id, Body: pc.body}
+	_, msg.Properties = merge.CutID(pc.props)
+	return p.merger.Add(merge.Key{Topic: pc.topic, Queue: pc.at}, pc.flight.Cohort, broker, &msg, mergedSend{pc: pc})
 }
 
 // sendMerged makes one request, which is never repeated: after a failure each message goes on alone, with its own context.
-func (p *Producer) sendMerged(parts []*parcel, body []byte) {
-	first := parts[0]
-	if len(parts) == 1 {
+func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
+	first, count := b.Members[0].pc, int64(len(b.Members))
+	if count == 1 {
+		p.merger.Reuse(b)
 		first.link.Go(p.request(first), func(answer *protocol.Command, err error) { p.merger.Answered(); first.answered(answer, err) })
 		return
 	}
-	batch := p.batchOf(parts, body)
-	batch.to, batch.link, batch.crowded = first.to, first.link, true
+	batch := p.batchOf(first, count, b.Body)
+	batch.to, batch.link, batch.crowded, batch.merged = first.to, first.link, true, b
+	batch.flight.Bytes, batch.flight.Messages, batch.flight.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.flight.Cohort
 	batch.link.Go(p.request(batch), func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) })
 }
 
 // finishMerged takes the answer to a merged batch.
 func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err error) {
-	parts := batch.parts
-	batch.sent, err = batch.outcome(answer, err)
-	switch {
-	case err == nil:
+	if batch.sent, err = batch.outcome(answer, err); err == nil {
 		p.stats.sent.Add(batch.count)
-		batch.spread()
-		p.gate.callBack(parts...)
-	case answered(err, protocol.RespMessageIllegal): // the topic has changed, and may refuse only some
-		p.merger.Learn(batch.target(), nil)
+		batch.merged.Stored(batch.sent.OffsetID)
+		p.gate.CallBack(&batch.flight)
+		return
+	}
+	parts := p.separate(batch)
+	if answered(err, protocol.RespMessageIllegal) { // the topic has changed
+		p.merger.Learn(batch.target(), false)
 		go func() {
 			for _, pc := range parts {
 				pc.crowded = false
 				p.start(pc.ctx, pc)
 			}
 		}()
-	default:
+	} else {
 		for _, pc := range parts {
-			pc.doubt, pc.probe = batch.doubt, batch.probe
+			pc.to, pc.doubt, pc.probe = batch.to, batch.doubt, batch.probe
 			p.retry(pc, err)
 		}
 	}
 	p.reuse(batch)
+}
+
+// separate gives each message of a merged batch a parcel.
+func (p *Producer) separate(batch *parcel) (parts []*parcel) {
+	members := message.NewBatchReader(batch.body)
+	for _, s := range batch.merged.Members {
+		flag, body, properties, _ := members.Next()
+		pc := s.pc
+		if pc == nil {
+			id, _ := merge.CutID(properties)
+			pc = p.empty()
+			pc.own, pc.buffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.buffer, body...), append(pc.props, properties...)
+			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.own, batch.topic, string(id), pc.buffer, 1, s.ctx, s.done
+			pc.at, pc.born, pc.began = batch.at, batch.born, batch.began
+			pc.flight.Bytes, pc.flight.Messages, pc.flight.Cohort = pc.size(), 1, batch.flight.Cohort
+		}
+		parts = append(parts, pc)
+	}
+	return parts
+}
+
+// callNextMerged is CallNext for a merged batch that is stored.
+func (pc *parcel) callNextMerged() bool {
+	i, id, offsetID := pc.merged.Next()
+	if i < 0 {
+		return false
+	}
+	sent := pc.sent
+	if sent.ID, sent.OffsetID = id, offsetID; !sent.Spooled {
+		sent.Offset += int64(i)
+	}
+	if s := &pc.merged.Members[i]; s.pc == nil {
+		s.done(sent, nil)
+	} else {
+		s.pc.sent = sent
+		s.pc.CallNext()
+		s.pc.Release()
+	}
+	return true
 }

@@ -54,7 +54,12 @@ func (m *Message) Check() error {
 	if message.SendForbidden(m.Topic) {
 		return invalid("Message.Topic: %s is a topic that only servers write to", m.Topic)
 	}
-	if strings.ContainsAny(m.Tag, "|\x01\x02 ") || !utf8.ValidString(m.Tag) {
+	return m.checkContent()
+}
+
+// checkContent is Check without the topic.
+func (m *Message) checkContent() error {
+	if m.Tag != "" && (strings.ContainsAny(m.Tag, "|\x01\x02 ") || !utf8.ValidString(m.Tag)) {
 		return invalid("Message.Tag: %q has a blank or one of the characters that separate tags", m.Tag)
 	}
 	for _, k := range m.Keys {
@@ -62,10 +67,10 @@ func (m *Message) Check() error {
 			return invalid("Message.Keys: %q is empty or has a blank, which separates keys", k)
 		}
 	}
-	if strings.ContainsAny(m.ID, " \x01\x02") {
+	if m.ID != "" && strings.ContainsAny(m.ID, " \x01\x02") {
 		return invalid("Message.ID: %q has a blank or a control character that separates properties", m.ID)
 	}
-	if strings.ContainsAny(m.OrderKey, "\x01\x02") {
+	if m.OrderKey != "" && strings.ContainsAny(m.OrderKey, "\x01\x02") {
 		return invalid("Message.OrderKey: %q has a control character that separates properties", m.OrderKey)
 	}
 	if len(m.Properties) > 0 {
@@ -73,7 +78,10 @@ func (m *Message) Check() error {
 			return err
 		}
 	}
-	return m.checkDelay()
+	if m.delayed() {
+		return m.checkDelay()
+	}
+	return nil
 }
 
 func (m *Message) checkProperties() error {
@@ -111,9 +119,8 @@ func (m *Message) checkDelay() error {
 
 func (m *Message) delayed() bool { return m.Delay != 0 || m.DelayLevel != 0 || !m.DeliverAt.IsZero() }
 
-// appendProperties appends the properties string of m, with its unique id first.
-func (m *Message) appendProperties(dst []byte, id string) []byte {
-	dst = message.AppendProperty(dst, message.PropertyUniqueKey, id)
+// appendProperties appends the properties string of m, except its unique id.
+func (m *Message) appendProperties(dst []byte) []byte {
 	if m.Tag != "" {
 		dst = message.AppendProperty(dst, message.PropertyTags, m.Tag)
 	}

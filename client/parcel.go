@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -37,13 +38,14 @@ type parcel struct {
 	doubt   bool              // an attempt that has failed may have stored it
 	piece   bool              // of a large body: its message has not left yet
 	crowded bool              // it is asynchronous, and has entered beside many others
-	cohort  *cohort           // with which Flush waits for it, or nil
 	done    func(Sent, error) // the application's callback
 	notify  func(Sent, error) // ours, which waits for nothing
-	next    *parcel           // among the callbacks
 	own     Message           // m, after detach
 	buffer  []byte            // for the body, after detach
 	parts   []*parcel         // of a batch
+
+	flight inflight.Send
+	merged *merge.Batch[mergedSend] // in place of parts
 
 	watching []func(Sent, error) // observers
 	sent     Sent                // what became of it
@@ -109,7 +111,7 @@ func (p *Producer) empty() *parcel {
 		return pc
 	}
 	pc := &parcel{p: p, group: p.group, props: make([]byte, 0, 96)}
-	pc.answer = pc.answered
+	pc.answer, pc.flight.Callbacks = pc.answered, pc
 	pc.judge = func(answer *protocol.Command) { pc.sent, pc.err = p.judge(pc, answer) }
 	return pc
 }
@@ -119,21 +121,40 @@ func (p *Producer) parcel(m *Message) *parcel {
 	pc := p.empty()
 	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
 	pc.born = pc.began.UnixMilli()
-	if pc.id == "" {
-		pc.id = message.NewUniqueKey()
+	if pc.props = m.appendProperties(merge.AppendID(pc.props, m.ID)); pc.id == "" {
+		id, _ := merge.CutID(pc.props)
+		pc.id = string(id)
 	}
-	pc.props = m.appendProperties(pc.props, pc.id)
 	return pc
 }
 
 // reuse takes back a parcel that nobody has any more. An observer may have kept what sets properties.
 func (p *Producer) reuse(pc *parcel) {
+	if pc.merged != nil {
+		p.merger.Reuse(pc.merged)
+	}
 	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept {
 		return
 	}
 	*pc = parcel{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
+	pc.flight.Callbacks = pc
 	p.unused.Put(pc)
 }
+
+// CallNext implements inflight.Callbacks.
+func (pc *parcel) CallNext() bool {
+	if pc.merged != nil {
+		return pc.callNextMerged()
+	}
+	if pc.done != nil {
+		pc.done(pc.sent, pc.err)
+	}
+	pc.tell()
+	return true
+}
+
+// Release implements inflight.Callbacks.
+func (pc *parcel) Release() { pc.p.reuse(pc) }
 
 // largeBody is from what size on a topic is warned of: the log is shared, and large bodies make everybody slower.
 const largeBody = 16 << 10
@@ -187,8 +208,9 @@ func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, 
 
 // enter takes room for a parcel.
 func (p *Producer) enter(ctx context.Context, pc *parcel) error {
-	var waited bool
-	if waited, pc.err = p.gate.enter(ctx, pc, p.o.fail); pc.err != nil {
+	pc.flight.Bytes, pc.flight.Messages = pc.size(), pc.count
+	before, waited, err := p.gate.Enter(ctx, &pc.flight, pc.detached())
+	if pc.crowded, pc.err = pc.detached() && (before >= merge.From || p.merger.Crowded()), err; err != nil {
 		pc.tell()
 	}
 	if waited {
@@ -199,14 +221,14 @@ func (p *Producer) enter(ctx context.Context, pc *parcel) error {
 
 // release ends the way of a parcel, which the caller no longer has.
 func (p *Producer) release(pc *parcel) {
-	p.gate.leave(pc.size(), pc.count)
+	p.gate.Leave(&pc.flight)
 	pc.tell()
 	p.reuse(pc)
 }
 
 // depart is release for a parcel that has given its room back, and stayed.
 func (p *Producer) depart(pc *parcel) {
-	p.gate.depart()
+	p.gate.Depart()
 	pc.tell()
 	p.reuse(pc)
 }
@@ -221,15 +243,16 @@ func (p *Producer) together(parts []*parcel) *parcel {
 	for _, pc := range parts {
 		body = message.AppendBatchMember(body, pc.m.Flag, pc.body, pc.props)
 	}
-	return p.batchOf(parts, body)
+	batch := p.batchOf(parts[0], int64(len(parts)), body)
+	batch.parts = parts
+	return batch
 }
 
 // batchOf makes a batch whose members are encoded in body.
-func (p *Producer) batchOf(parts []*parcel, body []byte) *parcel {
-	first := parts[0]
+func (p *Producer) batchOf(first *parcel, count int64, body []byte) *parcel {
 	batch := p.empty()
 	batch.m, batch.topic, batch.id, batch.at, batch.born, batch.began = first.m, first.topic, first.id, first.at, first.born, first.began
-	batch.batch, batch.parts, batch.count, batch.body = true, parts, int64(len(parts)), body
+	batch.batch, batch.count, batch.body = true, count, body
 	batch.props = message.AppendProperty(batch.props, message.PropertyUniqueKey, first.id)
 	return batch
 }
@@ -277,6 +300,9 @@ func (pc *parcel) appendFields(dst []byte) []byte {
 	dst = protocol.AppendField(dst, "j", "0")
 	dst = protocol.AppendField(dst, "k", "false")
 	dst = protocol.AppendField(dst, "m", strconv.FormatBool(pc.batch))
+	if pc.merged != nil {
+		dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
+	}
 	return protocol.AppendField(dst, "n", pc.to.Name)
 }
 

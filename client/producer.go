@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -20,13 +21,15 @@ type Producer struct {
 	c      *Client
 	o      producerOptions
 	group  string // as the servers know it
-	gate   gate
+	gate   *inflight.Gate
 	turn   atomic.Uint32
 	linger *lingerer // nil without option Linger
-	merger *merge.Merger[*parcel]
+	merger *merge.Merger[mergedSend]
 	large  sync.Map  // topics with large messages that were warned of
 	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
 	stats  producerStats
+
+	joinBelow int // see joinLimit
 
 	running transactions
 	oneWay  atomic.Bool           // messages may still wait to be written
@@ -66,8 +69,8 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 		return nil, invalid("ProducerGroup: %w", err)
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
-	p.gate = gate{maxBytes: p.o.maxBytes, maxMessages: p.o.maxMessages, cohort: new(cohort)}
-	p.merger = merge.New(p.sendMerged)
+	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.fail, fmt.Errorf("producer: %w", ErrClosed))
+	p.merger, p.joinBelow = merge.New(p.sendMerged), p.joinLimit()
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
 	if p.o.linger > 0 {
@@ -84,7 +87,7 @@ func (p *Producer) close() {
 	if p.linger != nil {
 		p.linger.close()
 	}
-	p.gate.close()
+	p.gate.Close()
 	p.abort()
 	p.c.mu.Lock()
 	if p.c.producers[p.group] == p {
@@ -154,6 +157,9 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
 	if done == nil {
 		done = p.logFailure
+	}
+	if p.join(ctx, m, done) {
+		return
 	}
 	pc, err := p.admit(ctx, m, manner{batched: p.lingers(m), detached: true})
 	if err != nil {

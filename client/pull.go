@@ -170,13 +170,13 @@ const eager = 20 * time.Millisecond
 func (b *batch) parse(body []byte) error {
 	body = slices.Clone(body) // the answer's memory is used again
 	b.bytes = int64(len(body))
-	msgs, err := parseDeliveries(make([]Delivery, 0, 1+len(body)/estimate), body)
+	msgs, err := parseDeliveries(body)
 	if err != nil {
 		return err
 	}
 	l := b.lane
 	l.size.Store(b.bytes / int64(max(len(msgs), 1)))
-	kept := msgs[:0]
+	kept := 0
 	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
 	for i := range msgs {
 		d := &msgs[i]
@@ -190,13 +190,15 @@ func (b *batch) parse(body []byte) error {
 		case dead:
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
-		kept = append(kept, *d)
+		if kept++; kept <= i {
+			msgs[kept-1] = *d
+		}
 	}
-	b.msgs, b.done = kept, b.bits[:]
-	if words := (len(kept) + 63) / 64; words > len(b.done) {
+	b.msgs, b.done = msgs[:kept], b.bits[:]
+	if words := (kept + 63) / 64; words > len(b.done) {
 		b.done = make([]atomic.Uint64, words)
 	}
-	b.left.Store(int64(len(kept)))
+	b.left.Store(int64(kept))
 	return nil
 }
 
@@ -204,9 +206,6 @@ func (b *batch) parse(body []byte) error {
 func wanted(sub *protocol.SubscriptionData, d *Delivery) bool {
 	return !sub.IsTag() || len(sub.TagsSet) == 0 || slices.Contains(sub.TagsSet, d.Tag())
 }
-
-// estimate is about how many bytes a small message has in an answer.
-const estimate = 256
 
 // moved goes on where the server says: the offset was outside of the queue, or an administrator has reset it.
 func (l *lane) moved(epoch int, to int64) {

@@ -189,9 +189,7 @@ func (p *Puller) settle() (lanes []*lane) {
 	p.out = nil
 	p.mu.Unlock()
 	for _, s := range out {
-		for i := s.from; i < s.to; i++ {
-			s.lane.did(s.batch, i)
-		}
+		s.lane.didAll(s.batch, s.from, s.to)
 		if !slices.Contains(lanes, s.lane) {
 			lanes = append(lanes, s.lane)
 		}

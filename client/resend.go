@@ -46,10 +46,10 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	if d == nil || !message.IsDLQTopic(d.Topic) {
 		return invalid("Resend: the message is no dead letter")
 	}
-	if !p.gate.visit() {
+	if !p.gate.Visit() {
 		return fmt.Errorf("producer: %w", ErrClosed)
 	}
-	defer p.gate.depart()
+	defer p.gate.Depart()
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
 	if err := p.c.resend(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {

@@ -36,9 +36,7 @@ func (s *Stats) addProducer(p *Producer) {
 	s.Sent += p.stats.sent.Load()
 	s.Unsent += p.stats.failed.Load()
 	s.Resent += p.stats.retried.Load()
-	p.gate.mu.Lock()
-	s.InFlight += p.gate.messages
-	p.gate.mu.Unlock()
+	s.InFlight += p.gate.Messages()
 }
 
 func (s *Stats) addMember(m *member) {

@@ -159,10 +159,10 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 
 // check finds out what became of a transaction.
 func (p *Producer) check(half *Delivery) Decision {
-	if p.running.has(half.ID()) || !p.gate.visit() {
+	if p.running.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
 	}
-	defer p.gate.depart()
+	defer p.gate.Depart()
 	decision := Undecided
 	err := half.open(p.c.ctx, p.c)
 	if err == nil {

@@ -86,13 +86,13 @@ func newKeySource() *keySource {
 	return &keySource{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// next gives a time and counter that no call before had, also when the clock stands
+// next gives the first of n times and counters that no call before had, also when the clock stands
 // still or goes back: then time runs ahead of the clock.
-func (k *keySource) next(nowMs uint64) uint64 {
+func (k *keySource) next(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
 		v := max(last+1, nowMs<<16)
-		if k.last.CompareAndSwap(last, v) {
+		if k.last.CompareAndSwap(last, v+n-1) {
 			return v
 		}
 	}
@@ -114,7 +114,10 @@ func (k *keySource) monthOf(ms uint64) *month {
 }
 
 func (k *keySource) append(dst []byte, now time.Time) []byte {
-	v := k.next(uint64(now.UnixMilli()))
+	return k.format(dst, k.next(uint64(now.UnixMilli()), 1))
+}
+
+func (k *keySource) format(dst []byte, v uint64) []byte {
 	ms := v >> 16
 	m := k.monthOf(ms)
 	var b [uniqueKeySize]byte
@@ -134,4 +137,27 @@ func AppendUniqueKey(dst []byte) []byte { return keys.append(dst, time.Now()) }
 func NewUniqueKey() string {
 	var buf [2 * uniqueKeySize]byte
 	return string(AppendUniqueKey(buf[:0]))
+}
+
+// A KeySequence makes keys as [AppendUniqueKey] does, but reads the clock once for 64 of them, so it is for a burst of messages. The zero value is
+// ready for use by one goroutine at a time. A sequence that has been used must not be copied.
+type KeySequence struct {
+	next, end uint64
+	last      [2 * uniqueKeySize]byte
+}
+
+// Append appends a new unique key.
+func (s *KeySequence) Append(dst []byte) []byte {
+	const reserved = 64
+	fresh := s.next == s.end
+	if fresh {
+		s.next = keys.next(uint64(time.Now().UnixMilli()), reserved)
+		s.end = s.next + reserved
+	}
+	v := s.next
+	s.next++
+	if fresh || v%256 == 0 { // otherwise only the last two digits change
+		keys.format(s.last[:0], v)
+	}
+	return append(append(dst, s.last[:len(s.last)-2]...), upperHex[v>>4&15], upperHex[v&15])
 }

@@ -92,6 +92,16 @@ func (r *Routes) Get(ctx context.Context, topic string) (*Route, error) {
 	return made, err
 }
 
+// Known is Get without asking: nil if the route is unknown or in doubt.
+func (r *Routes) Known(topic string) *Route {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	if known := r.by[topic]; known != nil && !known.doubtful.Load() {
+		return known
+	}
+	return nil
+}
+
 // Existing is Get for those who read: it asks anew for a topic that did not exist.
 func (r *Routes) Existing(ctx context.Context, topic string) (*Route, error) {
 	known, err := r.Get(ctx, topic)

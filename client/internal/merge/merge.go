@@ -1,14 +1,12 @@
 package merge
 
 import (
-	"bytes"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -16,12 +14,12 @@ const (
 	From = 32
 	// MemberBytes is more than a member of a batch takes besides its body and properties.
 	MemberBytes = 32
+	// MaxMessageBytes is the largest message that gains by merging.
+	MaxMessageBytes = 4 << 10
 
 	// An answer releases the waiting messages; so do maxWait and maxWaiting.
 	maxWait    = time.Millisecond
 	maxWaiting = 512
-	// maxMessageBytes is the largest message that gains by merging.
-	maxMessageBytes = 4 << 10
 	// maxTargets bounds the memory of a producer with very many topics.
 	maxTargets = 1 << 14
 )
@@ -29,110 +27,109 @@ const (
 // Target is a topic at a broker.
 type Target struct{ Topic, Broker string }
 
-// Queue says which messages may share a batch.
-type Queue struct {
-	Target
-	ID   int32
-	Link any // the connection, which has to be comparable
+// Key says which messages may share a batch.
+type Key struct {
+	Topic string
+	Queue int // index+1 of the queue that they must go to; 0: they go where the first one does
 }
 
-// Message is a member of a batch. Its bytes must not change until it has an answer.
-type Message struct {
-	Flag             int32
-	Body, Properties []byte
-}
-
-// Merger is that of one producer, whose messages are of type T. Any goroutine may use it.
+// Merger is that of one producer, which keeps a T of each message. Any goroutine may use it.
 type Merger[T any] struct {
-	send     func(parts []T, body []byte)
+	send     func(*Batch[T])
 	busy     atomic.Bool   // messages wait, or are being given to their connections
+	crowded  atomic.Bool   // the last flush had at least From messages
 	underWay atomic.Int64  // requests
 	wake     chan struct{} // an answer has come, or enough messages wait
+	unused   sync.Pool     // batches
 
-	mu      sync.Mutex        // guards the following
-	allowed map[Target]string // the properties that the server adds to a single message
-	waiting []entry[T]
+	mu      sync.Mutex // guards the following
+	allowed map[Target]bool
+	waiting []*Batch[T]       // in the order of their first members
+	open    map[Key]*Batch[T] // the last waiting batch of each key
+	last    *Batch[T]         // open[lastKey], which saves the lookup
+	lastKey Key
+	count   int // messages that wait
 	running bool
 
-	flushing         sync.Mutex // keeps the order; guards the following
-	taken            []entry[T]
-	body, properties []byte
+	flushing sync.Mutex // keeps the order; guards taken
+	taken    []*Batch[T]
 }
 
-type entry[T any] struct {
-	Message
-	item  T
-	queue Queue
-	added string
-	next  int // in taken, of the same batch; 0: none
+// New makes a merger. send has to call [Merger.Answered] later, and then [Merger.Reuse].
+func New[T any](send func(*Batch[T])) *Merger[T] {
+	m := &Merger[T]{send: send, wake: make(chan struct{}, 1), allowed: map[Target]bool{}, open: map[Key]*Batch[T]{}}
+	m.unused.New = func() any { return new(Batch[T]) }
+	return m
 }
 
-// batch is a chain of entries.
-type batch struct{ first, last, count, bytes int }
-
-// New makes a merger. send has to copy the batch's body before it returns, and to call [Merger.Answered] later. A single message has no body.
-func New[T any](send func(parts []T, body []byte)) *Merger[T] {
-	return &Merger[T]{send: send, wake: make(chan struct{}, 1), allowed: map[Target]string{}}
-}
-
-// Learn notes the value of [protocol.FieldMerge] in an answer. An empty one forbids merging.
-func (m *Merger[T]) Learn(to Target, added []byte) {
+// Learn notes whether an answer had [protocol.FieldMerge].
+func (m *Merger[T]) Learn(to Target, allowed bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case m.allowed[to] == string(added):
-	case len(added) == 0:
+	case m.allowed[to] == allowed:
+	case !allowed:
 		delete(m.allowed, to)
 	case len(m.allowed) >= maxTargets:
-		m.allowed = map[Target]string{to: string(added)}
+		m.allowed = map[Target]bool{to: true}
 	default:
-		m.allowed[to] = string(added)
+		m.allowed[to] = true
 	}
 }
 
-// plain says whether a server treats a message with these properties in a batch as it would alone.
-func plain(properties []byte) bool {
-	for name := range message.Properties(properties) {
-		switch string(name) {
-		case message.PropertyUniqueKey, message.PropertyShardingKey:
-		case message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyPopReceipt, message.PropertyMultiDispatch,
-			message.PropertyDelayLevel, message.PropertyHalf:
+// Busy reports whether there may be a batch to join.
+func (m *Merger[T]) Busy() bool { return m.busy.Load() }
+
+// Crowded reports whether the producer has just sent many messages at once. Its next burst is then merged from the first message on.
+func (m *Merger[T]) Crowded() bool { return m.crowded.Load() }
+
+// Add copies a message into the waiting batch of its key. If that is full, of another cohort or missing, the message begins a batch for a broker,
+// provided that one is named and allows it.
+func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member T) bool {
+	size := msg.Size()
+	if size > MaxMessageBytes || len(msg.Properties) > 0 && !plain(msg.Properties) {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.last == nil || m.lastKey != key {
+		m.last, m.lastKey = m.open[key], key
+	}
+	if b := m.last; b == nil || b.cohort != cohort || len(b.Body)+size+MemberBytes > protocol.MergeBytes {
+		if broker == "" || !m.allowed[Target{key.Topic, broker}] {
 			return false
-		default:
-			if name[0] == '_' || bytes.HasPrefix(name, []byte("TIMER_")) { // priorities, lite topics and delays
-				return false
-			}
 		}
+		m.begin(cohort)
+	}
+	m.last.add(msg, member)
+	if m.count++; m.count == maxWaiting {
+		m.signal()
 	}
 	return true
 }
 
-// Add takes an uncompressed message, if it is small and the server allows that.
-func (m *Merger[T]) Add(to Queue, msg Message, item T) bool {
-	if len(msg.Body)+len(msg.Properties) > maxMessageBytes || !plain(msg.Properties) {
-		return false
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	added := m.allowed[to.Target]
-	if added == "" {
-		return false
-	}
-	if m.waiting = append(m.waiting, entry[T]{Message: msg, item: item, queue: to, added: added}); len(m.waiting) == maxWaiting {
-		m.signal()
-	}
+// begin opens a batch for lastKey. mu is held.
+func (m *Merger[T]) begin(cohort any) {
+	b := m.unused.Get().(*Batch[T]) //nolint:forcetypeassert // nothing else is in the pool
+	b.cohort = cohort
+	m.last, m.open[m.lastKey], m.waiting = b, b, append(m.waiting, b)
 	if !m.running {
 		m.running = true
 		go m.run()
 	}
 	m.busy.Store(true)
-	return true
 }
 
 // Answered says that a request has its answer, or has failed.
 func (m *Merger[T]) Answered() {
 	m.underWay.Add(-1)
 	m.signal()
+}
+
+// Reuse takes back a batch that nobody refers to.
+func (m *Merger[T]) Reuse(b *Batch[T]) {
+	b.reset()
+	m.unused.Put(b)
 }
 
 func (m *Merger[T]) signal() {
@@ -171,43 +168,18 @@ func (m *Merger[T]) Flush() {
 	m.flushing.Lock()
 	defer m.flushing.Unlock()
 	m.mu.Lock()
-	m.taken, m.waiting = m.waiting, m.taken[:0]
+	if m.count > 0 {
+		m.crowded.Store(m.count >= From)
+	}
+	m.taken, m.waiting, m.last, m.count = m.waiting, m.taken[:0], nil, 0
+	clear(m.open)
 	m.mu.Unlock()
-	for _, b := range m.group() {
-		m.sendBatch(b)
+	for _, b := range m.taken {
+		m.underWay.Add(1)
+		m.send(b)
 	}
 	clear(m.taken)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.busy.Store(len(m.waiting) > 0)
-}
-
-// group chains the taken messages into batches, in the order of their first members.
-func (m *Merger[T]) group() (batches []*batch) {
-	open := map[Queue]*batch{}
-	for i := range m.taken {
-		e := &m.taken[i]
-		b, size := open[e.queue], len(e.Body)+len(e.Properties)+len(e.added)+MemberBytes
-		if b == nil || b.bytes+size > protocol.MergeBytes {
-			b = &batch{first: i}
-			open[e.queue], batches = b, append(batches, b)
-		} else {
-			m.taken[b.last].next = i
-		}
-		b.last, b.count, b.bytes = i, b.count+1, b.bytes+size
-	}
-	return batches
-}
-
-func (m *Merger[T]) sendBatch(b *batch) {
-	m.underWay.Add(1)
-	parts := make([]T, 0, b.count)
-	m.body = m.body[:0]
-	for e := &m.taken[b.first]; len(parts) < b.count; e = &m.taken[e.next] {
-		if parts = append(parts, e.item); b.count > 1 {
-			m.properties = append(append(m.properties[:0], e.Properties...), e.added...)
-			m.body = message.AppendBatchMember(m.body, e.Flag, e.Body, m.properties)
-		}
-	}
-	m.send(parts, m.body)
 }

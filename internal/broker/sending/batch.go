@@ -18,6 +18,9 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 	if int(queueID) >= len(d.queues.Queues) {
 		return Ticket{}, refusal.New(refusal.InvalidQueue, "request queueId[%d] is illegal, topic %s has %d queues", queueID, d.topic.Name, len(d.queues.Queues))
 	}
+	if r.Merged && !d.mergeable {
+		return Ticket{}, refusal.New(refusal.MessageIllegal, "topic %s takes no merged sends: send each message alone", d.topic.Name)
+	}
 	if err := checkFlags(r); err != nil {
 		return Ticket{}, err
 	}
@@ -92,6 +95,9 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			dst = message.AppendUniqueKey(dst)
 			keyLen = len(dst) - keyAt
 			dst = append(dst, 2)
+		}
+		if r.Merged {
+			dst = p.appendOwn(dst, at, &info)
 		}
 		if len(lights) > 0 {
 			var lightsAt int

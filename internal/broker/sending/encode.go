@@ -168,13 +168,18 @@ func (p *Pass) appendProperties(dst []byte, r *Request, info *scanned) (out []by
 	if r.lean {
 		return dst, keyAt, keyLen
 	}
+	return p.appendOwn(dst, at, info), keyAt, keyLen
+}
+
+// appendOwn adds the broker's own properties to those that begin at dst[at].
+func (p *Pass) appendOwn(dst []byte, at int, info *scanned) []byte {
 	if info.own {
-		return p.appendMissing(dst, at), keyAt, keyLen
+		return p.appendMissing(dst, at)
 	}
 	if len(dst) > at && dst[len(dst)-1] != 2 {
 		dst = append(dst, 2)
 	}
-	return append(dst, p.own...), keyAt, keyLen
+	return append(dst, p.own...)
 }
 
 // appendMissing adds those of the broker's own properties that a message does not have yet.

@@ -23,6 +23,7 @@ type Request struct {
 	// MaxReconsume overrides the group's limit when the message goes to a retry topic; negative: it does not.
 	MaxReconsume int32
 	Batch        bool   // Body holds several messages, see message.BatchReader
+	Merged       bool   `cbor:"-"` // the members of the batch were sent as single messages, see Sent.Mergeable
 	Properties   []byte // "name\1value\2…"
 	Body         []byte
 

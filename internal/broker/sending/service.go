@@ -73,11 +73,11 @@ func (p *Pass) refresh() {
 	c := p.tx.Config
 	p.version, p.last = p.tx.Version, nil
 	clear(p.known)
-	p.own = AppendOwnProperties(p.own[:0], c)
+	p.own = appendOwnProperties(p.own[:0], c)
 }
 
-// AppendOwnProperties appends the properties that the broker adds to a message that is sent alone.
-func AppendOwnProperties(dst []byte, c *config.Config) []byte {
+// appendOwnProperties appends the properties that the broker adds to a message that is sent alone.
+func appendOwnProperties(dst []byte, c *config.Config) []byte {
 	start := len(dst)
 	dst = message.AppendPropertyAt(dst, start, message.PropertyRegion, c.Region)
 	dst = message.AppendPropertyAt(dst, start, message.PropertyTraceOn, strconv.FormatBool(c.TraceOn))

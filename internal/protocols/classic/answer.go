@@ -65,8 +65,7 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 			dst = protocol.AppendField(dst, "recallHandle", sent.Handle)
 		}
 		if sent.Mergeable && to.Tag&tagOwnClient != 0 && conf.MaxMessageBytes >= protocol.MergeBytes {
-			dst = protocol.BeginField(dst, protocol.FieldMerge)
-			dst = protocol.EndField(sending.AppendOwnProperties(dst, conf), len(dst))
+			dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
 		}
 		dst = protocol.EndBinary(dst, at)
 	} else {

@@ -36,6 +36,9 @@ func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command)
 	r.Topic, r.DefaultTopic, r.DefaultQueues, r.QueueID = h.Topic, h.DefaultTopic, h.DefaultTopicQueueNums, h.QueueId
 	r.SysFlag, r.Flag, r.BornTime, r.Reconsumed, r.MaxReconsume = h.SysFlag, h.Flag, h.BornTimestamp, h.ReconsumeTimes, -1
 	r.Producer, r.Batch, r.Properties, r.Body = h.ProducerGroup, h.Batch, w.props, c.Body
+	if h.Batch {
+		_, r.Merged = c.Ext.Get(protocol.FieldMerge)
+	}
 	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
 		r.MaxReconsume = h.MaxReconsumeTimes
 	}

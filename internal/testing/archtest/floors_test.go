@@ -62,6 +62,7 @@ var floors = []room{
 	{path: "internal/operations/export/table", floor: 3, onlyBy: "cmd internal/operations/export test"},
 	{path: "internal/operations/definitions", floor: 2},
 	{path: "internal/transport/peertls", floor: 2},
+	{path: "client/internal/inflight", floor: 2},
 	{path: "client/internal/merge", floor: 2},
 	{path: "client/internal/progress", floor: 2},
 	{path: "client/internal/receipt", floor: 2},

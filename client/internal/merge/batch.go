@@ -1,0 +1,119 @@
+package merge
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"sync/atomic"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// Message is a member of a batch, without compression.
+type Message struct {
+	Flag       int32
+	ID         string // "": the batch makes one
+	Body       []byte
+	Properties []byte // except the unique key
+}
+
+const (
+	idPrefix  = message.PropertyUniqueKey + "\x01"
+	madeBytes = 32 // of a unique key that the batch makes
+)
+
+// AppendID appends the property of a unique key. It makes a key if id is empty.
+func AppendID(dst []byte, id string) []byte {
+	if dst = append(append(dst, idPrefix...), id...); id == "" {
+		dst = message.AppendUniqueKey(dst)
+	}
+	return append(dst, 2)
+}
+
+// CutID splits properties that begin with a unique key.
+func CutID(properties []byte) (id, rest []byte) {
+	id, rest, _ = bytes.Cut(properties[len(idPrefix):], []byte{2})
+	return id, rest
+}
+
+// Size is the bytes of the body and all properties.
+func (m *Message) Size() int {
+	return len(m.Body) + len(idPrefix) + cmp.Or(len(m.ID), madeBytes) + 1 + len(m.Properties)
+}
+
+// plain reports whether a server treats a message with these properties in a batch as it would alone.
+func plain(properties []byte) bool {
+	for len(properties) > 0 { // with an iterator, the properties would escape to the heap
+		var name []byte
+		name, properties, _ = bytes.Cut(properties, []byte{2})
+		name, _, _ = bytes.Cut(name, []byte{1})
+		switch string(name) {
+		case message.PropertyShardingKey:
+		case message.PropertyPopReceipt, message.PropertyMultiDispatch, message.PropertyDelayLevel, message.PropertyHalf:
+			return false
+		default:
+			if name[0] == '_' || bytes.HasPrefix(name, []byte("TIMER_")) { // priorities, lite topics and delays
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Batch is messages for one queue. T is what the producer keeps of each.
+type Batch[T any] struct {
+	Members []T
+	Body    []byte // of the request
+	Bytes   int64  // of the members' bodies and properties
+
+	cohort     any
+	keys       message.KeySequence
+	properties []byte  // of the newest member
+	ids        []byte  // of all members, without separators
+	idEnds     []int32 // in ids
+
+	// Of a stored batch. Results are parts of these strings, so that they need no allocation.
+	storedIDs, offsetIDs string
+	offsetIDBytes        int // with the comma
+	taken                atomic.Int32
+}
+
+func (b *Batch[T]) add(m *Message, member T) {
+	from := len(b.ids)
+	if b.ids = append(b.ids, m.ID...); m.ID == "" {
+		b.ids = b.keys.Append(b.ids)
+	}
+	b.properties = append(append(append(append(b.properties[:0], idPrefix...), b.ids[from:]...), 2), m.Properties...)
+	b.Members, b.Body = append(b.Members, member), message.AppendBatchMember(b.Body, m.Flag, m.Body, b.properties)
+	b.Bytes += int64(len(m.Body) + len(b.properties))
+	b.idEnds = append(b.idEnds, int32(len(b.ids)))
+}
+
+// Stored takes the server's answer: the members' offset ids, which have equal lengths and are separated by commas.
+func (b *Batch[T]) Stored(offsetIDs string) {
+	b.storedIDs = string(b.ids)
+	first, _, _ := strings.Cut(offsetIDs, ",")
+	if size := len(first) + 1; len(offsetIDs)+1 == size*len(b.Members) { // a spooled batch has none
+		b.offsetIDs, b.offsetIDBytes = offsetIDs, size
+	}
+}
+
+// Next takes the next member of a stored batch; i is negative if none is left. Any goroutine may call it.
+func (b *Batch[T]) Next() (i int, id, offsetID string) {
+	if i = int(b.taken.Add(1) - 1); i >= len(b.Members) {
+		return -1, "", ""
+	}
+	from := int32(0)
+	if i > 0 {
+		from = b.idEnds[i-1]
+	}
+	if size := b.offsetIDBytes; size > 0 {
+		offsetID = b.offsetIDs[i*size:][:size-1]
+	}
+	return i, b.storedIDs[from:b.idEnds[i]], offsetID
+}
+
+func (b *Batch[T]) reset() {
+	clear(b.Members)
+	*b = Batch[T]{Members: b.Members[:0], Body: b.Body[:0], properties: b.properties, ids: b.ids[:0], idEnds: b.idEnds[:0]}
+}
