@@ -249,6 +249,7 @@ func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
 	for i, pc := range batch.parts {
 		all[i] = pc.sent
 		pc.tell()
+		p.reuse(pc)
 	}
 	return all, nil
 }
