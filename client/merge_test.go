@@ -2,10 +2,12 @@ package client_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -32,25 +34,33 @@ func (c batchCounter) Write(b []byte) (int, error) {
 // burster sends asynchronously, and keeps each message's result by its body.
 type burster struct {
 	*client.Producer
-	t       *testing.T
-	batches atomic.Int64
-	count   int
-	mu      sync.Mutex
-	sent    map[string]client.Sent
-	errs    map[string]error
+	t         *testing.T
+	client    *client.Client
+	topic     string
+	unordered bool
+	batches   atomic.Int64
+	count     int
+	mu        sync.Mutex
+	sent      map[string]client.Sent
+	errs      map[string]error
 }
 
 func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burster {
-	b := &burster{t: t, sent: map[string]client.Sent{}, errs: map[string]error{}}
-	c := patient(t, addr, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	return newBursterThrough(t, addr, "", nil, opts...)
+}
+
+// newBursterThrough makes all connections to one node, unless that is "".
+func newBursterThrough(t *testing.T, addr, node string, clientOpts []client.Option, opts ...client.ProducerOption) *burster {
+	b := &burster{t: t, topic: "T", sent: map[string]client.Sent{}, errs: map[string]error{}}
+	b.client = patient(t, addr, append(clientOpts, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, cmp.Or(node, addr))
 		if err != nil {
 			return nil, err
 		}
 		return batchCounter{conn, &b.batches}, nil
-	}))
+	}))...)
 	var err error
-	b.Producer, err = c.Producer(append(opts, client.SendLimit(limit))...)
+	b.Producer, err = b.client.Producer(append(opts, client.SendLimit(limit))...)
 	require.NoError(t, err)
 	return b
 }
@@ -58,9 +68,11 @@ func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burst
 func (b *burster) message() *client.Message {
 	b.count++
 	name := fmt.Sprintf("%06d", b.count)
-	return &client.Message{
-		Topic: "T", Body: []byte(name), Tag: "tag", Keys: []string{name}, Flag: int32(b.count), OrderKey: fmt.Sprint(b.count % 5), Properties: map[string]string{"n": name},
+	m := &client.Message{Topic: b.topic, Body: []byte(name), Tag: "tag", Keys: []string{name}, Flag: int32(b.count), Properties: map[string]string{"n": name}}
+	if !b.unordered {
+		m.OrderKey = fmt.Sprint(b.count % 5)
 	}
+	return m
 }
 
 func (b *burster) send(ctx context.Context, m *client.Message) {
@@ -85,6 +97,154 @@ func (b *burster) burst(n int) {
 func (b *burster) untilMerged() {
 	for before := b.batches.Load(); b.batches.Load() == before; b.burst(200) {
 		require.Less(b.t, b.count, 100_000, "nothing is merged")
+	}
+}
+
+// requireDelivered takes deliveries until each message has come from where its result says.
+func (b *burster) requireDelivered(next func() []*client.Delivery) {
+	require.Empty(b.t, b.errs)
+	require.Len(b.t, b.sent, b.count)
+	for missing := maps.Clone(b.sent); len(missing) > 0; {
+		for _, d := range next() {
+			name := string(d.Body)
+			if s := b.sent[name]; s.Queue == d.Queue && s.Offset == d.Offset { // a retry may have stored a copy
+				require.Equal(b.t, []string{s.ID, "tag", name, name}, []string{d.ID(), d.Tag(), d.Property("n"), fmt.Sprintf("%06d", d.Flag)})
+				delete(missing, name)
+			}
+		}
+	}
+}
+
+func (b *burster) requirePushed(group string, opts ...client.ConsumerOption) {
+	_, s := consume(b.t, b.client, group, append(opts, client.Subscribe(b.topic, "tag"), client.FromFirst())...)
+	b.requireDelivered(func() []*client.Delivery { return []*client.Delivery{s.next(b.t)} })
+}
+
+// bursts is a scenario, so it also holds with servers that take no merged sends.
+func bursts(t *testing.T, addr string) {
+	b := newBurster(t, addr, client.Retries(20))
+	b.topic = fresh("bursts")
+	b.burst(1)
+	for i := range 6 {
+		b.unordered = i%2 == 0
+		b.burst(200)
+	}
+	b.requirePushed("G" + b.topic)
+}
+
+func TestMergedSendsReachEachKindOfConsumer(t *testing.T) {
+	t.Run("three shards", func(t *testing.T) { consumeMerged(t, metaqtest.StartCluster(t), "") })
+	t.Run("through a follower", func(t *testing.T) {
+		nodes := metaqtest.StartCluster(t, metaqtest.Setting("shards", "1"))
+		leader := nodes.Leader("")
+		consumeMerged(t, nodes, slices.DeleteFunc(nodes.Nodes(), func(n *metaqtest.Node) bool { return n == leader })[0].Addr())
+	})
+}
+
+func consumeMerged(t *testing.T, nodes *metaqtest.Cluster, through string) {
+	nodes.CreateTopic("T", 2)
+	b := newBursterThrough(t, nodes.Addr(), through, nil, client.Retries(100))
+	b.unordered = true
+	queues := map[client.Queue]bool{}
+	for b.batches.Load() < 12 || len(queues) < 2*len(nodes.Shards()) {
+		b.untilMerged()
+		for _, s := range b.sent {
+			queues[s.Queue] = true
+		}
+	}
+	b.requirePushed("pushed")
+	b.requirePushed("everybody", client.Broadcast())
+
+	puller, err := b.client.Puller("pulled", client.FromFirst())
+	require.NoError(t, err)
+	require.NoError(t, puller.Assign(within(t), slices.Collect(maps.Keys(queues))...))
+	b.requireDelivered(func() []*client.Delivery {
+		got, err := puller.Poll(within(t), 100)
+		require.NoError(t, err)
+		return got
+	})
+	require.NoError(t, puller.Commit(within(t)))
+	nodes.WaitLag("pulled", "T", 0)
+
+	receiver, err := b.client.Receiver("popped", client.Subscribe("T", ""), client.FromFirst())
+	require.NoError(t, err)
+	b.requireDelivered(func() []*client.Delivery {
+		got, err := receiver.Receive(within(t), 32)
+		require.NoError(t, err)
+		require.NoError(t, receiver.Ack(within(t), got...))
+		return got
+	})
+}
+
+// sendCounter is an observer that marks and counts sends.
+type sendCounter struct{ stored atomic.Int64 }
+
+func (o *sendCounter) Sending(_ context.Context, _ string, _ *client.Message, set func(name, value string)) func(client.Sent, error) {
+	set("observed", "yes")
+	return func(s client.Sent, _ error) { o.stored.Add(int64(len(s.OffsetID) / 32)) }
+}
+
+func (*sendCounter) Handling(ctx context.Context, _ string, _ *client.Delivery) (context.Context, func(error)) {
+	return ctx, nil
+}
+
+func TestMergedBatchesTakeTurnsAtTheQueues(t *testing.T) {
+	observer := new(sendCounter)
+	for _, opts := range [][]client.Option{nil, {client.WithObserver(observer)}} {
+		srv := serverWith(t, 4)
+		b := newBursterThrough(t, srv.Addr(), "", opts)
+		b.unordered = true
+		b.untilMerged()
+		b.burst(4000)
+		require.Empty(t, b.errs)
+		counts := make([]int, 4)
+		for _, m := range srv.Messages("T") {
+			counts[m.Queue]++
+			require.Equal(t, opts != nil, m.Properties["observed"] == "yes")
+		}
+		require.Greater(t, slices.Min(counts), b.count/50, counts)
+		if opts != nil {
+			require.EqualValues(t, b.count, observer.stored.Load())
+		}
+	}
+}
+
+func TestACallbackMayWaitForALaterOneOfItsBatch(t *testing.T) {
+	b := newBurster(t, serverWith(t, 1).Addr())
+	b.untilMerged()
+	const n = 300
+	var called [n]chan struct{}
+	for i := range called {
+		called[i] = make(chan struct{})
+	}
+	for i := range n {
+		b.SendAsync(t.Context(), b.message(), func(client.Sent, error) {
+			if close(called[i]); i%100 == 50 {
+				<-called[i+1]
+			}
+		})
+	}
+	require.NoError(t, b.Flush(within(t)))
+	require.Zero(t, b.client.Stats().InFlight)
+}
+
+func TestMergingEndsWhenATopicBeginsToDeduplicate(t *testing.T) {
+	srv := serverWith(t, 1)
+	b := newBurster(t, srv.Addr())
+	b.untilMerged()
+	srv.CreateTopic("T", 1, "dedup=unique-key")
+	before := b.count
+	for i := range 400 {
+		m := b.message()
+		m.ID = fmt.Sprint("id", i/2)
+		b.send(t.Context(), m)
+	}
+	require.NoError(t, b.Flush(within(t)))
+	require.Empty(t, b.errs)
+	stored := srv.Messages("T")
+	require.Len(t, stored, before+200)
+	for _, s := range b.sent {
+		require.Equal(t, s.ID, stored[s.Offset].ID)
 	}
 }
 
@@ -166,6 +326,7 @@ func TestAfterAFailedMergeEachMessageGoesOnAlone(t *testing.T) {
 	require.NoError(t, b.Flush(within(t)))
 	undo()
 	require.Len(t, b.errs, 300)
+	require.Zero(t, b.client.Stats().InFlight)
 }
 
 func TestMergedSendsOutliveALeader(t *testing.T) {
@@ -187,4 +348,5 @@ func TestMergedSendsOutliveALeader(t *testing.T) {
 	for name, s := range b.sent {
 		require.True(t, stored[fmt.Sprint(name, s.ID, s.Queue.ID, s.Offset)], name)
 	}
+	require.Zero(t, b.client.Stats().InFlight)
 }

@@ -77,6 +77,7 @@ var scenarios = []struct {
 }{
 	{"send and consume", sendAndConsume},
 	{"send in many ways", sendManyWays},
+	{"bursts", bursts},
 	{"ordered, in order", orderedInOrder},
 	{"retry, and panic", retryAndPanic},
 	{"dead letter at once", deadLetterAtOnce},

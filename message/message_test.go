@@ -271,6 +271,18 @@ func TestUniqueKeysNeverRepeat(t *testing.T) {
 	add(start.AddDate(0, 1, 0), 100) // the same time in another month
 }
 
+func TestASequenceMakesKeysThatNobodyElseGets(t *testing.T) {
+	var a, b KeySequence
+	seen := map[string]bool{}
+	for range 5000 {
+		for _, key := range []string{string(a.Append(nil)), NewUniqueKey(), string(b.Append(nil))} {
+			require.False(t, seen[key], key)
+			seen[key] = true
+		}
+		require.Equal(t, keys.format(nil, a.next-1)[:30], a.last[:30])
+	}
+}
+
 func TestUniqueKeysConcurrently(t *testing.T) {
 	const workers, each = 8, 2000
 	all := make([][]string, workers)

@@ -23,5 +23,6 @@
 //   - spin_linux.go: [Poll.Wait], which polls for a moment before it blocks.
 //   - park_linux.go: waiting in the runtime's poller, see [Poll.ShareThread].
 //   - offer_linux.go: [Offerer], a write to a net.Conn that never waits.
+//   - direct_linux.go: [Direct], a net.Conn whose system calls bypass the scheduler.
 //   - socket_linux.go: reading, writing, closing, and the way out of and back into package net.
 package eventloop

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/transport/certificate"
+	"github.com/metaqio/metaq/internal/transport/eventloop"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -81,6 +82,7 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
+	conn = eventloop.Direct(conn)
 	if o.TLS != nil {
 		config := o.TLS.Clone()
 		if config.ServerName == "" { // one configuration serves all brokers
