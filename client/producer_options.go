@@ -55,7 +55,7 @@ func SendLimit(d time.Duration) ProducerOption {
 type Picker func(m *Message, queues []Queue) int
 
 // Pick has a function choose the queue. A message stays at its queue when it is sent again. Default: messages with an [Message.OrderKey] go by
-// its hash, as Java's clients have it, the others in turn.
+// its hash, as Java's clients have it, the others in turn: one by one, or a merged batch at a time.
 func Pick(pick Picker) ProducerOption { return func(o *producerOptions) { o.pick = pick } }
 
 // PickFastest sends to the broker that answered fastest of late, and only now and then to the others, to see how they do.

@@ -312,6 +312,8 @@ func (l *Log) Sync() error {
 	if l.unfinished.Load() != nil {
 		return nil
 	}
+	l.syncing.Store(true)
+	defer l.syncing.Store(false)
 	from, to := l.Synced(), l.Written()
 	for pos := from; pos < to; {
 		s, ok := l.find(pos)

@@ -42,7 +42,8 @@ type Log struct {
 	damaged    atomic.Pointer[[]Span]   // in order, apart; see MarkDamaged
 
 	// syncMu is held by Sync while the disk works (that is what it is for: one sync at a time, and none beside a cut). Lock order: syncMu, tableMu.
-	syncMu sync.Mutex
+	syncMu  sync.Mutex
+	syncing atomic.Bool // Sync waits for the disk
 
 	hold  tailState
 	ahead *preparer

@@ -19,6 +19,8 @@ const (
 	InitialBytes = 8 << 20
 	// maxAllocatedAhead is twice prewriteAhead, so that zeros are always written into allocated blocks.
 	maxAllocatedAhead = 2 * prewriteAhead
+	// maxAllocatedAheadOfSyncs is for a log that grows by more than a quarter of maxAllocatedAhead between two syncs.
+	maxAllocatedAheadOfSyncs = 256 << 20
 	// allocationUnit is the smallest step, used when the disk has no space for a larger one.
 	allocationUnit = 1 << 20
 )
@@ -88,15 +90,23 @@ func (l *Log) checkRoom(path string, n int64) error {
 	return &FailedError{Path: path, Op: "allocate", Err: fmt.Errorf("%d bytes are free: %w", u.AvailBytes, syscall.ENOSPC)}
 }
 
-// allocatedAhead is how far beyond the tail a step reaches. It grows with the log. REQUIRES: mu held.
+// allocatedAhead is how far beyond the tail a step reaches. It grows with the log, and outlasts the next sync. REQUIRES: mu held.
 func (p *preparer) allocatedAhead() message.Position {
-	return min(max(2*p.claimed, InitialBytes), maxAllocatedAhead)
+	unsynced := p.claimed - p.log.Synced()
+	return min(max(2*p.claimed, InitialBytes), max(maxAllocatedAhead, 4*unsynced), maxAllocatedAheadOfSyncs)
 }
 
 // dueForStep returns the segment to extend, once half of the last step is used; otherwise nil. REQUIRES: mu held.
+//
+// A step locks the file against writes, and may have to read from the disk, where it would queue behind a long sync. So it waits for the end of
+// that sync while it can. With Prewrite, syncs are short and follow each other.
 func (p *preparer) dueForStep() *segment {
+	margin := p.allocatedAhead() / 2
+	if p.log.syncing.Load() && !p.log.opts.Prewrite {
+		margin = InitialBytes / 2
+	}
 	for _, s := range [...]*segment{p.active, p.next} {
-		if s != nil && !p.paused && p.claimed >= p.retryStep && s.allocated.Load() < min(int64(p.claimed+p.allocatedAhead()/2-s.start), s.size) {
+		if s != nil && !p.paused && p.claimed >= p.retryStep && s.allocated.Load() < min(int64(p.claimed+margin-s.start), s.size) {
 			return s
 		}
 	}

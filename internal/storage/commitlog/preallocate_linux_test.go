@@ -49,6 +49,7 @@ func TestLogStartsSmallAndGrows(t *testing.T) {
 		add(t, l, 1, i, 1<<20)
 		require.NoError(t, l.Write())
 		awaitSteps(l)
+		require.NoError(t, l.Sync())
 		ahead := l.DiskBytes() - int64(l.Tail())
 		require.GreaterOrEqual(t, ahead, min(int64(l.Tail()), prewriteAhead), "writes do not wait for an allocation")
 		require.LessOrEqual(t, ahead, int64(maxAllocatedAhead+allocationUnit))
@@ -63,6 +64,28 @@ func TestLogStartsSmallAndGrows(t *testing.T) {
 	check(t, frames, 1)
 	require.EqualValues(t, 1<<30, l.SegmentBytes(), "the length of the file tells the segment size, also to older releases")
 	require.Less(t, usage(t, o.Dir), allocated+allocationUnit, "a restart allocates nothing")
+}
+
+func TestAStepWaitsForALongSyncAndOutlastsTheNext(t *testing.T) {
+	l, _ := open(t, Options{Dir: t.TempDir()})
+	index := uint64(0)
+	grow := func(mebibytes int) (ahead int64) {
+		for range mebibytes {
+			index++
+			add(t, l, 1, index, 1<<20)
+			require.NoError(t, l.Write())
+			awaitSteps(l)
+		}
+		return l.DiskBytes() - int64(l.Tail())
+	}
+	ahead, allocated := grow(70), l.DiskBytes()
+	require.Greater(t, ahead, int64(maxAllocatedAhead), "nothing is synced yet")
+	l.syncing.Store(true)
+	grow(int((ahead - InitialBytes) >> 20))
+	require.Equal(t, allocated, l.DiskBytes())
+	ahead = grow(InitialBytes >> 20)
+	require.Greater(t, ahead, int64(InitialBytes), "writes do not wait for an allocation")
+	require.LessOrEqual(t, ahead, int64(maxAllocatedAheadOfSyncs+allocationUnit))
 }
 
 // limitedDisk reports the free space that a disk of a given size would have with only the log on it.
