@@ -39,7 +39,9 @@ func (c *core) room(s *Session) (b []byte, kept int) {
 // grow gives s.in room for at least n bytes.
 func (c *core) grow(s *Session, n int) {
 	old := s.in
-	s.in = append(c.bufs.get(n), old...)
+	if s.in = append(c.bufs.get(n), old...); s.Anonymous() { // now, because the next read may never return
+		c.countAnonymousInput(s)
+	}
 	c.partial(cap(s.in) - cap(old))
 	c.bufs.put(old)
 }
