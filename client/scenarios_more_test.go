@@ -194,13 +194,16 @@ func shareAll(t *testing.T, addr string, opts ...client.ConsumerOption) {
 		}
 		return sum == 10
 	}, limit, 10*time.Millisecond)
+	route, err := operator.Route(within(t), topic)
+	require.NoError(t, err)
+	queues := 4 * len(route.Brokers)
 	b, two := consume(t, connect(t, addr), group, opts...)
 	own := func(k *client.Consumer) int {
 		return len(slices.DeleteFunc(k.Queues(), func(q client.Queue) bool { return q.Topic != topic }))
 	}
-	require.Eventually(t, func() bool { return own(a) == 2 && own(b) == 2 }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return own(a) == queues/2 && own(b) == queues/2 }, 30*time.Second, 10*time.Millisecond)
 	require.NoError(t, a.Close())
-	require.Eventually(t, func() bool { return own(b) == 4 }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return own(b) == queues }, 30*time.Second, 10*time.Millisecond)
 	send(t, p, topic, sent[10:]...)
 	require.Equal(t, sent[10:], two.take(t, 10))
 }
@@ -211,15 +214,21 @@ func administration(t *testing.T, addr string) {
 	require.NoError(t, err)
 	topic, group := fresh("managed"), fresh("managers")
 	require.NoError(t, a.PutTopic(within(t), topic, admin.TopicConfig{ReadQueues: 2, WriteQueues: 2, Perm: admin.PermRead | admin.PermWrite}))
-	require.Eventually(t, func() bool { _, err := a.Route(within(t), topic); return err == nil }, limit, 10*time.Millisecond)
+	brokers, err := a.Brokers(within(t))
+	require.NoError(t, err)
+	require.Eventually(t, func() bool { r, err := a.Route(within(t), topic); return err == nil && len(r.Brokers) == len(brokers) }, limit, 10*time.Millisecond)
 	sent := send(t, producer(t, c), topic, "one", "two", "three")
 	k, s := consume(t, c, group, client.Subscribe(topic, ""), client.FromFirst())
 	s.take(t, 3)
 	require.NoError(t, k.Close()) // which commits
 	offsets, err := a.Offsets(within(t), group, topic)
 	require.NoError(t, err)
-	require.Len(t, offsets, 2)
-	require.Equal(t, int64(3), offsets[0].Committed+offsets[1].Committed)
+	require.Len(t, offsets, 2*len(brokers))
+	var committed int64
+	for _, o := range offsets {
+		committed += o.Committed
+	}
+	require.EqualValues(t, 3, committed)
 	found, err := a.ByID(within(t), topic, sent[1].ID)
 	require.NoError(t, err)
 	require.Equal(t, "two", string(found.Body))
