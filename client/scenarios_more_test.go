@@ -226,7 +226,7 @@ func administration(t *testing.T, addr string) {
 	require.Len(t, offsets, 2*len(brokers))
 	var committed int64
 	for _, o := range offsets {
-		committed += o.Committed
+		committed += max(o.Committed, 0) // an empty queue may have no commit
 	}
 	require.EqualValues(t, 3, committed)
 	found, err := a.ByID(within(t), topic, sent[1].ID)
