@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/metaqio/metaq/client/admin"
 )
 
 // A generator drives a server with `metaq bench`, which sends a request for each message as RocketMQ's clients do.
@@ -54,7 +57,30 @@ func (g generator) drive(ctx context.Context, j job) (measurement, error) {
 	if err != nil || j.load.consume == never {
 		return m, err
 	}
+	if err := awaitIndexed(ctx, j, m.Messages); err != nil {
+		return m, err
+	}
 	return g.bench(ctx, j, []string{"--to-end"}, "consume")
+}
+
+// awaitIndexed returns when the queues show so many messages. Apache RocketMQ indexes them after it has acknowledged them.
+func awaitIndexed(ctx context.Context, j job, messages int64) error {
+	return j.server.await(ctx, func(ctx context.Context) error {
+		c, err := admin.Connect(ctx, strings.Join(j.server.addrs, ";"), admin.Options{})
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }() // it has no error to give
+		all, err := c.TopicStats(ctx, j.topic)
+		var indexed int64
+		for _, q := range all {
+			indexed += q.Max
+		}
+		if err == nil && indexed < messages {
+			err = fmt.Errorf("the queues have %d of %d acknowledged messages", indexed, messages)
+		}
+		return err
+	})
 }
 
 // bench runs one command. Processor time and messages include its warm-up; rate and latency do not.
