@@ -9,15 +9,23 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
+// countRecords counts the stored records of an answer.
+func countRecords(b []byte) (count int, _ error) {
+	for ; len(b) > 0; count++ {
+		n, err := message.RecordSize(b)
+		if err != nil {
+			return 0, fmt.Errorf("read message %d of an answer: %w", count, err)
+		}
+		b = b[n:]
+	}
+	return count, nil
+}
+
 // parseDeliveries reads the stored records of an answer. They alias b.
 func parseDeliveries(b []byte) ([]Delivery, error) {
-	count := 0
-	for rest := b; len(rest) > 0; count++ {
-		n, err := message.RecordSize(rest)
-		if err != nil {
-			return nil, fmt.Errorf("read message %d of an answer: %w", count, err)
-		}
-		rest = rest[n:]
+	count, err := countRecords(b)
+	if err != nil {
+		return nil, err
 	}
 	all := make([]Delivery, count)
 	var r message.Record

@@ -38,13 +38,9 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Delivery, erro
 		return nil, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	body := slices.Clone(cmd.Body) // the answer's memory is used again
-	count := 0
-	for b := body; len(b) > 0; count++ {
-		n, err := message.RecordSize(b)
-		if err != nil {
-			return nil, fmt.Errorf("read message %d of an answer: %w", count, err)
-		}
-		b = b[n:]
+	count, err := countRecords(body)
+	if err != nil {
+		return nil, err
 	}
 	now := time.Now()
 	got, ds, leases := make([]*Delivery, 0, count), make([]Delivery, count), make([]lease, count)
