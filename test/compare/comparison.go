@@ -182,7 +182,10 @@ func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement
 	syscall.Sync()
 	runtime.GC()
 	c.topics++
-	if err = s.await(ctx, s.listening); err == nil {
+	if err = s.await(ctx, s.listening); err == nil && t.load.batch != 1 { // single sends write little
+		err = touchMemory(o.duration)
+	}
+	if err == nil {
 		m, err = t.target.drive(ctx, job{o, t.load, s, fmt.Sprintf("compare-%d", c.topics)})
 	}
 	if t.target.jvm {
