@@ -192,7 +192,11 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse
-	if err := h.Decode(&answer.Ext); err != nil {
+	err := h.Decode(&answer.Ext)
+	if err == nil && pc.merged != nil {
+		err = pc.merged.ReadOffsets(&answer.Ext)
+	}
+	if err != nil {
 		pc.doubt = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}

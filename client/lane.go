@@ -30,6 +30,10 @@ type lane struct {
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
 	size   atomic.Int64  // of a message in the last answer, on average
 
+	flowing atomic.Bool  // the last answer was small, and has moved the offset forward
+	misses  atomic.Int32 // joint pulls in a row that brought nothing
+	alone   atomic.Int32 // so many of the next pulls are not joined with others
+
 	committing chan struct{} // taken by who commits; guards the next
 	sealed     bool          // nothing is committed any more
 	ceded      atomic.Bool   // the queue has gone to another member
@@ -51,22 +55,6 @@ type lane struct {
 	since     time.Time
 	told      bool // that it is stuck
 }
-
-// batch is what one pull has brought.
-type batch struct {
-	lane  *lane
-	msgs  []Delivery
-	next  int64 // the offset behind what was looked at
-	bytes int64
-	epoch int
-	taken atomic.Int64      // messages that somebody has begun with, or more
-	left  atomic.Int64      // messages that are not done
-	done  []atomic.Uint64   // a bit for each message; not in the Delivery, which the application may copy meanwhile
-	bits  [16]atomic.Uint64 // room for done, enough for what a pull asks for
-}
-
-// take gives the index of the next message that nobody has begun with, or one that is too large.
-func (b *batch) take() int { return int(b.taken.Add(1) - 1) }
 
 func newLane(m *member, key protocol.MessageQueue, b *cluster.Broker) *lane {
 	l := &lane{
@@ -106,6 +94,7 @@ func (l *lane) add(b *batch) bool {
 		l.pulling = false
 		return false
 	}
+	l.flowing.Store(b.next > l.next && b.bytes < maxJoinedBytes)
 	l.next, l.pulling, l.trouble = b.next, false, 0
 	if len(b.msgs) > 0 {
 		l.batches = append(l.batches, b)

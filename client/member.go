@@ -44,6 +44,7 @@ type member struct {
 	origin   origin
 	file     *progress.File // of a broadcast member, or nil
 	stats    consumerStats
+	pulls    joinedPulls
 	joined   time.Time
 	leaving  sync.Once
 	left     error // of leaving
@@ -78,6 +79,7 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 		c: c, o: o, kind: kind, group: c.o.ns.Wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
 		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
+		pulls: joinedPulls{by: map[pullTarget][]nextPull{}},
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {

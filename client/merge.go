@@ -14,6 +14,7 @@ type mergedSend struct {
 	pc   *parcel
 	ctx  context.Context //nolint:containedctx // for its retries
 	done func(Sent, error)
+	at   int // as in a parcel
 }
 
 func (pc *parcel) target() merge.Target { return merge.Target{Topic: pc.topic, Broker: pc.to.Name} }
@@ -23,18 +24,19 @@ func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error))
 	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // a batch has a valid topic
 		return false
 	}
-	key := merge.Key{Topic: p.c.o.ns.Wrap(m.Topic)}
+	var properties [256]byte
+	key, at := merge.Key{Topic: p.c.o.ns.Wrap(m.Topic)}, 0
+	msg := merge.Message{Flag: m.Flag, ID: m.ID, Body: m.Body, Properties: m.appendProperties(properties[:0])}
 	if m.OrderKey != "" {
 		r := p.c.routes.Known(key.Topic)
 		if r == nil || len(r.Write) == 0 {
 			return false
 		}
-		key.Queue = p.fixed(m, r)
+		at = p.fixed(m, r)
+		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
-	var properties [256]byte
-	msg := merge.Message{Flag: m.Flag, ID: m.ID, Body: m.Body, Properties: m.appendProperties(properties[:0])}
 	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
-		return p.merger.Add(key, c, "", &msg, mergedSend{ctx: ctx, done: done})
+		return p.merger.Add(key, c, "", &msg, mergedSend{ctx: ctx, done: done, at: at})
 	})
 }
 
@@ -56,7 +58,11 @@ func (p *Producer) merge(pc *parcel, broker string) bool {
 	}
 	msg := merge.Message{Flag: pc.m.Flag, ID: pc.id, Body: pc.body}
 	_, msg.Properties = merge.CutID(pc.props)
-	return p.merger.Add(merge.Key{Topic: pc.topic, Queue: pc.at}, pc.flight.Cohort, broker, &msg, mergedSend{pc: pc})
+	key := merge.Key{Topic: pc.topic}
+	if pc.at > 0 {
+		key.Broker, msg.Queue = broker, pc.to.ID
+	}
+	return p.merger.Add(key, pc.flight.Cohort, broker, &msg, mergedSend{pc: pc})
 }
 
 // sendMerged makes one request, which is never repeated: after a failure each message goes on alone, with its own context.
@@ -69,6 +75,9 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 	}
 	batch := p.batchOf(first, count, b.Body)
 	batch.to, batch.link, batch.crowded, batch.merged = first.to, first.link, true, b
+	if len(b.Queues) > 0 {
+		batch.to.ID = protocol.NoQueue
+	}
 	batch.flight.Bytes, batch.flight.Messages, batch.flight.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.flight.Cohort
 	batch.link.Go(p.request(batch), func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) })
 }
@@ -82,7 +91,7 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 		return
 	}
 	parts := p.separate(batch)
-	if answered(err, protocol.RespMessageIllegal) { // the topic has changed
+	if answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
 		p.merger.Learn(batch.target(), false)
 		go func() {
 			for _, pc := range parts {
@@ -110,7 +119,7 @@ func (p *Producer) separate(batch *parcel) (parts []*parcel) {
 			pc = p.empty()
 			pc.own, pc.buffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.buffer, body...), append(pc.props, properties...)
 			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.own, batch.topic, string(id), pc.buffer, 1, s.ctx, s.done
-			pc.at, pc.born, pc.began = batch.at, batch.born, batch.began
+			pc.at, pc.born, pc.began = s.at, batch.born, batch.began
 			pc.flight.Bytes, pc.flight.Messages, pc.flight.Cohort = pc.size(), 1, batch.flight.Cohort
 		}
 		parts = append(parts, pc)
@@ -125,7 +134,9 @@ func (pc *parcel) callNextMerged() bool {
 		return false
 	}
 	sent := pc.sent
-	if sent.ID, sent.OffsetID = id, offsetID; !sent.Spooled {
+	if sent.ID, sent.OffsetID = id, offsetID; len(pc.merged.Queues) > 0 {
+		sent.Queue.ID, sent.Offset = int(pc.merged.Queues[i]), pc.merged.Offsets[i]
+	} else if !sent.Spooled {
 		sent.Offset += int64(i)
 	}
 	if s := &pc.merged.Members[i]; s.pc == nil {

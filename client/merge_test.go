@@ -20,15 +20,21 @@ import (
 	"github.com/metaqio/metaq/metaqtest"
 )
 
-// batchCounter counts the batches that a connection writes.
+// batchCounter counts the batches and joint pulls that a connection writes.
 type batchCounter struct {
 	net.Conn
-	batches *atomic.Int64
+	batches, pulls *atomic.Int64
 }
 
 func (c batchCounter) Write(b []byte) (int, error) {
 	c.batches.Add(int64(bytes.Count(b, protocol.AppendField(nil, "m", "true"))))
+	c.pulls.Add(int64(bytes.Count(b, headOf(protocol.ReqPullQueues))))
 	return c.Conn.Write(b)
+}
+
+// headOf is how the client's headers with a request code begin.
+func headOf(code int32) []byte {
+	return protocol.BeginBinary(nil, code, protocol.LanguageGo, protocol.ServerVersion, 0, 0, "")[8:13]
 }
 
 // burster sends asynchronously, and keeps each message's result by its body.
@@ -39,6 +45,8 @@ type burster struct {
 	topic     string
 	unordered bool
 	batches   atomic.Int64
+	pulls     atomic.Int64
+	keys      int
 	count     int
 	mu        sync.Mutex
 	sent      map[string]client.Sent
@@ -51,13 +59,13 @@ func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burst
 
 // newBursterThrough makes all connections to one node, unless that is "".
 func newBursterThrough(t *testing.T, addr, node string, clientOpts []client.Option, opts ...client.ProducerOption) *burster {
-	b := &burster{t: t, topic: "T", sent: map[string]client.Sent{}, errs: map[string]error{}}
+	b := &burster{t: t, topic: "T", keys: 5, sent: map[string]client.Sent{}, errs: map[string]error{}}
 	b.client = patient(t, addr, append(clientOpts, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, cmp.Or(node, addr))
 		if err != nil {
 			return nil, err
 		}
-		return batchCounter{conn, &b.batches}, nil
+		return batchCounter{conn, &b.batches, &b.pulls}, nil
 	}))...)
 	var err error
 	b.Producer, err = b.client.Producer(append(opts, client.SendLimit(limit))...)
@@ -70,7 +78,7 @@ func (b *burster) message() *client.Message {
 	name := fmt.Sprintf("%06d", b.count)
 	m := &client.Message{Topic: b.topic, Body: []byte(name), Tag: "tag", Keys: []string{name}, Flag: int32(b.count), Properties: map[string]string{"n": name}}
 	if !b.unordered {
-		m.OrderKey = fmt.Sprint(b.count % 5)
+		m.OrderKey = fmt.Sprint(b.count % b.keys)
 	}
 	return m
 }
@@ -144,6 +152,7 @@ func TestMergedSendsReachEachKindOfConsumer(t *testing.T) {
 func consumeMerged(t *testing.T, nodes *metaqtest.Cluster, through string) {
 	nodes.CreateTopic("T", 2)
 	b := newBursterThrough(t, nodes.Addr(), through, nil, client.Retries(100))
+	b.untilMerged()
 	b.unordered = true
 	queues := map[client.Queue]bool{}
 	for b.batches.Load() < 12 || len(queues) < 2*len(nodes.Shards()) {
@@ -352,4 +361,99 @@ func TestMergedSendsOutliveALeader(t *testing.T) {
 		require.True(t, stored[fmt.Sprint(name, s.ID, s.Queue.ID, s.Offset)], name)
 	}
 	require.Zero(t, b.client.Stats().InFlight)
+}
+
+func TestOneRequestCarriesTheSendsOfManyQueues(t *testing.T) {
+	srv := serverWith(t, 32)
+	lists := make(chan string, 1<<12)
+	p := must(patient(t, srv.Addr(), tapped(func(cmd *protocol.Command) {
+		if list, ok := cmd.Ext.Get(protocol.FieldQueues); ok {
+			lists <- string(list)
+		}
+	})).Producer())
+	queueOf := map[string]int{}
+	for i := range 100 {
+		key := fmt.Sprint(i)
+		queueOf[key] = must(p.Send(t.Context(), &client.Message{Topic: "T", Body: []byte(key), OrderKey: key})).Queue.ID
+	}
+	for most, round := 0, 0; most < 10; round++ {
+		require.Less(t, round, 1000)
+		for key := range queueOf {
+			p.SendAsync(t.Context(), &client.Message{Topic: "T", Body: []byte(key), OrderKey: key}, nil)
+		}
+		require.NoError(t, p.Flush(within(t)))
+		for len(lists) > 0 {
+			most = max(most, len(slices.Compact(slices.Sorted(strings.SplitSeq(<-lists, ",")))))
+		}
+	}
+	for _, m := range srv.Messages("T") {
+		require.Equal(t, queueOf[string(m.Body)], m.Queue)
+	}
+}
+
+// A server without the extension refuses the queue that the header names.
+func TestABatchAcrossQueuesIsSentAgainWithoutCountingAsAnAttempt(t *testing.T) {
+	srv := serverWith(t, 4)
+	old := rewriting(func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(protocol.FieldQueues), []byte("otherFields")) })
+	p := must(patient(t, srv.Addr(), old.option).Producer(client.Retries(0)))
+	count := 0
+	for ; old.changes.Load() == 0 || count%200 != 0; count++ {
+		require.Less(t, count, 100_000)
+		p.SendAsync(t.Context(), &client.Message{Topic: "T", Body: []byte{'0' + byte(count%4)}, OrderKey: fmt.Sprint(count % 4)}, nil)
+	}
+	require.NoError(t, p.Flush(within(t)))
+	stored := srv.Messages("T")
+	require.Len(t, stored, count)
+	for _, m := range stored {
+		require.Equal(t, int(m.Body[0])%4, m.Queue)
+	}
+}
+
+// rewrites changes what a client writes, and counts that.
+type rewrites struct {
+	option  client.Option
+	changes atomic.Int64
+}
+
+func rewriting(rewrite func([]byte) []byte) *rewrites {
+	r := new(rewrites)
+	r.option = client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		return rewriter{conn, rewrite, &r.changes}, err
+	})
+	return r
+}
+
+type rewriter struct {
+	net.Conn
+	rewrite func([]byte) []byte
+	changes *atomic.Int64
+}
+
+func (c rewriter) Write(b []byte) (int, error) {
+	changed := c.rewrite(b)
+	if !bytes.Equal(changed, b) {
+		c.changes.Add(1)
+	}
+	return c.Conn.Write(changed)
+}
+
+func TestMergedSendsAreSpooledOneByOne(t *testing.T) {
+	nodes := metaqtest.StartCluster(t, metaqtest.Setting("shards", "1"))
+	nodes.CreateTopic("T", 2, "consistency=available")
+	leader := nodes.Leader("")
+	others := slices.DeleteFunc(nodes.Nodes(), func(n *metaqtest.Node) bool { return n == leader })
+	b := newBursterThrough(t, nodes.Addr(), others[0].Addr(), nil, client.Retries(100))
+	b.unordered = true
+	b.untilMerged()
+	others[1].Kill()
+	leader.Kill()
+	require.True(t, must(b.Send(within(t), toT("the node is cut off"))).Spooled)
+	before, batches := b.count, b.batches.Load()
+	b.burst(300)
+	require.Empty(t, b.errs)
+	require.Greater(t, b.batches.Load(), batches)
+	for i := before + 1; i <= b.count; i++ {
+		require.True(t, b.sent[fmt.Sprintf("%06d", i)].Spooled)
+	}
 }

@@ -301,7 +301,7 @@ func (pc *parcel) appendFields(dst []byte) []byte {
 	dst = protocol.AppendField(dst, "k", "false")
 	dst = protocol.AppendField(dst, "m", strconv.FormatBool(pc.batch))
 	if pc.merged != nil {
-		dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
+		dst = pc.merged.AppendFields(dst)
 	}
 	return protocol.AppendField(dst, "n", pc.to.Name)
 }

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/message"
 )
 
 // How long a server may hold a pull for which there is nothing yet, and how much longer we wait for its answer.
@@ -38,24 +35,26 @@ func (l *lane) pull() {
 		return
 	}
 	l.pulling = true
-	from, epoch := l.next, l.epoch
+	p := nextPull{l, l.next, l.epoch}
 	l.mu.Unlock()
-	k := l.b.Conn()
-	if k == nil || k.Greeted.Load() != l.m.c.state.Load() {
-		go l.reconnect(from, epoch)
-		return
+	switch k := l.b.Conn(); {
+	case k == nil || k.Greeted.Load() != l.m.c.state.Load():
+		go p.reconnect()
+	case l.joins(k):
+		l.m.pulls.join(k, p)
+	default:
+		p.ask(k)
 	}
-	l.ask(k, from, epoch)
 }
 
 // reconnect pulls when that has to wait for the broker first.
-func (l *lane) reconnect(from int64, epoch int) {
-	k, err := l.b.Greeted(l.ctx)
+func (p nextPull) reconnect() {
+	k, err := p.b.Greeted(p.ctx)
 	if err != nil {
-		l.failed(epoch, err)
+		p.failed(p.epoch, err)
 		return
 	}
-	l.ask(k, from, epoch)
+	p.ask(k)
 }
 
 // everything is the subscription of all messages.
@@ -66,13 +65,34 @@ var commands = sync.Pool{New: func() any {
 	return &protocol.Command{Language: protocol.LanguageGo, Version: protocol.ServerVersion, Encoding: protocol.Binary}
 }}
 
-func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
+// ask sends a long poll.
+func (p nextPull) ask(k *cluster.Link) {
+	start := time.Now()
+	p.send(k, protocol.ReqPullMessage, nil, func(answer *protocol.Command, err error) { p.answered(k, answer, err, start) })
+}
+
+// part is what the request says of the queue.
+func (p nextPull) part() protocol.QueuePull {
+	n := min(max(p.m.portion()/max(p.size.Load(), 1), 1), int64(p.m.o.pull)) // servers do not heed MaxMsgBytes
+	q := protocol.QueuePull{QueueID: p.key.QueueId, Offset: p.from, Max: int32(n)}
+	if p.commitsWithPulls() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		q.Commit = min(max(p.committed, p.began), p.position())
+	}
+	return q
+}
+
+// commitsWithPulls is true where, without a commit, a new leader would store the offset of the pull as the progress.
+func (l *lane) commitsWithPulls() bool { return l.m.o.progressServer && l.m.o.broadcast }
+
+func (p nextPull) send(k *cluster.Link, code int32, body []byte, answered func(*protocol.Command, error)) {
 	cmd := commands.Get().(*protocol.Command) //nolint:forcetypeassert // nothing else is in the pool
-	cmd.Code = protocol.ReqPullMessage
+	cmd.Code, cmd.Body = code, body
 	cmd.Ext.Reset()
-	n := min(max(l.m.portion()/max(l.size.Load(), 1), 1), int64(l.m.o.pull)) // servers do not heed MaxMsgBytes
+	l, q := p.lane, p.part()
 	h := protocol.PullMessageRequest{
-		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, QueueOffset: from, MaxMsgNums: int32(n),
+		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: q.QueueID, QueueOffset: q.Offset, MaxMsgNums: q.Max, CommitOffset: q.Commit,
 		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.b.Name), Lo: true,
 	}
 	sub := cmp.Or(l.sub, everything) // an assigned queue is not subscribed
@@ -81,131 +101,74 @@ func (l *lane) ask(k *cluster.Link, from int64, epoch int) {
 		h.SysFlag |= pullSubscription
 		h.Subscription = []byte(sub.SubString)
 	}
-	if l.m.o.progressServer && l.m.o.broadcast { // without a commit, a new leader would store the offset of the pull as the progress
-		l.mu.Lock()
-		h.SysFlag, h.CommitOffset = h.SysFlag|pullCommit, min(max(l.committed, l.began), l.position())
-		l.mu.Unlock()
+	if l.commitsWithPulls() {
+		h.SysFlag |= pullCommit
 	}
 	h.Encode(&cmd.Ext)
 	l.m.c.o.access.Sign(cmd)
-	start := time.Now()
-	k.GoWithin(holdPull+holdGrace, cmd, func(answer *protocol.Command, err error) { l.answered(k, answer, err, epoch, start) })
+	k.GoWithin(holdPull+holdGrace, cmd, answered)
 	commands.Put(cmd)
 }
 
-// answered takes the answer to a pull, on the goroutine that reads the connection.
-func (l *lane) answered(k *cluster.Link, answer *protocol.Command, err error, epoch int, start time.Time) {
-	b := &batch{lane: l, epoch: epoch}
+// answered takes the answer to a long poll, on the goroutine that reads the connection.
+func (p nextPull) answered(k *cluster.Link, answer *protocol.Command, err error, start time.Time) {
 	var h protocol.PullMessageResponse
 	if err == nil {
-		err = b.read(k, answer, &h)
+		err = readPulled(k, answer, &h)
 	}
 	switch {
 	case err != nil:
-		l.failed(epoch, err)
-		return
-	case answer.Code == protocol.RespPullOffsetMoved:
-		l.moved(epoch, h.NextBeginOffset)
-		return
+		p.failed(p.epoch, err)
+	case answer.Code == protocol.RespPullNotFound && time.Since(start) < eager: // the server does not hold pulls
+		if p.add(&batch{lane: p.lane, epoch: p.epoch, next: h.NextBeginOffset}) {
+			time.AfterFunc(eager, p.pull)
+		}
+	default:
+		p.take(answer.Code, h.NextBeginOffset, answer.Body)
 	}
-	if !l.add(b) {
-		return // the place was changed meanwhile: there is another pull, or will be after the pause
-	}
-	if len(b.msgs) > 0 {
-		l.m.stats.received.Add(int64(len(b.msgs)))
-		l.m.sink.add(l, b)
-	}
-	if answer.Code == protocol.RespPullNotFound && time.Since(start) < eager {
-		time.AfterFunc(eager, l.pull) // the server does not hold pulls
-		return
-	}
-	l.pull()
 }
 
-// read takes what an answer says.
-func (b *batch) read(k *cluster.Link, answer *protocol.Command, h *protocol.PullMessageResponse) error {
+// readPulled decodes the header of an answer.
+func readPulled(k *cluster.Link, answer *protocol.Command, h *protocol.PullMessageResponse) error {
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved:
 		if err := h.Decode(&answer.Ext); err != nil {
 			return fmt.Errorf("read answer of %s: %w", k.Addr, err)
 		}
+		_, announced := answer.Ext.Get(protocol.FieldMerge)
+		k.PullsQueues.Store(announced)
+		return nil
 	case protocol.RespSubscriptionNotExist, protocol.RespSubscriptionNotLatest, protocol.RespFilterDataNotExist, protocol.RespFilterDataNotLatest:
 		k.Greeted.Store(0) // it has forgotten us, or never heard
-		fallthrough
-	default:
-		return serverError(protocol.ReqPullMessage, k.Addr, answer)
 	}
-	b.next = h.NextBeginOffset
-	if answer.Code == protocol.RespSuccess {
-		return b.parse(b.trim(answer.Body))
-	}
-	return nil
+	return serverError(protocol.ReqPullMessage, k.Addr, answer)
 }
 
-// trim leaves the messages of an answer to the next pull that are beyond a portion, but never the first.
-func (b *batch) trim(body []byte) []byte {
-	most := b.lane.m.portion()
-	if int64(len(body)) <= most || message.IsLight(b.lane.key.Topic) { // records of a light queue have the offsets of their topic
-		return body
+// take takes the result of a pull, and pulls again.
+func (p nextPull) take(code int32, next int64, records []byte) {
+	if code == protocol.RespPullOffsetMoved {
+		p.moved(p.epoch, next)
+		return
 	}
-	var r message.Record
-	for at := 0; at < len(body); {
-		n, err := r.Parse(body[at:])
-		if err != nil {
-			break // parse tells it
+	b := &batch{lane: p.lane, epoch: p.epoch, next: next}
+	if code == protocol.RespSuccess {
+		if err := b.parse(b.trim(records)); err != nil {
+			p.failed(p.epoch, err)
+			return
 		}
-		if at > 0 && int64(at+n) > most {
-			b.next = int64(r.QueueOffset)
-			return body[:at]
-		}
-		at += n
 	}
-	return body
+	if !p.add(b) {
+		return // the place was changed meanwhile: there is another pull, or will be after the pause
+	}
+	if len(b.msgs) > 0 {
+		p.m.stats.received.Add(int64(len(b.msgs)))
+		p.m.sink.add(p.lane, b)
+	}
+	p.pull()
 }
 
 // eager is how soon a pull is not repeated for which there was nothing.
 const eager = 20 * time.Millisecond
-
-// parse takes the messages of an answer, and leaves out those that only had the hash of a wanted tag.
-func (b *batch) parse(body []byte) error {
-	body = slices.Clone(body) // the answer's memory is used again
-	b.bytes = int64(len(body))
-	msgs, err := parseDeliveries(body)
-	if err != nil {
-		return err
-	}
-	l := b.lane
-	l.size.Store(b.bytes / int64(max(len(msgs), 1)))
-	kept := 0
-	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
-	for i := range msgs {
-		d := &msgs[i]
-		if l.sub != nil && !wanted(l.sub, d) || retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(propertyMember) != l.m.c.id {
-			continue
-		}
-		d.Queue = l.queue
-		switch {
-		case retries:
-			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(propertyReadFrom), d.Property(message.PropertyRetryTopic), l.key.Topic))
-		case dead:
-			d.Attempt = 1 // the others were those of the group that gave it up
-		}
-		if kept++; kept <= i {
-			msgs[kept-1] = *d
-		}
-	}
-	b.msgs, b.done = msgs[:kept], b.bits[:]
-	if words := (kept + 63) / 64; words > len(b.done) {
-		b.done = make([]atomic.Uint64, words)
-	}
-	b.left.Store(int64(kept))
-	return nil
-}
-
-// wanted tells whether a message has a tag that was subscribed: servers look at hashes only.
-func wanted(sub *protocol.SubscriptionData, d *Delivery) bool {
-	return !sub.IsTag() || len(sub.TagsSet) == 0 || slices.Contains(sub.TagsSet, d.Tag())
-}
 
 // moved goes on where the server says: the offset was outside of the queue, or an administrator has reset it.
 func (l *lane) moved(epoch int, to int64) {

@@ -27,7 +27,7 @@ func kindOf(code int32) Request {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendBatchMessage:
 		return Send
-	case protocol.ReqLitePullMessage:
+	case protocol.ReqLitePullMessage, protocol.ReqPullQueues:
 		return Pull
 	}
 	return Request(code)

@@ -23,14 +23,49 @@ func (l *Loop) Pull(c *Caller, r *pulling.Request, to Reply) {
 	l.pull(c, r, to)
 }
 
-func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
+// PullQueues reads several queues of a topic without waiting. For each of count queues, next puts the queue's part into r, and take gets the result
+// unless the queue is idle or needs [Loop.Pull]. It stops at max-pull-bytes. If it returns false, it has refused the request.
+func (l *Loop) PullQueues(c *Caller, r *pulling.Request, to Reply, count int, next func(i int), take func(i int, got *pulling.Pulled)) bool {
+	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+		l.b.finish(to, err)
+		return false
+	}
+	if !l.beginPull(c, r, to) {
+		return false
+	}
+	for i, size := 0, 0; i < count; i++ {
+		next(i)
+		got, err := l.pass.pull.Pull(r)
+		if err != nil || got.Idle() {
+			continue
+		}
+		n := got.Bytes()
+		if size += n; size > l.pass.tx.Config.MaxPullBytes || n > 0 && !to.Conn.Room(n) {
+			break
+		}
+		take(i, got)
+		l.b.Stats.Pulls.Add(1)
+		l.pulled++
+	}
+	return true
+}
+
+// beginPull completes a request, or refuses it if this node does not lead.
+func (l *Loop) beginPull(c *Caller, r *pulling.Request, to Reply) bool {
 	if l.follows(to) {
-		return
+		return false
 	}
 	if l.pulling.IsZero() {
 		l.pulling = time.Now()
 	}
 	r.Client, r.User, r.UsesOffsets = c.Client(), c.User, r.Lite && c.UsesOffsets()
+	return true
+}
+
+func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
+	if !l.beginPull(c, r, to) {
+		return
+	}
 	got, err := l.pass.pull.Pull(r)
 	switch {
 	case errors.Is(err, store.ErrNewGroup):

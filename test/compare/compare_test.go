@@ -35,6 +35,10 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 		require.Contains(t, printed.String(), "## "+l.title)
 		for _, target := range []string{"metaq-async", "classic-async"} {
 			list := runsOf(records, l.name, target)
+			if l.keyed && target == "classic-async" {
+				require.Empty(t, list)
+				continue
+			}
 			require.Len(t, list, 1, "%s on %s", l, target)
 			require.Positive(t, list[0].ClientCPU, "%s on %s", l, target)
 		}

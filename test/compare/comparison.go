@@ -52,7 +52,7 @@ func newComparison(o options, progress io.Writer) (*comparison, error) {
 			needs := func(g goal) bool {
 				return g.load == l.name && (g.target == t.name || g.against == t.name) && (o.baseline != "" || !g.needsBaseline())
 			}
-			if (t.loads == nil || slices.Contains(t.loads, l.name)) && (!o.goalsOnly || slices.ContainsFunc(goals, needs)) {
+			if t.runs(l) && (!o.goalsOnly || slices.ContainsFunc(goals, needs)) {
 				c.turns = append(c.turns, turn{l, t})
 			}
 		}
@@ -107,7 +107,8 @@ func (c *comparison) run(ctx context.Context, out io.Writer) (err error) {
 
 // describe notes the machine and the systems, and drops the turns of those that are missing.
 func (c *comparison) describe() error {
-	notes := []string{machine(), fmt.Sprintf("Rounds: %d, with runs of %v. Bodies have %d bytes; the window is %d messages.", c.rounds, c.duration, c.size, c.window)}
+	notes := []string{machine(), fmt.Sprintf("Rounds: %d, with runs of %v. Bodies have %d bytes; the window is %d messages; topics have %d queues.",
+		c.rounds, c.duration, c.size, c.window, c.queues)}
 	for _, t := range c.turns {
 		system, p := t.target.system, c.programs[t.target.system]
 		note := system + ": " + p.Version

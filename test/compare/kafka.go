@@ -56,12 +56,12 @@ func openKafka(ctx context.Context, j job) (topic, error) {
 	t.admin = kadm.NewClient(c)
 	// A producer that met a partition without a leader would wait for seconds.
 	err = j.server.await(ctx, func(ctx context.Context) error {
-		if _, err := t.admin.CreateTopic(ctx, queues, 1, nil, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if _, err := t.admin.CreateTopic(ctx, int32(j.queues), 1, nil, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
 		c.PurgeTopicsFromClient(t.name) // it remembers that there was no such topic
 		ends, err := t.admin.ListEndOffsets(ctx, t.name)
-		if err == nil && len(ends[t.name]) < queues {
+		if err == nil && len(ends[t.name]) < j.queues {
 			err = errors.New("partitions are missing")
 		}
 		return errors.Join(err, ends.Error())
@@ -107,9 +107,11 @@ func (t *kafkaTopic) consume(ctx context.Context, arrived func(int)) error {
 }
 
 type kafkaProducer struct {
-	client    *kgo.Client
-	partition int32
-	done      func(*kgo.Record, error)
+	client                *kgo.Client
+	partition, partitions int32
+	done                  func(*kgo.Record, error)
+	keys                  [][]byte
+	sent                  int
 }
 
 func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (producer, error) {
@@ -126,11 +128,15 @@ func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (pro
 		c.Close()
 		return nil, err
 	}
-	return &kafkaProducer{client: c, done: func(_ *kgo.Record, err error) { done(err) }}, nil
+	p := &kafkaProducer{client: c, partitions: int32(j.queues), done: func(_ *kgo.Record, err error) { done(err) }}
+	for _, key := range j.load.keys() {
+		p.keys = append(p.keys, append([]byte(nil), key...)) // only a nil key leaves the partition to the client
+	}
+	return p, nil
 }
 
 func (p *kafkaProducer) send(ctx context.Context, bodies [][]byte) error {
-	p.partition = (p.partition + 1) % queues
+	p.partition = (p.partition + 1) % p.partitions
 	records := make([]*kgo.Record, len(bodies))
 	for i, body := range bodies {
 		records[i] = &kgo.Record{Partition: p.partition, Value: body}
@@ -139,7 +145,8 @@ func (p *kafkaProducer) send(ctx context.Context, bodies [][]byte) error {
 }
 
 func (p *kafkaProducer) sendAsync(ctx context.Context, body []byte) {
-	p.client.Produce(ctx, &kgo.Record{Value: body}, p.done)
+	p.sent++
+	p.client.Produce(ctx, &kgo.Record{Key: p.keys[p.sent%len(p.keys)], Value: body}, p.done)
 }
 
 func (p *kafkaProducer) close() { p.client.Close() }

@@ -5,15 +5,16 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	queues    = 16 // of a topic on each broker, where the system has queues
-	batchSize = 32
-	group     = "compare"
+	defaultQueues = 16 // the bare wire always has so many
+	batchSize     = 32
+	group         = "compare"
 )
 
 // A load is what the clients do. Each producer has a client of its own.
@@ -22,6 +23,7 @@ type load struct {
 	producers   int
 	batch       int // messages in a call that waits for its acknowledgement; 0 for asynchronous sends
 	consume     consuming
+	keyed       bool // each message has a key, which chooses its queue
 }
 
 type consuming int
@@ -35,12 +37,25 @@ const (
 func (l load) String() string { return l.name }
 
 var loads = []load{
-	{"together", "Four asynchronous producers and a consumer", 4, 0, meanwhile},
-	{"pipelined", "Four asynchronous producers", 4, 0, never},
-	{"single", "One connection, one message at a time", 1, 1, never},
-	{"connections", "64 connections, one message at a time on each", 64, 1, never},
-	{"batches", "Four connections, one batch of 32 at a time on each", 4, batchSize, never},
-	{"backlog", "One consumer reads a backlog", 4, 0, afterwards},
+	{"together", "Four asynchronous producers and a consumer", 4, 0, meanwhile, false},
+	{"ordered", "Four asynchronous producers with keys, and a consumer", 4, 0, meanwhile, true},
+	{"pipelined", "Four asynchronous producers", 4, 0, never, false},
+	{"single", "One connection, one message at a time", 1, 1, never, false},
+	{"connections", "64 connections, one message at a time on each", 64, 1, never, false},
+	{"batches", "Four connections, one batch of 32 at a time on each", 4, batchSize, never, false},
+	{"backlog", "One consumer reads a backlog", 4, 0, afterwards, false},
+}
+
+// keys returns the keys that a producer uses in turn; one empty key if the load has none.
+func (l load) keys() []string {
+	if !l.keyed {
+		return []string{""}
+	}
+	keys := make([]string, 1000)
+	for i := range keys {
+		keys[i] = strconv.Itoa(10_000 + i)
+	}
+	return keys
 }
 
 // A topic is a new, empty topic, reached through its system's Go client.

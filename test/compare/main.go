@@ -21,6 +21,7 @@ type options struct {
 	rounds          int
 	duration, warm  time.Duration
 	size, window    int
+	queues          int
 	metaq, baseline string
 	against         string
 	json, read      string
@@ -37,6 +38,7 @@ func parseFlags(args []string) (options, error) {
 	f.DurationVar(&o.warm, "warm", 15*time.Second, "how long each load warms up a JVM before the first round")
 	f.IntVar(&o.size, "size", 100, "bytes of a body")
 	f.IntVar(&o.window, "window", 1024, "messages that an asynchronous producer has in flight")
+	f.IntVar(&o.queues, "queues", defaultQueues, "queues or partitions of a topic on each broker, where the system has them")
 	f.StringVar(&o.metaq, "metaq", "bin/metaq", "the program that is measured; it is also the load generator")
 	f.StringVar(&o.baseline, "baseline", "", "an earlier build of MetaQ, for the targets baseline-async and baseline-sync")
 	f.StringVar(&o.against, "against", "metaq-async", "the target to which the tables of loads give ratios")
@@ -46,8 +48,8 @@ func parseFlags(args []string) (options, error) {
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case o.rounds < 1 || o.duration < time.Millisecond || o.window < 1 || o.size < 1 || o.warm < 0:
-		return o, errors.New("-rounds, -duration, -window and -size must be positive, and -warm must not be negative")
+	case o.rounds < 1 || o.duration < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.warm < 0:
+		return o, errors.New("-rounds, -duration, -window, -size and -queues must be positive, and -warm must not be negative")
 	}
 	_, err := choose("target", targets, o.against)
 	return o, err

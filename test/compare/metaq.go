@@ -15,7 +15,7 @@ import (
 )
 
 // startMetaQ gives each node a loopback address of its own, so that a route shows which node leads a shard.
-func startMetaQ(nodes int, durability string) func(context.Context, *server) error {
+func startMetaQ(nodes int, durability string, flags ...string) func(context.Context, *server) error {
 	return func(ctx context.Context, s *server) error {
 		s.brokers = nodes
 		names, broker := strconv.Itoa(freePort()), strconv.Itoa(freePort())
@@ -32,7 +32,7 @@ func startMetaQ(nodes int, durability string) func(context.Context, *server) err
 			if nodes > 1 {
 				args = append(args, "--join", strings.Join(join, ","))
 			}
-			if err := s.launch(args...); err != nil {
+			if err := s.launch(append(args, flags...)...); err != nil {
 				return err
 			}
 		}
@@ -54,7 +54,7 @@ func createTopic(ctx context.Context, j job) error {
 			return err
 		}
 		defer func() { _ = c.Close() }() // it has no error to give
-		if err := c.PutTopic(ctx, j.topic, admin.TopicConfig{ReadQueues: queues, WriteQueues: queues, Perm: admin.PermRead | admin.PermWrite}); err != nil {
+		if err := c.PutTopic(ctx, j.topic, admin.TopicConfig{ReadQueues: int32(j.queues), WriteQueues: int32(j.queues), Perm: admin.PermRead | admin.PermWrite}); err != nil {
 			return err
 		}
 		route, err := c.Route(ctx, j.topic)
@@ -121,14 +121,16 @@ type metaqProducer struct {
 	producer *client.Producer
 	messages []*client.Message // the client lets them be used again
 	done     func(client.Sent, error)
+	keys     []string
+	sent     int
 }
 
-func (t *metaqTopic) producer(_ context.Context, _ job, done func(error)) (producer, error) {
+func (t *metaqTopic) producer(_ context.Context, j job, done func(error)) (producer, error) {
 	c, err := client.New(t.servers, t.options...)
 	if err != nil {
 		return nil, err
 	}
-	p := &metaqProducer{client: c, done: func(_ client.Sent, err error) { done(err) }}
+	p := &metaqProducer{client: c, keys: j.load.keys(), done: func(_ client.Sent, err error) { done(err) }}
 	for range batchSize {
 		p.messages = append(p.messages, &client.Message{Topic: t.name})
 	}
@@ -151,7 +153,8 @@ func (p *metaqProducer) send(ctx context.Context, bodies [][]byte) (err error) {
 }
 
 func (p *metaqProducer) sendAsync(ctx context.Context, body []byte) {
-	p.messages[0].Body = body
+	p.sent++
+	p.messages[0].Body, p.messages[0].OrderKey = body, p.keys[p.sent%len(p.keys)]
 	p.producer.SendAsync(ctx, p.messages[0], p.done)
 }
 

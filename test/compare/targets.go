@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 	"strings"
 )
 
@@ -12,8 +13,16 @@ type target struct {
 	system string
 	start  func(ctx context.Context, s *server) error
 	drive  driver
-	loads  []string // nil for all
+	loads  []string // nil for all but the keyed ones
+	keyed  bool     // it runs these too: its topics have queues, and its client chooses them by keys
 	jvm    bool     // lives through all rounds so that it stays warm; other servers start afresh for each run
+}
+
+func (t target) runs(l load) bool {
+	if l.keyed {
+		return t.keyed
+	}
+	return t.loads == nil || slices.Contains(t.loads, l.name)
 }
 
 func (t target) String() string { return t.name }
@@ -28,18 +37,23 @@ var (
 	grpcClient    = generator{protocol: "grpc", window: 64}.drive
 	wireClient    = generator{protocol: "classic", anyTopic: true}.drive
 
+	// Like Kafka with its defaults, such a server gives the disk nothing during a run.
+	startUnsynced = startMetaQ(1, "async", "--set", "sync-interval=1m", "--set", "checkpoint-bytes=64GiB")
+
 	clusterLoads = []string{"together", "pipelined", "connections"}
 	sendLoads    = []string{"pipelined", "single", "connections", "batches"}
 )
 
 // Targets whose ratio is a goal are close to each other, so that their runs are too.
 var targets = []target{
-	{name: "metaq-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: ownClient},
-	{name: "kafka", system: kafka, start: startKafka, drive: library(openKafka), jvm: true},
-	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient},
+	{name: "metaq-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: ownClient, keyed: true},
+	{name: "kafka", system: kafka, start: startKafka, drive: library(openKafka), keyed: true, jvm: true},
+	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient, keyed: true},
+	{name: "metaq-unsynced", system: metaQ, start: startUnsynced, drive: ownClient, loads: []string{"together", "pipelined"}},
 	{name: "redis", system: redisDB, start: startRedis, drive: library(openRedis)},
 	{name: "metaq-tls", system: metaQ, start: startMetaQ(1, "async"), drive: ownClientTLS},
 	{name: "nats", system: natsJS, start: startNATS(1), drive: library(openNATS)},
+	{name: "classic-unsynced", system: metaQ, start: startUnsynced, drive: classicClient, loads: []string{"batches"}},
 	{name: "wire", system: bareWire, start: startWire, drive: wireClient, loads: sendLoads},
 	{name: "classic-async", system: metaQ, start: startMetaQ(1, "async"), drive: classicClient},
 	{name: "baseline-async", system: baseline, start: startMetaQ(1, "async"), drive: classicClient},
@@ -48,7 +62,7 @@ var targets = []target{
 	{name: "rocketmq", system: rocketMQ, start: startRocketMQ, drive: classicClient, jvm: true},
 	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: sendLoads},
 	{name: "metaq-3-async", system: metaQ, start: startMetaQ(3, "async"), drive: ownClient, loads: clusterLoads},
-	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads},
+	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads, keyed: true},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
 	{name: "classic-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: classicClient, loads: clusterLoads},
 }
@@ -63,17 +77,24 @@ type goal struct {
 
 var goals = append([]goal{
 	{"Producers and a consumer", "together", "metaq-async", "kafka", 1.3, false},
+	{"The same, with keys", "ordered", "metaq-async", "kafka", 0, false},
 	{"Pipelined sends", "pipelined", "metaq-async", "kafka", 1.5, false},
+	{"The same, without background syncs", "pipelined", "metaq-unsynced", "kafka", 0, false},
 	{"Pipelined sends, only MetaQ syncs", "pipelined", "metaq-sync", "kafka", 1.2, false},
 	{"One connection, one message at a time", "single", "metaq-async", "redis", 1, false},
 	{"Three nodes, 64 connections, only MetaQ syncs", "connections", "metaq-3-sync", "nats-3", 1.6, false},
 	{"The same, classic client", "connections", "classic-3-sync", "nats-3", 0, false},
+	{"The same, without syncs", "connections", "metaq-3-async", "nats-3", 0, false},
 	{"p99.9 with batches of 32", "batches", "classic-async", "wire", 4, true},
+	{"The same, without background syncs", "batches", "classic-unsynced", "wire", 0, true},
 	{"Pipelined sends with TLS", "pipelined", "metaq-tls", "metaq-async", 0, false},
 }, baselineGoals()...)
 
 func baselineGoals() (list []goal) {
 	for _, l := range loads {
+		if l.keyed {
+			continue
+		}
 		for _, durability := range []string{"async", "sync"} {
 			list = append(list, goal{l.title, l.name, "classic-" + durability, "baseline-" + durability, 0.97, false})
 		}

@@ -60,7 +60,7 @@ func serveWire(addr, file string) error {
 		return err
 	}
 	w := &wire{log: log, route: fmt.Appendf(nil, `{"brokerDatas":[{"brokerAddrs":{"0":%q},"brokerName":"wire"}],`+
-		`"queueDatas":[{"brokerName":"wire","perm":6,"readQueueNums":%d,"writeQueueNums":%[2]d}]}`, addr, queues)}
+		`"queueDatas":[{"brokerName":"wire","perm":6,"readQueueNums":%d,"writeQueueNums":%[2]d}]}`, addr, defaultQueues)}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err

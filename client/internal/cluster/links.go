@@ -53,6 +53,8 @@ type Link struct {
 	Greeting chan struct{} // taken by who tells it
 	Denied   atomic.Bool   // the server has refused a group of the last heartbeat
 	Used     atomic.Bool   // a producer has sent over it
+
+	PullsQueues atomic.Bool // the last answer to a pull has announced PULL_QUEUES
 }
 
 // Redial is how long an address is left alone after it could not be reached: everybody who asks meanwhile gets the same error. After a connection that

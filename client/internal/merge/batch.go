@@ -3,15 +3,18 @@ package merge
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"strings"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
 // Message is a member of a batch, without compression.
 type Message struct {
 	Flag       int32
+	Queue      int32  // counts if the key names a broker
 	ID         string // "": the batch makes one
 	Body       []byte
 	Properties []byte // except the unique key
@@ -60,11 +63,13 @@ func plain(properties []byte) bool {
 	return true
 }
 
-// Batch is messages for one queue. T is what the producer keeps of each.
+// Batch is messages for one topic at one broker. T is what the producer keeps of each.
 type Batch[T any] struct {
 	Members []T
-	Body    []byte // of the request
-	Bytes   int64  // of the members' bodies and properties
+	Body    []byte  // of the request
+	Bytes   int64   // of the members' bodies and properties
+	Queues  []int32 // of each member; empty if all go to the queue of the first
+	Offsets []int64 // for those members, from the answer
 
 	cohort     any
 	keys       message.KeySequence
@@ -78,7 +83,10 @@ type Batch[T any] struct {
 	taken                atomic.Int32
 }
 
-func (b *Batch[T]) add(m *Message, member T) {
+func (b *Batch[T]) add(m *Message, member T, ownQueue bool) {
+	if ownQueue {
+		b.Queues = append(b.Queues, m.Queue)
+	}
 	from := len(b.ids)
 	if b.ids = append(b.ids, m.ID...); m.ID == "" {
 		b.ids = b.keys.Append(b.ids)
@@ -87,6 +95,27 @@ func (b *Batch[T]) add(m *Message, member T) {
 	b.Members, b.Body = append(b.Members, member), message.AppendBatchMember(b.Body, m.Flag, m.Body, b.properties)
 	b.Bytes += int64(len(m.Body) + len(b.properties))
 	b.idEnds = append(b.idEnds, int32(len(b.ids)))
+}
+
+// AppendFields appends the fields that mark the request as a merged batch.
+func (b *Batch[T]) AppendFields(dst []byte) []byte {
+	if dst = protocol.AppendField(dst, protocol.FieldMerge, "true"); len(b.Queues) == 0 {
+		return dst
+	}
+	dst = protocol.BeginField(dst, protocol.FieldQueues)
+	return protocol.EndField(protocol.AppendNumbers(dst, b.Queues), len(dst))
+}
+
+// ReadOffsets takes the offsets of members with queues of their own from a successful answer.
+func (b *Batch[T]) ReadOffsets(answer *protocol.Ext) (err error) {
+	if len(b.Queues) == 0 {
+		return nil
+	}
+	list, _ := answer.Get(protocol.FieldOffsets)
+	if b.Offsets, err = protocol.ParseNumbers(b.Offsets[:0], list); err == nil && len(b.Offsets) != len(b.Queues) {
+		err = fmt.Errorf("%d offsets for %d messages", len(b.Offsets), len(b.Queues))
+	}
+	return err
 }
 
 // Stored takes the server's answer: the members' offset ids, which have equal lengths and are separated by commas.
@@ -115,5 +144,5 @@ func (b *Batch[T]) Next() (i int, id, offsetID string) {
 
 func (b *Batch[T]) reset() {
 	clear(b.Members)
-	*b = Batch[T]{Members: b.Members[:0], Body: b.Body[:0], properties: b.properties, ids: b.ids[:0], idEnds: b.idEnds[:0]}
+	*b = Batch[T]{Members: b.Members[:0], Body: b.Body[:0], Queues: b.Queues[:0], Offsets: b.Offsets[:0], properties: b.properties, ids: b.ids[:0], idEnds: b.idEnds[:0]}
 }

@@ -27,11 +27,8 @@ const (
 // Target is a topic at a broker.
 type Target struct{ Topic, Broker string }
 
-// Key says which messages may share a batch.
-type Key struct {
-	Topic string
-	Queue int // index+1 of the queue that they must go to; 0: they go where the first one does
-}
+// Key says which messages may share a batch. Its Broker is "" for those that go to the queue of the first one; the others name their queues.
+type Key = Target
 
 // Merger is that of one producer, which keeps a T of each message. Any goroutine may use it.
 type Merger[T any] struct {
@@ -101,7 +98,7 @@ func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member
 		}
 		m.begin(cohort)
 	}
-	m.last.add(msg, member)
+	m.last.add(msg, member, key.Broker != "")
 	if m.count++; m.count == maxWaiting {
 		m.signal()
 	}

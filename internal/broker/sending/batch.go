@@ -6,7 +6,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
-	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -35,7 +34,10 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 	}
 	keys, claims := len(b.Keys), len(b.Claims)
 	p.ambiguous = false
-	err := p.addMembers(r, &rec, d, d.queues.Queues[queueID])
+	err := p.addMembers(r, &rec, d)
+	if count := len(b.Msgs) - msgs; err == nil && r.Queues != nil && len(r.Queues) != count {
+		err = refusal.New(refusal.MessageIllegal, "the batch has %d messages, and names queues for %d", count, len(r.Queues))
+	}
 	if size := len(b.Records) - records; err == nil && size > p.store.Shard.MaxBatch() {
 		err = refusal.New(refusal.MessageIllegal, "the batch has %d bytes as it would be stored, the limit is %d (ring-bytes / 8)", size, p.store.Shard.MaxBatch())
 	}
@@ -52,7 +54,7 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 	return Ticket{extent: extent{first: int32(msgs), count: uint16(len(b.Msgs) - msgs)}, queue: queueID, to: d}, nil
 }
 
-func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *queue.Queue) error {
+func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error {
 	b := p.tx.Batch
 	members := message.NewBatchReader(r.Body)
 	for {
@@ -64,6 +66,9 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 			return refusal.New(refusal.MessageIllegal, "the batch has more than %d messages", message.MaxBatch)
 		}
 		rec.Flag, rec.Body = flag, body
+		if n := members.Len(); n <= len(r.Queues) {
+			rec.QueueID = r.Queues[n-1]
+		}
 		var info scanned
 		info.read(props)
 		if info.half {
@@ -87,14 +92,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		dst = append(dst, props...)
 		keyAt, keyLen := at+info.keyAt, info.keyLen
 		if keyLen == 0 && keyFits(props, len(lights)) {
-			if len(props) > 0 && dst[len(dst)-1] != 2 {
-				dst = append(dst, 2)
-			}
-			dst = append(dst, message.PropertyUniqueKey+"\x01"...)
-			keyAt = len(dst)
-			dst = message.AppendUniqueKey(dst)
-			keyLen = len(dst) - keyAt
-			dst = append(dst, 2)
+			dst, keyAt, keyLen = appendGeneratedKey(dst, at)
 		}
 		if r.Merged {
 			dst = p.appendOwn(dst, at, &info)
@@ -112,7 +110,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination, q *qu
 		}
 		p.ambiguous = p.ambiguous || filter.Ambiguous(info.tag(props))
 		b.Records = dst
-		addMsg(b, q, start, info.tagHash(props), len(lights) > 0)
+		addMsg(b, d.queues.Queues[rec.QueueID], start, info.tagHash(props), len(lights) > 0)
 		unique, keys := dst[keyAt:keyAt+keyLen], len(b.Keys)
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {

@@ -116,7 +116,7 @@ func (e *Earlier) digest(topic []byte, flag, reconsumed int32, body, props []byt
 
 // member is one message of a request.
 type member struct {
-	flag        int32
+	flag, queue int32
 	body, props []byte
 	like        likeness
 }
@@ -125,7 +125,11 @@ type member struct {
 func (e *Earlier) members(r *Request) (all []member) {
 	add := func(flag int32, body, props []byte) {
 		key, _ := message.Property(props, message.PropertyUniqueKey)
-		all = append(all, member{flag, body, props, likeness{e.digest(r.Topic, flag, r.Reconsumed, body, props), string(key)}})
+		queue := r.QueueID
+		if len(all) < len(r.Queues) {
+			queue = r.Queues[len(all)]
+		}
+		all = append(all, member{flag, queue, body, props, likeness{e.digest(r.Topic, flag, r.Reconsumed, body, props), string(key)}})
 	}
 	if !r.Batch {
 		add(r.Flag, r.Body, r.Properties)
@@ -148,7 +152,7 @@ func (c *earlier) fits(r *Request, m *member) bool {
 			return false
 		}
 	}
-	return !c.taken && (r.BornTime == 0 || r.BornTime == c.born) && (r.QueueID < 0 || r.QueueID == c.queue || c.anyQueue)
+	return !c.taken && (r.BornTime == 0 || r.BornTime == c.born) && (m.queue < 0 || m.queue == c.queue || c.anyQueue)
 }
 
 // free are the records like a member, from the first that is not taken.

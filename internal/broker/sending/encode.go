@@ -156,19 +156,23 @@ func (p *Pass) appendProperties(dst []byte, r *Request, info *scanned) (out []by
 	}
 	keyAt, keyLen = at+info.keyAt, info.keyLen
 	if keyLen == 0 && !r.keyless {
-		if len(dst) > at && dst[len(dst)-1] != 2 {
-			dst = append(dst, 2)
-		}
-		dst = append(dst, message.PropertyUniqueKey+"\x01"...)
-		keyAt = len(dst)
-		dst = message.AppendUniqueKey(dst)
-		keyLen = len(dst) - keyAt
-		dst = append(dst, 2)
+		dst, keyAt, keyLen = appendGeneratedKey(dst, at)
 	}
 	if r.lean {
 		return dst, keyAt, keyLen
 	}
 	return p.appendOwn(dst, at, info), keyAt, keyLen
+}
+
+// appendGeneratedKey adds a new unique key to the properties that begin at dst[at], and says where its value is.
+func appendGeneratedKey(dst []byte, at int) (out []byte, keyAt, keyLen int) {
+	if len(dst) > at && dst[len(dst)-1] != 2 {
+		dst = append(dst, 2)
+	}
+	dst = append(dst, message.PropertyUniqueKey+"\x01"...)
+	keyAt = len(dst)
+	dst = message.AppendUniqueKey(dst)
+	return append(dst, 2), keyAt, len(dst) - keyAt
 }
 
 // appendOwn adds the broker's own properties to those that begin at dst[at].

@@ -25,7 +25,7 @@ func (p *Pass) Find(r *Request, e *Earlier) *Found {
 		return nil
 	}
 	members := e.members(r)
-	records := e.take(r, members, p.windows.Of(r.Topic) != nil)
+	records := e.take(r, members, p.windows.Of(r.Topic) != nil && !r.Merged) // a merged batch is stored whole
 	if records == nil {
 		return nil
 	}
@@ -38,6 +38,7 @@ func (p *Pass) Find(r *Request, e *Earlier) *Found {
 			f.Sent.Positions = append(f.Sent.Positions, unplaced)
 			continue
 		}
+		f.Sent.Offsets = append(f.Sent.Offsets, c.offset)
 		if f.Sent.Positions = append(f.Sent.Positions, c.at); first == nil {
 			first = c
 		}

@@ -37,20 +37,22 @@ func (e extent) Key(batch *shard.Batch) []byte { return batch.Records[e.keyAt:][
 // Sent says where the messages of a request are stored. Of a duplicate it tells where the original is.
 type Sent struct {
 	Queue     int32
-	Offset    message.QueueOffset // of the first message; of a half message, among the half messages
-	Positions []message.Position  // of each
-	Time      int64               // ms, when they were stored
-	Key       []byte              // unique key; of several messages, that of the request, if it has one
-	Handle    []byte              // by which a timed message can be recalled; empty for others
-	Host      netip.AddrPort      // in their ids, if an earlier leader has stored them; else not valid
-	Spooled   bool                `cbor:",omitempty"` // they wait on one node's disk for a leader, and have neither offset nor positions
-	Mergeable bool                `cbor:"-"`          // the topic takes the members of a batch as it would take each alone
+	Offset    message.QueueOffset   // of the first message; of a half message, among the half messages
+	Positions []message.Position    // of each
+	Offsets   []message.QueueOffset `cbor:"-"` // of each, unless the topic deduplicates
+	Time      int64                 // ms, when they were stored
+	Key       []byte                // unique key; of several messages, that of the request, if it has one
+	Handle    []byte                // by which a timed message can be recalled; empty for others
+	Host      netip.AddrPort        // in their ids, if an earlier leader has stored them; else not valid
+	Spooled   bool                  `cbor:",omitempty"` // they wait on one node's disk for a leader, and have neither offset nor positions
+	Mergeable bool                  `cbor:"-"`          // the topic takes the members of a batch as it would take each alone
 }
 
 // Clone copies a result with everything that it refers to.
 func (s *Sent) Clone() Sent {
 	own := *s
 	own.Positions, own.Key, own.Handle = slices.Clone(s.Positions), bytes.Clone(s.Key), append([]byte(nil), s.Handle...)
+	own.Offsets = slices.Clone(s.Offsets)
 	return own
 }
 
@@ -65,8 +67,9 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	}
 	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, t.Key(batch)
 	sent.Positions, sent.Handle, sent.Mergeable = sent.Positions[:0], sent.Handle[:0], t.to.mergeable
-	for i := range int(t.count) {
-		sent.Positions = append(sent.Positions, batch.Position(int(t.first)+i))
+	sent.Offsets = sent.Offsets[:0]
+	for i := int(t.first); i < int(t.first)+int(t.count); i++ {
+		sent.Positions, sent.Offsets = append(sent.Positions, batch.Position(i)), append(sent.Offsets, batch.Msgs[i].Offset)
 	}
 	parked := sent.Positions[0]
 	if d, ok := batch.Omitted(int(t.first)); ok {

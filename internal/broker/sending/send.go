@@ -3,6 +3,7 @@ package sending
 import (
 	"bytes"
 	"net/netip"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -22,9 +23,10 @@ type Request struct {
 	Reconsumed    int32
 	// MaxReconsume overrides the group's limit when the message goes to a retry topic; negative: it does not.
 	MaxReconsume int32
-	Batch        bool   // Body holds several messages, see message.BatchReader
-	Merged       bool   `cbor:"-"` // the members of the batch were sent as single messages, see Sent.Mergeable
-	Properties   []byte // "name\1value\2…"
+	Batch        bool    // Body holds several messages, see message.BatchReader
+	Merged       bool    `cbor:"-"` // the members of the batch were sent as single messages, see Sent.Mergeable
+	Queues       []int32 `cbor:"-"` // of each member of a merged batch, if they differ; QueueID is the largest then
+	Properties   []byte  // "name\1value\2…"
 	Body         []byte
 
 	// What follows is set by the broker.
@@ -141,6 +143,6 @@ func checkFlags(r *Request) error {
 func (r *Request) Clone() *Request {
 	own := *r
 	own.Topic, own.DefaultTopic, own.Properties, own.Body = bytes.Clone(r.Topic), bytes.Clone(r.DefaultTopic), bytes.Clone(r.Properties), bytes.Clone(r.Body)
-	own.Producer = bytes.Clone(r.Producer)
+	own.Producer, own.Queues = bytes.Clone(r.Producer), slices.Clone(r.Queues)
 	return &own
 }

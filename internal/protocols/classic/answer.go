@@ -64,6 +64,10 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 		if len(sent.Handle) > 0 {
 			dst = protocol.AppendField(dst, "recallHandle", sent.Handle)
 		}
+		if to.Tag&tagOffsets != 0 {
+			dst = protocol.BeginField(dst, protocol.FieldOffsets)
+			dst = protocol.EndField(protocol.AppendNumbers(dst, sent.Offsets), len(dst))
+		}
 		if sent.Mergeable && to.Tag&tagOwnClient != 0 && conf.MaxMessageBytes >= protocol.MergeBytes {
 			dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
 		}
@@ -162,10 +166,10 @@ func pullCode(st pulling.Status, asked message.QueueOffset) int32 {
 }
 
 // appendPulled appends the header of a pull's answer; the records follow, then protocol.EndFrame.
-func appendPulled(dst []byte, enc protocol.Encoding, opaque, code int32, r *pulling.Result) []byte {
-	at := len(dst)
+func appendPulled(dst []byte, to broker.Reply, code int32, r *pulling.Result) []byte {
+	at, opaque := len(dst), to.ID
 	remark := statusTexts[r.Status]
-	if enc == protocol.Binary {
+	if encodingOf(to) == protocol.Binary {
 		dst = beginBinary(dst, code, opaque, remark)
 		dst = protocol.AppendIntField(dst, "groupSysFlag", int64(r.GroupSysFlag))
 		dst = protocol.AppendIntField(dst, "maxOffset", int64(r.Max))
@@ -173,6 +177,9 @@ func appendPulled(dst []byte, enc protocol.Encoding, opaque, code int32, r *pull
 		dst = protocol.AppendIntField(dst, "nextBeginOffset", int64(r.Next))
 		dst = protocol.AppendIntField(dst, "suggestWhichBrokerId", 0)
 		dst = protocol.AppendIntField(dst, "topicSysFlag", int64(r.TopicSysFlag))
+		if to.Tag&tagOwnClient != 0 {
+			dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
+		}
 		dst = protocol.EndBinary(dst, at)
 	} else {
 		dst = append(beginJSON(dst), `{"code":`...)

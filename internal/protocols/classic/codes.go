@@ -61,6 +61,7 @@ func init() {
 		// Consumers.
 		protocol.ReqPullMessage:                {admission.Consume, admission.Group, storesState | repeatable, hot(pullMessage)},
 		protocol.ReqLitePullMessage:            {admission.Consume, admission.Group, storesState | repeatable, hot(pullMessage)},
+		protocol.ReqPullQueues:                 {admission.Consume, admission.Group, storesState | repeatable, hot(pullQueues)},
 		protocol.ReqPopMessage:                 {admission.Consume, admission.Group, storesState | repeatable, hot(popMessage)},
 		protocol.ReqAckMessage:                 {admission.Consume, admission.Group, storesState | repeatable, hot(ackMessage)},
 		protocol.ReqBatchAckMessage:            {admission.Consume, admission.Group, storesState | repeatable, hot(batchAck)},

@@ -48,6 +48,7 @@ const (
 	tagPeek                  // PEEK_MESSAGE
 	tagOrder                 // the receipt is of a pop in order
 	tagOwnClient             // it is from MetaQ's Go client
+	tagOffsets               // each member of the batch has named its queue
 )
 
 // reply says where the answer of a request goes.

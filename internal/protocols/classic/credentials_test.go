@@ -107,6 +107,7 @@ func TestC186APositionOrADecoyNameGivesNoAccess(t *testing.T) {
 		"mode":      c.call(protocol.ReqSetMessageRequestMode, nil, []byte(`{"topic":"Own","consumerGroup":"H","mode":"POP"}`)),
 		"lock":      c.call(protocol.ReqLockBatchMq, nil, []byte(`{"consumerGroup":"G","clientId":"me","mqSet":[{"topic":"Secret","queueId":0}]}`)),
 		"lite pull": c.call(protocol.ReqLitePullMessage, pullFields("G", "Secret", 0, 0, nil), nil),
+		"queues":    c.call(protocol.ReqPullQueues, pullFields("G", "Secret", 0, 0, nil), new(protocol.QueuePull).Append(nil)),
 		"peek":      c.call(protocol.ReqPeekMessage, popFields("G", "Secret", nil), nil),
 		"resume":    c.call(protocol.ReqResumeCheckHalfMessage, ext{"topic": "Own", "msgId": id}, nil),
 		"evict":     c.call(protocol.ReqUnregisterClient, ext{"clientID": "another", "consumerGroup": "H"}, nil),

@@ -166,6 +166,6 @@ func (w *worker) sendAgain(conn *conn, c *protocol.Command, earlier *sending.Ear
 	if err := w.identify(conn, c); err != nil {
 		conn.Close(errFateUnknown) // a refusal would say that the send is not stored
 	} else if w.decodeSend(&r, conn, c) {
-		w.loop.SendAgain(conn.who, &r, earlier, conn.reply(c, tagSend))
+		w.loop.SendAgain(conn.who, &r, earlier, conn.reply(c, sendTag(&r)))
 	}
 }

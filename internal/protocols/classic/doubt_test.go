@@ -43,6 +43,16 @@ func batchOf(topic string, members ...string) *protocol.Command {
 	return sendWith(topic, string(all), "UNIQ_KEY=B1;", "m", "true")
 }
 
+// acrossQueues is a merged batch whose members name their queues.
+func acrossQueues(topic, queues string, members ...string) *protocol.Command {
+	cmd := batchOf(topic, members...)
+	cmd.Encoding = protocol.Binary
+	cmd.Ext.SetInt("e", protocol.NoQueue)
+	cmd.Ext.Set(protocol.FieldMerge, "true")
+	cmd.Ext.Set(protocol.FieldQueues, queues)
+	return cmd
+}
+
 // flight is sends of one connection that are not answered yet.
 type flight struct {
 	r       *rawClient
@@ -150,6 +160,29 @@ var losses = map[string]func(c *trio, old *testNode) (then func()){
 		old.taciturn.Store(true)
 		return func() { c.moveTo(c.nodes[(old.id+1)%3]) }
 	},
+}
+
+func TestABatchAcrossQueuesInDoubtIsStoredOnce(t *testing.T) {
+	t.Parallel()
+	for name, lose := range losses {
+		t.Run(name, func(t *testing.T) {
+			withTrio(t, func(t *testing.T, c *trio) {
+				f := flight{r: c.raw(c.follower())}
+				f.send(sendWith("Many", "first", "", "d", "4"))
+				f.land()
+				then := lose(c, c.leader())
+				f.send(acrossQueues("Many", "2,0,2", "same", "same", "same"), acrossQueues("Many", "0,2,3", "same", "same", "same"))
+				then()
+				answers := f.land()
+				require.Equal(t, []string{"0,1,1", "2,2,0"}, []string{extText(answers[0], protocol.FieldOffsets), extText(answers[1], protocol.FieldOffsets)})
+				var queues []int32
+				for _, r := range c.logged(f.r) {
+					queues = append(queues, r.QueueID)
+				}
+				require.Equal(t, []int32{0, 2, 0, 2, 0, 2, 3}, queues)
+			})
+		})
+	}
 }
 
 func TestSendsInDoubtAreStoredOnceAndInOrder(t *testing.T) {

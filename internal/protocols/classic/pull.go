@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,24 +29,65 @@ const (
 
 // pullMessage serves both codes.
 func pullMessage(w *worker, conn *conn, c *protocol.Command) error {
+	var r pulling.Request
+	err := w.decodePull(&r, c)
+	if err == nil {
+		w.loop.Pull(conn.who, &r, conn.reply(c, 0))
+	}
+	return err
+}
+
+// decodePull decodes a request, which is valid until the next one.
+func (w *worker) decodePull(r *pulling.Request, c *protocol.Command) error {
 	h := &w.pull
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	r := pulling.Request{
-		Group: h.ConsumerGroup, Topic: h.Topic, QueueID: h.QueueId, Offset: message.QueueOffset(h.QueueOffset), Max: h.MaxMsgNums,
-		Commit: -1, ExpressionType: h.ExpressionType, SubVersion: h.SubVersion, Lite: h.SysFlag&pullLite != 0,
-	}
-	if h.SysFlag&pullCommit != 0 {
-		r.Commit = message.QueueOffset(h.CommitOffset)
-	}
+	r.Group, r.Topic, r.ExpressionType, r.SubVersion, r.Lite = h.ConsumerGroup, h.Topic, h.ExpressionType, h.SubVersion, h.SysFlag&pullLite != 0
+	setQueue(r, h.SysFlag, protocol.QueuePull{QueueID: h.QueueId, Max: h.MaxMsgNums, Offset: h.QueueOffset, Commit: h.CommitOffset})
 	if h.SysFlag&pullSuspend != 0 {
 		r.Suspend = pollTime(h.SuspendTimeoutMillis)
 	}
 	if h.SysFlag&pullSubscription != 0 {
 		r.HasExpression, r.Expression = true, h.Subscription
 	}
-	w.loop.Pull(conn.who, &r, conn.reply(c, 0))
+	return nil
+}
+
+func setQueue(r *pulling.Request, sysFlag int32, q protocol.QueuePull) {
+	r.QueueID, r.Offset, r.Max, r.Commit = q.QueueID, message.QueueOffset(q.Offset), q.Max, -1
+	if sysFlag&pullCommit != 0 {
+		r.Commit = message.QueueOffset(q.Commit)
+	}
+}
+
+// PULL_QUEUES (30010): see [protocol.QueuePull].
+func pullQueues(w *worker, conn *conn, c *protocol.Command) error {
+	var r pulling.Request
+	err := w.decodePull(&r, c)
+	if err != nil {
+		return err
+	}
+	if w.queuePulls, err = protocol.ParseQueuePulls(w.queuePulls[:0], c.Body); err != nil {
+		return refusal.New(refusal.InvalidParameter, "%v", err)
+	}
+	to := conn.reply(c, 0)
+	if to.OneWay {
+		return nil
+	}
+	out := conn.buffer(to)
+	at := len(out)
+	out = appendOK(out, to.ID, encodingOf(to))
+	next := func(i int) { setQueue(&r, w.pull.SysFlag, w.queuePulls[i]) }
+	take := func(i int, got *pulling.Pulled) {
+		if with, err := got.AppendRecords(protocol.BeginPulledQueue(out, i, pullCode(got.Status, got.Asked), int64(got.Next))); err == nil {
+			out = protocol.EndPulledQueue(with, len(out)) // otherwise the records have left the memory, and an ordinary pull reads them
+		}
+	}
+	if w.loop.PullQueues(conn.who, &r, to, len(w.queuePulls), next, take) {
+		protocol.EndFrame(out, at)
+		conn.put(to, out)
+	}
 	return nil
 }
 
@@ -58,7 +100,7 @@ func pollTime(ms int64) time.Duration {
 func (c *conn) Pulled(to broker.Reply, got *pulling.Pulled) error {
 	out := c.buffer(to)
 	at := len(out)
-	out, err := got.AppendRecords(appendPulled(out, encodingOf(to), to.ID, pullCode(got.Status, got.Asked), &got.Result))
+	out, err := got.AppendRecords(appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result))
 	if err == nil {
 		protocol.EndFrame(out, at)
 		c.put(to, out)

@@ -1,7 +1,10 @@
 package classic
 
 import (
+	"slices"
+
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -17,7 +20,7 @@ import (
 func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r sending.Request
 	if w.decodeSend(&r, conn, c) {
-		w.loop.Send(conn.who, &r, conn.reply(c, tagSend))
+		w.loop.Send(conn.who, &r, conn.reply(c, sendTag(&r)))
 	}
 	return nil
 }
@@ -25,7 +28,11 @@ func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
 // decodeSend decodes a request, which is valid until the next one, or refuses it.
 func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command) bool {
 	h := &w.send
-	if err := h.Decode(&c.Ext); err != nil {
+	err := h.Decode(&c.Ext)
+	if err == nil && h.Batch {
+		err = w.decodeMerge(r, c)
+	}
+	if err != nil {
 		conn.Refused(conn.reply(c, tagSend), outcome(w.d.b.SendRefusal, err))
 		return false
 	}
@@ -36,13 +43,40 @@ func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command)
 	r.Topic, r.DefaultTopic, r.DefaultQueues, r.QueueID = h.Topic, h.DefaultTopic, h.DefaultTopicQueueNums, h.QueueId
 	r.SysFlag, r.Flag, r.BornTime, r.Reconsumed, r.MaxReconsume = h.SysFlag, h.Flag, h.BornTimestamp, h.ReconsumeTimes, -1
 	r.Producer, r.Batch, r.Properties, r.Body = h.ProducerGroup, h.Batch, w.props, c.Body
-	if h.Batch {
-		_, r.Merged = c.Ext.Get(protocol.FieldMerge)
+	if r.Queues != nil {
+		r.QueueID = slices.Max(r.Queues)
 	}
 	if h.HasMaxReconsumeTimes && hasOwnLimit(c.Version) {
 		r.MaxReconsume = h.MaxReconsumeTimes
 	}
 	return true
+}
+
+// decodeMerge decodes the fields of a batch that only MetaQ's Go client sends.
+func (w *worker) decodeMerge(r *sending.Request, c *protocol.Command) (err error) {
+	_, r.Merged = c.Ext.Get(protocol.FieldMerge)
+	list, ok := c.Ext.Get(protocol.FieldQueues)
+	if !ok {
+		return nil
+	}
+	if !r.Merged || c.Encoding != protocol.Binary {
+		return refusal.New(refusal.MessageIllegal, "the field %s needs a binary header with the field %s", protocol.FieldQueues, protocol.FieldMerge)
+	}
+	if len(list) > protocol.MergeBytes {
+		return refusal.New(refusal.MessageIllegal, "the field %s has %d bytes, the limit is %d", protocol.FieldQueues, len(list), protocol.MergeBytes)
+	}
+	if w.sendQueues, err = protocol.ParseNumbers(w.sendQueues[:0], list); err != nil {
+		return refusal.New(refusal.MessageIllegal, "the field %s: %v", protocol.FieldQueues, err)
+	}
+	r.Queues = w.sendQueues
+	return nil
+}
+
+func sendTag(r *sending.Request) uint16 {
+	if r.Queues != nil {
+		return tagSend | tagOffsets
+	}
+	return tagSend
 }
 
 // versionOwnLimit is 3.4.9: from it on, a client's limit of attempts overrides the group's.

@@ -50,8 +50,11 @@ func (p *proxy) spool(r *pending) bool {
 		p.refuse(r, err)
 		return true
 	}
-	w.decodeSend(request, conn, c) // it was decoded above
-	request.Properties = bytes.Clone(request.Properties)
+	if !w.decodeSend(request, conn, c) {
+		p.account(-r.size())
+		return true
+	}
+	request.Properties, request.Queues = bytes.Clone(request.Properties), slices.Clone(request.Queues)
 	p.spooling++
 	w.d.opts.Spool.Keep(w.d.opts.Shard, conn.who, request, func(sent *sending.Sent, err error) {
 		p.s.Run(func() {

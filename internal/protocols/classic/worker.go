@@ -28,6 +28,9 @@ type worker struct {
 	hide    protocol.ChangeInvisibleTimeRequest
 	receive popping.Request
 	heads   heads
+
+	queuePulls []protocol.QueuePull
+	sendQueues []int32
 }
 
 // NewWorker makes the worker of a driver; it is what remoting.Options wants.

@@ -13,6 +13,7 @@ const (
 	ReqXaRollback       = 30007
 	ReqXaRecover        = 30008
 	ReqXaForget         = 30009
+	ReqPullQueues       = 30010 // see merge.go
 )
 
 // DeleteOffsetsRequest is the request header of DELETE_OFFSETS (30002).

@@ -327,6 +327,8 @@ func ReqName(code int32) string {
 		return "XA_RECOVER"
 	case ReqXaForget:
 		return "XA_FORGET"
+	case ReqPullQueues:
+		return "PULL_QUEUES"
 	case ReqPopMessage:
 		return "POP_MESSAGE"
 	case ReqAckMessage:

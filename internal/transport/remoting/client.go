@@ -59,8 +59,9 @@ type Client struct {
 	calls   clientCalls
 	out     []byte // to be written
 	spare   []byte
-	writing bool // somebody writes, and will take what is added to out
-	corked  bool // the reading goroutine is in callbacks, and has out written afterwards
+	writing bool     // somebody writes, and will take what is added to out
+	corked  bool     // the reading goroutine is in callbacks, and has out written afterwards
+	after   []func() // see AfterAnswers
 	err     error
 	over    atomic.Bool // err is set
 	opaque  int32       // of one-way requests

@@ -91,10 +91,32 @@ func (c *Client) cork() {
 	c.mu.Unlock()
 }
 
+// AfterAnswers calls f as a callback behind those of the answers that have been read, or at once if none are being dispatched.
+func (c *Client) AfterAnswers(f func()) {
+	c.mu.Lock()
+	later := c.corked
+	if later {
+		c.after = append(c.after, f)
+	}
+	c.mu.Unlock()
+	if !later {
+		f()
+	}
+}
+
 // uncork has out written by another goroutine: if this one waited for the server to read, which perhaps waits for us to
 // read, nobody would move again.
 func (c *Client) uncork() {
 	c.mu.Lock()
+	for len(c.after) > 0 {
+		after := c.after
+		c.after = nil
+		c.mu.Unlock()
+		for _, f := range after {
+			f()
+		}
+		c.mu.Lock()
+	}
 	c.corked = false
 	c.flushSoon()
 	c.drained.Broadcast()

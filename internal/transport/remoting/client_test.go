@@ -251,3 +251,21 @@ func TestClientCallbackLocks(t *testing.T) {
 		require.NoError(t, wait(t, failed))
 	})
 }
+
+func TestAfterAnswersWaitsOnlyForCallbacks(t *testing.T) {
+	overDrivers(t, func(t *testing.T, d driverCase) {
+		c := start(t, d, Options{}).client()
+		var order []string
+		c.AfterAnswers(func() { order = append(order, "idle") })
+		done := make(chan struct{})
+		c.Go(&protocol.Command{Code: codeFlush}, func(*protocol.Command, error) {
+			c.AfterAnswers(func() {
+				c.AfterAnswers(func() { close(done) })
+				order = append(order, "after")
+			})
+			order = append(order, "callback")
+		})
+		<-done
+		require.Equal(t, []string{"idle", "callback", "after"}, order)
+	})
+}
