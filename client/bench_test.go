@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"testing"
 
@@ -35,7 +36,21 @@ func BenchmarkSend(b *testing.B) {
 }
 
 func BenchmarkSendAsyncAndConsume(b *testing.B) {
-	c, p := benchClient(b, metaqtest.Start(b))
+	sendAsyncAndConsume(b, 4, []string{""})
+}
+
+func BenchmarkManyQueues(b *testing.B) {
+	keys := make([]string, 1000)
+	for i := range keys {
+		keys[i] = strconv.Itoa(i)
+	}
+	sendAsyncAndConsume(b, 256, keys)
+}
+
+func sendAsyncAndConsume(b *testing.B, queues int, keys []string) {
+	srv := metaqtest.Start(b)
+	c, p := benchClient(b, srv)
+	srv.CreateTopic("T", queues)
 	var left sync.WaitGroup
 	left.Add(b.N)
 	k, err := c.Consumer("G", func(context.Context, *client.Delivery) error { left.Done(); return nil }, client.Subscribe("T", ""))
@@ -43,7 +58,8 @@ func BenchmarkSendAsyncAndConsume(b *testing.B) {
 	require.NoError(b, k.Ready(b.Context()))
 	m := toT("x")
 	b.ResetTimer()
-	for range b.N {
+	for i := range b.N {
+		m.OrderKey = keys[i%len(keys)]
 		p.SendAsync(context.Background(), m, func(_ client.Sent, err error) { check(err) })
 	}
 	left.Wait()

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/classic/popreceipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,7 +24,7 @@ func ackMessage(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	r, err := receiptOf(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
+	r, err := popreceipt.Check(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func receiptsOf(body *protocol.BatchAckRequest) iter.Seq[popping.Receipt] {
 			a := &body.Acks[i]
 			r := popping.Receipt{
 				Group: []byte(a.ConsumerGroup), Topic: []byte(a.Topic), Broker: shard, Queue: a.QueueId, Time: a.PopTime, Invisible: a.InvisibleTime,
-				Order: a.ReviveQueueId == reviveOrder,
+				Order: a.ReviveQueueId == popreceipt.ReviveOrder,
 			}
 			if len(a.Retry) == 1 {
 				r.Kind = popping.Kind(a.Retry[0] - '0')
@@ -75,7 +76,7 @@ func changeInvisible(w *worker, conn *conn, c *protocol.Command) error {
 	if err := h.Decode(&c.Ext); err != nil {
 		return err
 	}
-	r, err := receiptOf(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
+	r, err := popreceipt.Check(h.ConsumerGroup, h.Topic, h.QueueId, h.Offset, h.ExtraInfo)
 	if err != nil {
 		return err
 	}
@@ -91,7 +92,7 @@ func changeInvisible(w *worker, conn *conn, c *protocol.Command) error {
 func (c *conn) Renewed(to broker.Reply, popped, invisible int64) {
 	h := protocol.ChangeInvisibleTimeResponse{PopTime: popped, InvisibleTime: invisible}
 	if to.Tag&tagOrder != 0 {
-		h.ReviveQid = reviveOrder
+		h.ReviveQid = popreceipt.ReviveOrder
 	}
 	a := response(to, protocol.RespSuccess, "")
 	h.Encode(&a.Ext)

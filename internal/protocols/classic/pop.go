@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/protocols/classic/popreceipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -87,7 +88,7 @@ func appendPopHead(dst []byte, to broker.Reply, code int32, remark string, got *
 	at := len(dst)
 	revive := int64(0)
 	if got.Order {
-		revive = reviveOrder
+		revive = popreceipt.ReviveOrder
 	}
 	if encodingOf(to) == protocol.Binary {
 		dst = beginBinary(dst, code, to.ID, remark)
@@ -173,7 +174,7 @@ func appendRetried(dst []byte, got *popping.Popped, part int, shard string) ([]b
 		}
 		raw := stored[:n]
 		stored = stored[n:]
-		props := message.AppendProperty(append([]byte(nil), rec.Properties...), message.PropertyPopReceipt, string(appendReceipt(nil, got, part, shard, off)))
+		props := message.AppendProperty(append([]byte(nil), rec.Properties...), message.PropertyPopReceipt, string(popreceipt.Append(nil, got, part, shard, off)))
 		if len(props) > message.MaxProperties { // clients find the receipt by the header then
 			dst = append(dst, raw...)
 			continue

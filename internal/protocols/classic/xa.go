@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/protocols/classic/popreceipt"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -67,11 +68,11 @@ func workOf(c *protocol.Command, xid string) (*branches.Work, error) {
 		})
 	}
 	for _, item := range body.Receipts {
-		t, err := parseReceipt(item.Text)
+		t, err := popreceipt.Parse(item.Group, item.Topic, item.Text)
 		if err != nil {
 			return nil, err
 		}
-		work.Receipts = append(work.Receipts, t.of(item.Group, item.Topic, t.offset))
+		work.Receipts = append(work.Receipts, t)
 	}
 	return work, nil
 }

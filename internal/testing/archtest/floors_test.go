@@ -138,7 +138,8 @@ var floors = []room{
 
 	{path: "client/outbox/*", floor: 6},
 	{path: "client/dedup/*", floor: 6},
-	{path: "internal/protocols/classic", floor: 6},
+	{path: "internal/protocols/classic/popreceipt", floor: 6, step: 1},
+	{path: "internal/protocols/classic", floor: 6, step: 2},
 	{path: "internal/protocols/httpserver", floor: 6, step: 12},
 	{path: "internal/operations/exporter", floor: 6},
 	{path: "internal/protocols/grpcapi", floor: 6, step: 14},

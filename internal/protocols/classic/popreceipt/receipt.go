@@ -1,4 +1,4 @@
-package classic
+package popreceipt
 
 import (
 	"bytes"
@@ -10,14 +10,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A receipt (POP_CK, extraInfo) is what clients make of the answer to a pop:
-//
-//	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
-//
-// with single spaces between them. It has all that is needed to find the message wherever the log is.
-
-// reviveOrder is the revive queue that a pop in order names. Others name 0: there are no such queues.
-const reviveOrder = 999
+// ReviveOrder is the revive queue that a pop in order names. Others name 0: there are no such queues.
+const ReviveOrder = 999
 
 // receipt is a parsed one.
 type receipt struct {
@@ -56,22 +50,27 @@ func parseReceipt(text []byte) (r receipt, err error) {
 	if nums[4] > int64(popping.PopRetryV2) || nums[6] > 1<<31-1 {
 		return bad("names a kind of topic or a queue that there is not")
 	}
-	r = receipt{popped: nums[1], invisible: nums[2], order: nums[3] == reviveOrder, kind: popping.Kind(nums[4]), shard: parts[5], queue: int32(nums[6]), offset: nums[7]}
+	r = receipt{popped: nums[1], invisible: nums[2], order: nums[3] == ReviveOrder, kind: popping.Kind(nums[4]), shard: parts[5], queue: int32(nums[6]), offset: nums[7]}
 	if n == 7 {
 		r.offset = -1
 	}
 	return r, nil
 }
 
-// receiptOf checks a receipt against the header that it came with.
-func receiptOf(group, topic []byte, queue int32, offset int64, text []byte) (r popping.Receipt, err error) {
+// Parse reads a receipt that comes without a header.
+func Parse(group, topic, text []byte) (popping.Receipt, error) {
+	t, err := parseReceipt(text)
+	return t.of(group, topic, t.offset), err
+}
+
+// Check checks a receipt against the header that it came with.
+func Check(group, topic []byte, queue int32, offset int64, text []byte) (r popping.Receipt, err error) {
 	t, err := parseReceipt(text)
 	if err != nil {
 		return r, err
 	}
 	if t.queue != queue || t.offset >= 0 && t.offset != offset {
-		return r, &refusal.Error{Reason: refusal.BadReceipt, Text: "the receipt is for message " + itoa(t.offset) + " of queue " + itoa(int64(t.queue)) +
-			", the request is about message " + itoa(offset) + " of queue " + itoa(int64(queue))}
+		return r, refusal.New(refusal.BadReceipt, "the receipt is for message %d of queue %d, the request is about message %d of queue %d", t.offset, t.queue, offset, queue)
 	}
 	return t.of(group, topic, offset), nil
 }
@@ -84,12 +83,12 @@ func (t *receipt) of(group, topic []byte, offset int64) popping.Receipt {
 	}
 }
 
-// appendReceipt appends the receipt of one message.
-func appendReceipt(dst []byte, got *popping.Popped, part int, shard string, offset message.QueueOffset) []byte {
+// Append appends the receipt of one message.
+func Append(dst []byte, got *popping.Popped, part int, shard string, offset message.QueueOffset) []byte {
 	p := &got.Parts[part]
 	revive := int64(0)
 	if got.Order {
-		revive = reviveOrder
+		revive = ReviveOrder
 	}
 	for _, v := range [...]int64{int64(got.Offsets(part)[0]), got.Time, got.Invisible, revive, int64(p.Kind)} {
 		dst = append(strconv.AppendInt(dst, v, 10), ' ')
