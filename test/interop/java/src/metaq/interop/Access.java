@@ -124,7 +124,7 @@ public final class Access {
 
         void tune(ClientConfig client) {
             rig.tune(client);
-            client.setInstanceName(kind);
+            client.setInstanceName(Version.LABEL + "-" + kind); // a reply finds its requester by this name, and both versions run at once
             client.setMqClientApiTimeout((int) LIMIT.toMillis());
         }
 
