@@ -60,10 +60,10 @@ func askTogether(k *cluster.Link, pulls []nextPull) {
 	for _, p := range pulls {
 		body = new(p.part()).Append(body)
 	}
-	pulls[0].send(k, protocol.ReqPullQueues, body, func(answer *protocol.Command, err error) { answeredTogether(k, pulls, answer, err) })
+	pulls[0].send(k, protocol.ReqPullQueues, body, func(answer *protocol.Command, err error) { answeredTogether(pulls, answer, err) })
 }
 
-func answeredTogether(k *cluster.Link, pulls []nextPull, answer *protocol.Command, err error) {
+func answeredTogether(pulls []nextPull, answer *protocol.Command, err error) {
 	var rest []byte
 	if err == nil && answer.Code == protocol.RespSuccess { // a refusal is repeated for each queue, and handled there
 		rest = answer.Body
@@ -77,7 +77,7 @@ func answeredTogether(k *cluster.Link, pulls []nextPull, answer *protocol.Comman
 			p.take(q.Code, q.Next, q.Records)
 		} else {
 			p.alone.Store(min(p.misses.Add(1)-1, maxAlone))
-			p.ask(k)
+			p.take(protocol.RespPullNotFound, p.from, nil) // a long poll follows, unless the queue was lost, paused or moved meanwhile
 		}
 	}
 }
