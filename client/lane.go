@@ -30,9 +30,9 @@ type lane struct {
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
 	size   atomic.Int64  // of a message in the last answer, on average
 
-	flowing atomic.Bool  // the last answer was small, and has moved the offset forward
-	misses  atomic.Int32 // joint pulls in a row that brought nothing
-	alone   atomic.Int32 // so many of the next pulls are not joined with others
+	joinable atomic.Bool  // the next pull may share a request: the last answer was small, and moved the offset forward
+	misses   atomic.Int32 // joint pulls in a row that brought nothing
+	alone    atomic.Int32 // so many of the next pulls are not joined with others
 
 	committing chan struct{} // taken by who commits; guards the next
 	sealed     bool          // nothing is committed any more
@@ -94,7 +94,7 @@ func (l *lane) add(b *batch) bool {
 		l.pulling = false
 		return false
 	}
-	l.flowing.Store(b.next > l.next && b.bytes < maxJoinedBytes)
+	l.joinable.Store(b.next > l.next && b.bytes < maxJoinedBytes)
 	l.next, l.pulling, l.trouble = b.next, false, 0
 	if len(b.msgs) > 0 {
 		l.batches = append(l.batches, b)

@@ -14,7 +14,7 @@ type mergedSend struct {
 	pc   *parcel
 	ctx  context.Context //nolint:containedctx // for its retries
 	done func(Sent, error)
-	at   int // as in a parcel
+	at   int // index+1 of the queue that a retry has to go to, or 0
 }
 
 func (pc *parcel) target() merge.Target { return merge.Target{Topic: pc.topic, Broker: pc.to.Name} }

@@ -91,5 +91,5 @@ const (
 
 // joins reports whether the next pull is likely to find messages at once.
 func (l *lane) joins(k *cluster.Link) bool {
-	return k.PullsQueues.Load() && l.flowing.Load() && (l.alone.Load() <= 0 || l.alone.Add(-1) < 0)
+	return k.PullsQueues.Load() && l.joinable.Load() && (l.alone.Load() <= 0 || l.alone.Add(-1) < 0)
 }

@@ -22,7 +22,7 @@ const (
 	Route      Request = protocol.ReqGetRouteinfoByTopic // the name server tells where a topic is
 )
 
-// kindOf is the kind of request that a code stands for.
+// kindOf is the kind of request that a code stands for. After a refused PULL_QUEUES, the Go client asks again for each queue and reports nothing.
 func kindOf(code int32) Request {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendBatchMessage:

@@ -39,7 +39,7 @@ type Sent struct {
 	Queue     int32
 	Offset    message.QueueOffset   // of the first message; of a half message, among the half messages
 	Positions []message.Position    // of each
-	Offsets   []message.QueueOffset `cbor:"-"` // of each, unless the topic deduplicates
+	Offsets   []message.QueueOffset `cbor:"-"` // of each member of a batch, unless the topic deduplicates
 	Time      int64                 // ms, when they were stored
 	Key       []byte                // unique key; of several messages, that of the request, if it has one
 	Handle    []byte                // by which a timed message can be recalled; empty for others
@@ -69,7 +69,10 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	sent.Positions, sent.Handle, sent.Mergeable = sent.Positions[:0], sent.Handle[:0], t.to.mergeable
 	sent.Offsets = sent.Offsets[:0]
 	for i := int(t.first); i < int(t.first)+int(t.count); i++ {
-		sent.Positions, sent.Offsets = append(sent.Positions, batch.Position(i)), append(sent.Offsets, batch.Msgs[i].Offset)
+		sent.Positions = append(sent.Positions, batch.Position(i))
+		if t.keyLen == 0 { // as in every batch; a single send needs only Offset
+			sent.Offsets = append(sent.Offsets, batch.Msgs[i].Offset)
+		}
 	}
 	parked := sent.Positions[0]
 	if d, ok := batch.Omitted(int(t.first)); ok {
