@@ -67,7 +67,9 @@ func (l *Loop) store(c *Caller, r *sending.Request, to Reply) {
 	} else {
 		f.keys = append(f.keys, ticket.Key(&f.batch)...)
 	}
-	f.sends = append(f.sends, pendingSend{to, ticket, int32(at), int32(len(f.keys))})
+	f.sends = append(f.sends, pendingSend{})
+	s := &f.sends[len(f.sends)-1] // filled in place: copying a literal stalls the processor
+	s.to, s.ticket, s.key, s.keyTo = to, ticket, int32(at), int32(len(f.keys))
 }
 
 // sendFailed goes on with a send that the pass did not take.

@@ -52,15 +52,18 @@ func scan(props []byte) (s scanned) {
 // read looks at each property once. REQUIRES: s is empty.
 func (s *scanned) read(props []byte) {
 	for at := 0; at < len(props); {
-		end := bytes.IndexByte(props[at:], 2)
-		if end < 0 {
-			end = len(props) - at
+		sep := at
+		for sep < len(props) && props[sep]-1 > 1 { // names are too short for IndexByte
+			sep++
 		}
-		entry := props[at : at+end]
-		if sep := bytes.IndexByte(entry, 1); sep > 0 && sep < len(entry)-1 {
-			s.property(entry[:sep], entry[sep+1:], at+sep+1)
+		end := len(props)
+		if n := bytes.IndexByte(props[sep:], 2); n >= 0 {
+			end = sep + n
 		}
-		at += end + 1
+		if sep > at && sep < end-1 {
+			s.property(props[at:sep], props[sep+1:end], sep+1)
+		}
+		at = end + 1
 	}
 }
 

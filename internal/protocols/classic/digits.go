@@ -27,6 +27,10 @@ func hexDigits(v uint32) uint64 {
 // appendDecimal is strconv.AppendInt with base 10. It may overwrite up to 7 bytes behind the result.
 func appendDecimal(dst []byte, v int64) []byte {
 	switch {
+	case uint64(v) < 10:
+		return append(dst, '0'+byte(v))
+	case uint64(v) < 100:
+		return append(dst, '0'+byte(v)/10, '0'+byte(v)%10)
 	case v < 0:
 		return strconv.AppendInt(dst, v, 10)
 	case v >= 1e8:

@@ -36,13 +36,12 @@ func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command)
 		conn.Refused(conn.reply(c, tagSend), outcome(w.d.b.SendRefusal, err))
 		return false
 	}
-	w.props = w.props[:0]
 	if h.Properties != nil {
-		w.props = c.Ext.AppendUnescaped(w.props, h.Properties)
+		r.Properties = c.Ext.Value(h.Properties)
 	}
 	r.Topic, r.DefaultTopic, r.DefaultQueues, r.QueueID = h.Topic, h.DefaultTopic, h.DefaultTopicQueueNums, h.QueueId
 	r.SysFlag, r.Flag, r.BornTime, r.Reconsumed, r.MaxReconsume = h.SysFlag, h.Flag, h.BornTimestamp, h.ReconsumeTimes, -1
-	r.Producer, r.Batch, r.Properties, r.Body = h.ProducerGroup, h.Batch, w.props, c.Body
+	r.Producer, r.Batch, r.Body = h.ProducerGroup, h.Batch, c.Body
 	if r.Queues != nil {
 		r.QueueID = slices.Max(r.Queues)
 	}

@@ -20,7 +20,6 @@ type worker struct {
 	lastKey int // the index of the key that last matched
 
 	// Memory for the request or the answer at hand.
-	props   []byte // unescaped
 	send    protocol.SendMessageRequest
 	pull    protocol.PullMessageRequest
 	pop     protocol.PopMessageRequest

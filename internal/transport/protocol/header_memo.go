@@ -3,11 +3,12 @@ package protocol
 import (
 	"encoding/binary"
 	"math/bits"
+	"slices"
 )
 
 // A Decoder decodes the frames of one reader, one after another. It remembers JSON
 // headers: of two that follow each other, little but a number and a key differs, and
-// what is equal is not parsed again. What it gives is what [Command.Decode] gives.
+// what is equal is not parsed again. It returns what [Command.Decode] does, but ext fields may be unescaped already.
 type Decoder struct {
 	cmd   Command
 	memos [memos]memo
@@ -55,19 +56,17 @@ const (
 	memoSlots    = 40
 )
 
-// memo is a header that was decoded, and where its values lie. Headers that differ in
-// values alone are decoded along it: what lies between the values is compared, and
-// values are read only where they differ. Then they take the place of the old ones, if
-// they have the same length: of two headers of one connection in a row little differs.
+// memo is a header that was decoded, and where its values lie. A later header is compared with it, and only values that differ are read. A byte that
+// replaces another is copied into the memo, because the next header of the connection will probably have it too.
 type memo struct {
 	head  []byte
+	roles []role // of each byte of head
 	slots []slot
-	first guess
-	// fields are lent to the commands that are decoded. Their values are in head, but for those of another length.
+	text  []byte // the unescaped values of the ext fields in head
+	// fields are lent to the commands that are decoded. Their values are in text, except those of another shape.
 	fields  []Field
 	longer  uint64 // bits of those, in the last command: they are in its frame
 	changed uint64 // bits of the fields that were not the same in the command before
-	escaped uint64 // bits of the fields with escapes in head
 	turn    uint64 // counts the headers
 	// patience is how many more headers may be different before another one is remembered.
 	patience int
@@ -82,9 +81,16 @@ type numbers [4]int32
 
 // slot is a value: of a member, or of an ext field.
 type slot struct {
-	start, end int // in head; of strings, the text between the quotes
-	field      int // number of an ext field; below 0 ^i of numbers[i]
-	next       guess
+	start, end int    // in head; of strings, the text between the quotes
+	field      int    // number of an ext field; below 0 ^i of numbers[i]
+	value      []byte // of an ext field, in text
+}
+
+// role says what a byte of a header is part of.
+type role struct {
+	slot    uint8  // its number plus 1, or 0 outside the values; the byte after a value counts, because a longer value first differs there
+	literal bool   // the byte is in a string and in no escape, so another such byte can replace it
+	textAt  uint16 // where a literal byte is in memo.text
 }
 
 // decode reads b into c if it differs from the memo in values alone. Otherwise c is
@@ -94,80 +100,66 @@ func (m *memo) decode(b []byte, c *Command) bool {
 	m.changed = m.longer
 	m.restore()
 	n := m.numbers
-	shift := 0 // by how much b is ahead of head
-	i, same := m.difference(0, 0, b, &m.first)
-	for i < len(m.slots) {
-		s := &m.slots[i]
-		if s.start > same { // something that is no value differs
+	head, roles := m.head, m.roles[:len(m.head)]
+	at, shift := 0, 0 // b is ahead of head by shift
+	var reread uint8  // the slot of the last value that was read as a whole
+	for {
+		if at += commonPrefix(head[at:], b[at+shift:]); at == len(head) || at+shift == len(b) {
+			break
+		}
+		r := &roles[at]
+		if r.slot <= reread { // the difference is outside the values
 			return false
 		}
-		end, ok := m.changedValue(s, same, b, shift, &n)
+		s := &m.slots[r.slot-1]
+		if next := b[at+shift]; r.literal && next != '"' && next != '\\' {
+			head[at], m.text[r.textAt] = next, next
+			m.changed |= 1 << s.field
+			at++
+			continue
+		}
+		end, ok := m.readValue(s, b, s.start+shift, &n)
 		if !ok {
 			return false
 		}
-		shift = end - s.end
-		i, same = m.difference(i+1, s.end, b[end:], &s.next)
+		at, shift, reread = s.end, end-s.end, r.slot
 	}
 	c.Code, c.Flag, c.Opaque, c.Version = n[0], n[1], n[2], n[3]
 	c.Language, c.OpaqueMissing, c.Ext.present = m.language, m.noOpaque, m.ext
 	c.Ext.lend(m)
-	return same == len(m.head) && same+shift == len(b)
+	return at == len(head) && at+shift == len(b)
 }
 
-// A guess is where the next difference was in the header before: up to there, one comparison does as a rule.
-type guess struct{ slot, at int }
-
-// difference says where head, from an index on, first differs from rest, and which is the first slot from i on that does not end before.
-func (m *memo) difference(i, from int, rest []byte, g *guess) (slot, at int) {
-	if n := g.at - from; n > 0 && n <= len(rest) && string(m.head[from:g.at]) == string(rest[:n]) {
-		i, from, rest = g.slot, g.at, rest[n:]
-		if from == len(m.head) || len(rest) == 0 || m.head[from] != rest[0] {
-			return i, from
-		}
-	}
-	at = from + commonPrefix(m.head[from:], rest)
-	for i < len(m.slots) && m.slots[i].end < at { // the value, and the byte behind it
-		i++
-	}
-	*g = guess{i, at}
-	return i, at
-}
-
-// changedValue reads a value that differs from the memo's behind same, and says where it ends.
-func (m *memo) changedValue(s *slot, same int, b []byte, shift int, n *numbers) (end int, ok bool) {
-	start := s.start + shift
+// readValue reads the value of a slot that begins at b[start], and returns where it ends.
+func (m *memo) readValue(s *slot, b []byte, start int, n *numbers) (end int, ok bool) {
 	if s.field < 0 {
 		at := scanner{b: b, i: start}
 		v, digits := at.smallInt()
 		n[^s.field] = v
-		if digits == s.end-s.start && digits > 0 {
+		if digits == s.end-s.start {
 			copy(m.head[s.start:s.end], b[start:])
 			m.numbers[^s.field] = v
 		}
 		return start + digits, digits > 0
-	}
-	m.changed |= 1 << s.field
-	if sameShape(m.head, s.start, s.end, same, b, shift) {
-		copy(m.head[same:s.end], b[same+shift:])
-		return s.end + shift, true
 	}
 	at := scanner{b: b, i: start - 1}
 	text, escaped, ok := at.str()
 	if !ok {
 		return 0, false
 	}
+	m.changed |= 1 << s.field
 	m.longer |= 1 << s.field
 	f := &m.fields[s.field]
 	f.Value, f.Escaped = text, escaped
 	return start + len(text), true
 }
 
-// restore gives fields the values that they have in head.
+// restore gives fields the values that they have in text.
 func (m *memo) restore() {
 	for i := 0; m.longer != 0 && i < len(m.slots); i++ {
 		if s := &m.slots[i]; s.field >= 0 && m.longer>>s.field&1 != 0 {
 			f := &m.fields[s.field]
-			f.Value, f.Escaped = m.head[s.start:s.end:s.end], m.escaped>>s.field&1 != 0
+			f.Value, f.Escaped = s.value, false
 			m.longer &^= 1 << s.field
 		}
 	}
@@ -183,7 +175,7 @@ type before struct {
 // for none. It forgets what was before: only who has come through may remember.
 func (b *before) known(e *Ext) (skip uint64) {
 	if m := e.memo; m != nil && m == b.memo && m.turn == b.turn+1 {
-		skip = ^(m.changed | m.escaped)
+		skip = ^m.changed
 	}
 	b.memo = nil
 	return skip
@@ -199,50 +191,34 @@ func (b *before) remember(e *Ext, ok bool) {
 	}
 }
 
-// sameShape reports whether the value h[start:end], which is equal to that in b up to
-// from, has the same length and the same escapes there. b is ahead by shift.
-func sameShape(h []byte, start, end, from int, b []byte, shift int) bool {
-	if end+shift >= len(b) || b[end+shift] != '"' {
-		return false
-	}
-	for i := from; i < end; {
-		to := i
-		for to < end && h[to] != b[to+shift] {
-			to++
-		}
-		// What differs must neither be part of an escape nor end the value. The bytes
-		// before it, where an escape may begin, are equal or have been looked at.
-		before := max(i-longestEscape+1, start)
-		if quoteOrEscape(h[:to], before) < to || quoteOrEscape(b[:to+shift], i+shift) < to+shift {
-			return false
-		}
-		i = to + commonPrefix(h[to:end], b[to+shift:])
-	}
-	return true
-}
-
-const longestEscape = len(`\u0001`)
-
 // commonPrefix is how many bytes a and b begin with that are equal.
 func commonPrefix(a, b []byte) (n int) {
 	const block = 32
-	a, b = a[:min(len(a), len(b))], b[:min(len(a), len(b))]
-	for ; len(a)-n >= block; n += block {
-		p, q := (*[block]byte)(a[n:]), (*[block]byte)(b[n:])
-		if (word(p[:8])^word(q[:8]))|(word(p[8:16])^word(q[8:16]))|(word(p[16:24])^word(q[16:24]))|(word(p[24:])^word(q[24:])) != 0 {
-			break
+	size := min(len(a), len(b))
+	a, b = a[:size:size], b[:size:size]
+	for ; n <= size-block; n += block {
+		switch p, q := (*[block]byte)(a[n:n+block:n+block]), (*[block]byte)(b[n:n+block:n+block]); {
+		case word(p[:8]) != word(q[:8]):
+			return n + firstDifference(p[:8], q[:8])
+		case word(p[8:16]) != word(q[8:16]):
+			return n + 8 + firstDifference(p[8:16], q[8:16])
+		case word(p[16:24]) != word(q[16:24]):
+			return n + 16 + firstDifference(p[16:24], q[16:24])
+		case word(p[24:]) != word(q[24:]):
+			return n + 24 + firstDifference(p[24:], q[24:])
 		}
 	}
-	for ; len(a)-n >= 8; n += 8 {
-		if x := word(a[n:]) ^ word(b[n:]); x != 0 {
-			return n + bits.TrailingZeros64(x)>>3
-		}
+	for n <= size-8 && word(a[n:n+8:n+8]) == word(b[n:n+8:n+8]) {
+		n += 8
 	}
-	for n < len(a) && a[n] == b[n] {
+	for n < size && a[n] == b[n] {
 		n++
 	}
 	return n
 }
+
+// firstDifference is commonPrefix for eight bytes.
+func firstDifference(a, b []byte) int { return bits.TrailingZeros64(word(a)^word(b)) >> 3 }
 
 func word(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 
@@ -250,8 +226,8 @@ func word(b []byte) uint64 { return binary.LittleEndian.Uint64(b) }
 // when the header has something that clients do not write.
 func (m *memo) learn(b []byte) {
 	head := m.head[:0]
-	m.head, m.first = nil, guess{}
-	m.slots, m.fields, m.longer, m.escaped = m.slots[:0], m.fields[:0], 0, 0
+	m.head = nil
+	m.slots, m.fields, m.longer = m.slots[:0], m.fields[:0], 0
 	m.turn++
 	m.numbers, m.language = numbers{}, LanguageUnknown
 	m.noOpaque, m.ext = true, false
@@ -259,6 +235,34 @@ func (m *memo) learn(b []byte) {
 	s := scanner{b: head}
 	if s.space() == '{' && m.learnMembers(&s) && s.end() {
 		m.head = head
+		m.indexValues()
+	}
+}
+
+// indexValues fills roles and text, and the values of the fields.
+func (m *memo) indexValues() {
+	m.roles = append(m.roles[:0], make([]role, len(m.head))...)
+	m.text = slices.Grow(m.text[:0], len(m.head)) // values alias it, so it must not move
+	for i := range m.slots {
+		s := &m.slots[i]
+		for at := s.start; at <= s.end; at++ {
+			m.roles[at].slot = uint8(i + 1)
+		}
+		if s.field < 0 {
+			continue
+		}
+		from := len(m.text)
+		for raw := m.head[s.start:s.end]; len(raw) > 0; {
+			if raw[0] == '\\' {
+				m.text, raw = appendMeaning(m.text, raw)
+				continue
+			}
+			r := &m.roles[s.end-len(raw)]
+			r.literal, r.textAt = true, uint16(len(m.text))
+			m.text, raw = append(m.text, raw[0]), raw[1:]
+		}
+		s.value = slices.Clip(m.text[from:])
+		m.fields[s.field].Value = s.value
 	}
 }
 
@@ -307,6 +311,9 @@ func (m *memo) learnMember(s *scanner, key []byte) bool {
 }
 
 func (m *memo) learnNumber(s *scanner, i int) bool {
+	if slices.ContainsFunc(m.slots, func(earlier slot) bool { return earlier.field == ^i }) { // only the last one counts
+		return false
+	}
 	v, digits := s.smallInt()
 	m.slots = append(m.slots, slot{start: s.i, end: s.i + digits, field: ^i})
 	s.i += digits
@@ -326,15 +333,12 @@ func (m *memo) learnExt(s *scanner) bool {
 			return false
 		}
 		start := s.i + 1
-		text, escaped, ok := s.str()
+		text, _, ok := s.str()
 		if !ok {
 			return false
 		}
-		if escaped {
-			m.escaped |= 1 << len(m.fields)
-		}
 		m.slots = append(m.slots, slot{start: start, end: start + len(text), field: len(m.fields)})
-		m.fields = append(m.fields, Field{Key: key, Value: text, Escaped: escaped})
+		m.fields = append(m.fields, Field{Key: key})
 		if done, ok := s.next('}'); done || !ok {
 			return ok
 		}

@@ -29,8 +29,7 @@ func sameDecoding(t *testing.T, frames ...[]byte) (d Decoder) {
 		for k := range want.Ext.Len() {
 			a, b := want.Ext.At(k), got.Ext.At(k)
 			require.Equal(t, string(a.Key), string(b.Key), "frame %d, field %d", i, k)
-			require.Equal(t, string(a.Value), string(b.Value), "frame %d, field %d", i, k)
-			require.Equal(t, a.Escaped, b.Escaped, "frame %d, field %d", i, k)
+			require.Equal(t, string(want.Ext.AppendUnescaped(nil, a)), string(got.Ext.AppendUnescaped(nil, b)), "frame %d, field %d", i, k)
 		}
 		sameTyped(t, &want.Ext, &got.Ext, &SendMessageRequest{}, &send)
 		sameTyped(t, &want.Ext, &got.Ext, &PullMessageRequest{}, &pull)
@@ -132,6 +131,8 @@ func TestDecoderMemoOfOddHeaders(t *testing.T) {
 		`{"code":310,"extFields":{"b":"%d","e":2},"flag":0,"opaque":1,"language":"JAVA"}`,
 		`{"code":310,"extFields":{"b":"%d","e":"2"},"extFields":{"b":"x","e":"1"},"opaque":1}`,
 		`{"code":310,"opaque":1,"extFields":{"b":"%d","e":"2"},"opaque":2,"code":11}`,
+		`{"code":310,"opaque":%d,"extFields":{"b":"t","e":"2"},"opaque":2}`,
+		`{"code":310,"extFields":{"a":"\ud83d\ude00%[1]d\ud83d%[1]d\n\\%[1]d","b":"\u4e2d%[1]d","e":"2"},"opaque":1}`,
 		`{"code":310,"opaque":null,"extFields":{"b":"%d","e":"2"},"language":8}`,
 		`{"code":310,"opaque":3,"extFields":null,"x":{"y":[%d]},"language":"NO_SUCH"}`,
 		`{"code":310,"opaque":3,"extFields":{},"language":"GO","version":1,"n":"%d"}`,
