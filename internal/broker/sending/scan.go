@@ -51,19 +51,21 @@ func scan(props []byte) (s scanned) {
 
 // read looks at each property once. REQUIRES: s is empty.
 func (s *scanned) read(props []byte) {
+	const wait = message.PropertyWait + "\x01true\x02" // the Java client sends it with each message
 	for at := 0; at < len(props); {
-		sep := at
-		for sep < len(props) && props[sep]-1 > 1 { // names are too short for IndexByte
-			sep++
+		if len(props)-at >= len(wait) && string(props[at:at+len(wait)]) == wait {
+			at += len(wait)
+			continue
 		}
-		end := len(props)
-		if n := bytes.IndexByte(props[sep:], 2); n >= 0 {
-			end = sep + n
+		end := bytes.IndexByte(props[at:], 2)
+		if end < 0 {
+			end = len(props) - at
 		}
-		if sep > at && sep < end-1 {
-			s.property(props[at:sep], props[sep+1:end], sep+1)
+		entry := props[at : at+end]
+		if sep := bytes.IndexByte(entry, 1); sep > 0 && sep < len(entry)-1 {
+			s.property(entry[:sep], entry[sep+1:], at+sep+1)
 		}
-		at = end + 1
+		at += end + 1
 	}
 }
 

@@ -100,34 +100,46 @@ func (m *memo) decode(b []byte, c *Command) bool {
 	m.changed = m.longer
 	m.restore()
 	n := m.numbers
-	head, roles := m.head, m.roles[:len(m.head)]
+	head := m.head
 	at, shift := 0, 0 // b is ahead of head by shift
 	var reread uint8  // the slot of the last value that was read as a whole
 	for {
 		if at += commonPrefix(head[at:], b[at+shift:]); at == len(head) || at+shift == len(b) {
 			break
 		}
-		r := &roles[at]
-		if r.slot <= reread { // the difference is outside the values
+		number := m.roles[at].slot
+		if number <= reread { // the difference is outside the values
 			return false
 		}
-		s := &m.slots[r.slot-1]
-		if next := b[at+shift]; r.literal && next != '"' && next != '\\' {
-			head[at], m.text[r.textAt] = next, next
+		s := &m.slots[number-1]
+		if replaced := m.replace(at, b[at+shift:]); replaced > 0 {
 			m.changed |= 1 << s.field
-			at++
+			at += replaced
 			continue
 		}
 		end, ok := m.readValue(s, b, s.start+shift, &n)
 		if !ok {
 			return false
 		}
-		at, shift, reread = s.end, end-s.end, r.slot
+		at, shift, reread = s.end, end-s.end, number
 	}
 	c.Code, c.Flag, c.Opaque, c.Version = n[0], n[1], n[2], n[3]
 	c.Language, c.OpaqueMissing, c.Ext.present = m.language, m.noOpaque, m.ext
 	c.Ext.lend(m)
 	return at == len(head) && at+shift == len(b)
+}
+
+// replace copies bytes to head[at:] while they differ and are literal in both, and returns their number.
+func (m *memo) replace(at int, from []byte) int {
+	head, roles := m.head[at:], m.roles[at:]
+	for i, c := range from {
+		if r := roles[i]; r.literal && c != head[i] && c != '"' && c != '\\' {
+			head[i], m.text[r.textAt] = c, c
+		} else {
+			return i
+		}
+	}
+	return len(from)
 }
 
 // readValue reads the value of a slot that begins at b[start], and returns where it ends.
