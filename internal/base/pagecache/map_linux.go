@@ -141,30 +141,19 @@ func (m *Map) CopyOut(dst []byte, off int64, n int) (out []byte, ok bool) {
 	return out, ok
 }
 
-// CopyRanges appends ranges number i to next, which ascend; false when the page cache does not have all of them.
-func (m *Map) CopyRanges(dst []byte, i, next int, at func(i int) (off int64, size int)) (out []byte, ok bool) {
+// CopyRanges appends ascending ranges, in which the file begins at the offset base; false when the page cache does not have all of them.
+func (m *Map) CopyRanges(dst []byte, base int64, ranges []Extent) (out []byte, ok bool) {
 	m.Renew()
-	first, _ := at(i)
-	last, size := at(next - 1)
-	ahead, has := last+int64(size), true
-	all := m.knows(first, ahead-first)
-	out = dst
-	ok = m.guard(func() {
-		var some Scattered
-		for i < next && has {
-			n := 0
-			for ; n < len(some) && i < next && has; i++ {
-				off, size := at(i)
-				has = all || m.Resident(off, int64(size), ahead)
-				some[n] = m.mem[off : off+int64(size)]
-				n++
-			}
-			if has {
-				out = some.AppendTo(out, n)
+	if from, to := ranges[0].From-base, ranges[len(ranges)-1].To-base; !m.knows(from, to-from) {
+		for _, r := range ranges {
+			if !m.Resident(r.From-base, r.To-r.From, to) {
+				return dst, false
 			}
 		}
-	})
-	return out, ok && has
+	}
+	out = dst
+	ok = m.guard(func() { out = AppendRanges(dst, m.mem, base, ranges) })
+	return out, ok
 }
 
 // Close removes the map.

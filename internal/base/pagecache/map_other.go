@@ -17,9 +17,7 @@ func (*Map) Renew() {}
 func (*Map) Resident(int64, int64, int64) bool { return false }
 
 // CopyRanges is not supported on this system.
-func (*Map) CopyRanges(dst []byte, _, _ int, _ func(i int) (int64, int)) ([]byte, bool) {
-	return dst, false
-}
+func (*Map) CopyRanges(dst []byte, _ int64, _ []Extent) ([]byte, bool) { return dst, false }
 
 // CopyOut is not supported on this system.
 func (*Map) CopyOut(dst []byte, _ int64, _ int) ([]byte, bool) { return dst, false }

@@ -1,13 +1,16 @@
 package pagecache
 
-// Scattered are some ranges that lie apart in memory. Copied one by one, the processor would wait for the memory at each.
-type Scattered [32][]byte
+// fetchedAtOnce is how many ranges are fetched before they are copied.
+const fetchedAtOnce = 32
 
-// AppendTo appends the first n ranges.
-func (a *Scattered) AppendTo(dst []byte, n int) []byte {
-	fetch(a[:n])
-	for _, b := range a[:n] {
-		dst = append(dst, b...)
+// AppendRanges appends ranges of mem, whose first byte has the offset base. Copied one by one, the processor would wait for the memory at each.
+func AppendRanges(dst, mem []byte, base int64, ranges []Extent) []byte {
+	for ; len(ranges) > 0; ranges = ranges[min(len(ranges), fetchedAtOnce):] {
+		some := ranges[:min(len(ranges), fetchedAtOnce)]
+		fetch(mem, base, some)
+		for _, r := range some {
+			dst = append(dst, mem[r.From-base:r.To-base]...)
+		}
 	}
 	return dst
 }
@@ -16,9 +19,9 @@ func (a *Scattered) AppendTo(dst []byte, n int) []byte {
 // together, so most small messages take the way without a loop. The sum is of no use.
 //
 //go:noinline
-func fetch(ranges [][]byte) (sum byte) {
-	for _, b := range ranges {
-		i := 0
+func fetch(mem []byte, base int64, ranges []Extent) (sum byte) {
+	for _, r := range ranges {
+		b, i := mem[r.From-base:r.To-base], 0
 		if len(b) > 256 {
 			c := b[:256]
 			sum |= c[0] | c[64] | c[128] | c[192] | c[255]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -22,7 +23,7 @@ func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]by
 func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
 	start := len(dst)
 	log := s.Shard.Log()
-	dst, ok := log.Gather(dst, len(entries), func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) })
+	dst, ok := gather(log, dst, entries)
 	if ok {
 		return dst, nil
 	}
@@ -44,6 +45,26 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 		}
 	}
 	return dst, nil
+}
+
+// gather appends the records of entries if all are in memory. Otherwise dst is as it was.
+func gather(log *commitlog.Log, dst []byte, entries []queue.Entry) (out []byte, ok bool) {
+	var space [64]pagecache.Extent
+	for out = dst; len(entries) > 0; {
+		n := 0
+		for ; len(entries) > 0 && n < len(space); entries = entries[1:] {
+			from := int64(entries[0].Position)
+			if n == 0 || space[n-1].To != from { // the records of a batch are one range
+				space[n].From = from
+				n++
+			}
+			space[n-1].To = from + int64(entries[0].Size)
+		}
+		if out, ok = log.Gather(out, space[:n]); !ok {
+			return dst, false
+		}
+	}
+	return out, true
 }
 
 // serverReadAhead is what a read without a turn may fetch besides its records. It is Linux's default.

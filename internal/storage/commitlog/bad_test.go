@@ -52,13 +52,13 @@ func TestDamagedPartsAreNotReadAndTheirNeighboursAre(t *testing.T) {
 				l.MarkDamaged(Span{bad, bad + HeaderSize + 1000})
 				_, err := l.Read(nil, bad+500, 10)
 				require.ErrorIs(t, err, ErrDamaged)
-				_, ok := l.Gather(nil, 3, func(i int) (message.Position, int) { return at[marked-1+i], 100 })
+				_, ok := gather(l, nil, 3, func(i int) (message.Position, int) { return at[marked-1+i], 100 })
 				require.False(t, ok)
 				for _, i := range []int{marked - 1, marked + 1} {
 					b, err := l.Read(nil, at[i]+HeaderSize, 1000)
 					require.NoError(t, err)
 					require.Equal(t, payload(uint64(i+1), 1000), b)
-					b, ok := l.Gather(nil, 1, func(int) (message.Position, int) { return at[i] + HeaderSize, 1000 })
+					b, ok := gather(l, nil, 1, func(int) (message.Position, int) { return at[i] + HeaderSize, 1000 })
 					require.True(t, ok)
 					require.Equal(t, payload(uint64(i+1), 1000), b)
 				}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -101,7 +102,12 @@ func BenchmarkGather(b *testing.B) {
 		if from += 32 * apart; from > log-32*apart {
 			from = from % apart / 300 * 300 // the next queue
 		}
-		if _, ok := l.Gather(dst, 32, func(i int) (message.Position, int) { return from + message.Position(i)*apart, 300 }); !ok {
+		var ranges [32]pagecache.Extent
+		for i := range ranges {
+			at := int64(from) + int64(i)*apart
+			ranges[i] = pagecache.Extent{From: at, To: at + 300}
+		}
+		if _, ok := l.Gather(dst, ranges[:]); !ok {
 			b.Fatal("not in the page cache")
 		}
 	}

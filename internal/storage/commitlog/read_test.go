@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -253,7 +254,7 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 			return nil
 		}))
 		at := func(i int) (message.Position, int) { return parts[i].pos, parts[i].size }
-		got, ok := l.Gather([]byte("before"), len(parts), at)
+		got, ok := gather(l, []byte("before"), len(parts), at)
 		require.True(t, ok)
 		require.Equal(t, append([]byte("before"), want...), got, "real disk %v", real)
 		rand.New(rand.NewPCG(1, 1)).Shuffle(len(parts), func(i, k int) { parts[i], parts[k] = parts[k], parts[i] }) // as timers come due
@@ -263,14 +264,23 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 			want, err = l.Read(want, p.pos, p.size)
 			require.NoError(t, err)
 		}
-		got, ok = l.Gather(nil, len(parts), at)
+		got, ok = gather(l, nil, len(parts), at)
 		require.True(t, ok)
 		require.Equal(t, want, got, "in any order")
 		parts = append(parts, part{l.Tail() - 10, 20})
-		got, ok = l.Gather([]byte("before"), len(parts), at)
+		got, ok = gather(l, []byte("before"), len(parts), at)
 		require.False(t, ok, "behind the tail")
 		require.Equal(t, "before", string(got))
 	}
+}
+
+func gather(l *Log, dst []byte, n int, at func(i int) (message.Position, int)) ([]byte, bool) {
+	ranges := make([]pagecache.Extent, n)
+	for i := range ranges {
+		pos, size := at(i)
+		ranges[i] = pagecache.Extent{From: int64(pos), To: int64(pos) + int64(size)}
+	}
+	return l.Gather(dst, ranges)
 }
 
 func fetchOne(l *Log, pos message.Position, n int, spare int64) int64 {

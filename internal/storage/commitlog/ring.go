@@ -149,37 +149,28 @@ func (r *ring) copyOut(dst []byte, pos message.Position, n int) ([]byte, bool) {
 	return dst, ok
 }
 
-// copyRanges appends some of the ranges from number i on, which ascend, and returns the number of the first that it did not: i itself when the ring does
-// not have that. One pin, on the first, does for all. Any goroutine.
-func (r *ring) copyRanges(dst []byte, i, n int, at func(i int) (message.Position, int)) ([]byte, int) {
-	first, size := at(i)
-	if first < 0 || size < 0 || !r.holds(first, size) {
-		return dst, i
+// copyRanges appends the first ranges, as far as the ring has them, and returns their number. One pin, on the first, does for all. Any goroutine.
+func (r *ring) copyRanges(dst []byte, ranges []pagecache.Extent) (out []byte, n int) {
+	first, size := ranges[0].From, int(ranges[0].To-ranges[0].From)
+	if !r.mapped { // a range may cross the seam
+		if out, ok := r.copyOut(dst, message.Position(first), size); ok {
+			return out, 1
+		}
+		return dst, 0
 	}
-	pin := &r.pins[int64(first)/r.chunk%ringChunks].n
+	if first < 0 || !r.holds(message.Position(first), size) { // as in copyOut
+		return dst, 0
+	}
+	pin := &r.pins[first/r.chunk%ringChunks].n
 	pin.Add(1)
 	defer pin.Add(-1)
-	var some pagecache.Scattered
-	k, end := 0, message.Position(-1)
-	for most := min(n, i+len(some)); i < most && k < len(some)-1; i++ {
-		pos, size := at(i)
-		if pos < first || !r.holds(pos, size) { // the pin protects nothing older
-			break
-		}
-		neighbour := pos == end && r.mapped // as the messages of a batch are: one copy takes them all
-		if end = pos + message.Position(size); neighbour {
-			some[k-1] = some[k-1][:len(some[k-1])+size]
-			continue
-		}
-		a, b := r.view(pos, int64(size))
-		some[k] = a
-		k++
-		if len(b) > 0 {
-			some[k] = b
-			k++
-		}
+	if first < r.low.Load() {
+		return dst, 0
 	}
-	return some.AppendTo(dst, k), i
+	for limit := r.limit.Load(); n < len(ranges) && ranges[n].From >= first && ranges[n].To <= limit; { // the pin protects nothing older
+		n++
+	}
+	return pagecache.AppendRanges(dst, r.mem, first&^(r.size-1), ranges[:n]), n
 }
 
 // holds says whether a range may be read now.
