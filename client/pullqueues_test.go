@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -161,4 +162,29 @@ func TestQueuesArePulledAloneIfTheJointPullIsRefused(t *testing.T) {
 		producer.burst(100)
 	}
 	f.await(producer)
+}
+
+func TestJointPullsAreSignedWithTheirBodies(t *testing.T) {
+	srv := serverWith(t, 16)
+	var signed, unsigned atomic.Int64
+	key := protocol.NewSigningKey("secret")
+	watch := tapped(func(cmd *protocol.Command) {
+		switch {
+		case cmd.Code != protocol.ReqPullQueues:
+		case new(protocol.Signer).Verify(&key, cmd):
+			signed.Add(1)
+		default:
+			unsigned.Add(1)
+		}
+	})
+	producer, consumer, f := newBurster(t, srv.Addr()), &burster{t: t}, newFollower()
+	producer.keys = 50
+	consumer.client = patient(t, srv.Addr(), watch, client.WithCredentials("shop", "secret"))
+	followers["assigned"](consumer, f)
+	for signed.Load()+unsigned.Load() < 5 {
+		require.Less(t, producer.count, 100_000)
+		producer.burst(100)
+	}
+	f.await(producer)
+	require.Zero(t, unsigned.Load())
 }

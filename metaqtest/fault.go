@@ -22,7 +22,7 @@ const (
 	Route      Request = protocol.ReqGetRouteinfoByTopic // the name server tells where a topic is
 )
 
-// kindOf is the kind of request that a code stands for. After a refused PULL_QUEUES, the Go client asks again for each queue and reports nothing.
+// kindOf is the kind of request that a code stands for.
 func kindOf(code int32) Request {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendBatchMessage:
@@ -85,7 +85,9 @@ func (all *faults) of(code int32) *Fault {
 	defer all.mu.Unlock()
 	for _, a := range all.active {
 		if a.left != 0 && (a.Request == AnyRequest || a.Request == kindOf(code)) {
-			a.left = max(a.left-1, -1)
+			if code != protocol.ReqPullQueues || a.Code == 0 { // the Go client repeats a refused joint pull for each queue, and reports only those
+				a.left = max(a.left-1, -1)
+			}
 			return &a.Fault
 		}
 	}

@@ -33,6 +33,17 @@ func TestRefusedWithACode(t *testing.T) {
 	require.Equal(t, []string{"yes", "again"}, bodies(srv, "orders"))
 }
 
+func TestARefusedJointPullDoesNotUseUpAFault(t *testing.T) {
+	srv := metaqtest.Start(t)
+	c := dial(t, srv)
+	srv.Inject(metaqtest.Fault{Request: metaqtest.Pull, Times: 1, Code: 2, Remark: "too busy"})
+	for i, code := range []int32{protocol.ReqPullQueues, protocol.ReqPullMessage, protocol.ReqPullMessage} {
+		a, err := c.Call(t.Context(), &protocol.Command{Code: code})
+		require.NoError(t, err)
+		require.Equal(t, i < 2, a.Remark == "too busy", i)
+	}
+}
+
 func TestAnswersAreLost(t *testing.T) {
 	srv := metaqtest.Start(t)
 	srv.CreateTopic("orders", 1) // else the first message waits for that

@@ -119,7 +119,7 @@ func messageFamilies() []family {
 		now(aboutMessages, "metaq_sends_accepted",
 			"1 while the node accepts sends or, as a follower, can pass them to a leader; 0 without a leader, or when the disk is full, hangs or has failed.",
 			func(s *scrape) float64 { return oneIf(s.broker.Ready() == nil) }),
-		count(aboutMessages, "metaq_pulls_total", "Pull requests.", func(s *metrics.Stats) *stats.Counter { return &s.Pulls }),
+		count(aboutMessages, "metaq_pulls_total", "Pulls; a request for several queues counts once for each queue that it serves.", func(s *metrics.Stats) *stats.Counter { return &s.Pulls }),
 		count(aboutMessages, "metaq_empty_pulls_total", "Pulls answered without a message.",
 			func(s *metrics.Stats) *stats.Counter { return &s.EmptyPulls }),
 		count(aboutMessages, "metaq_cold_pulls_total", "Pulls that had to read the disk, within the budget cold-read-bytes-per-second.",
