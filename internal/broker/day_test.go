@@ -32,7 +32,11 @@ func TestADayOfAGroup(t *testing.T) {
 	var adding sync.Mutex
 	total := map[string]int{}
 	t.Cleanup(func() { t.Log(total) })
-	for seed := range uint64(seeds) {
+	const changedSubscriptionBehindCursor = 142
+	for seed := range uint64(max(seeds, changedSubscriptionBehindCursor+1)) {
+		if seed >= uint64(seeds) && seed != changedSubscriptionBehindCursor {
+			continue
+		}
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			counts := map[string]int{}

@@ -55,7 +55,7 @@ type pullCursor struct {
 	committed message.QueueOffset // last, or offset.None
 	strayed   bool                // it has pulled once more since the reader did
 	void      bool                // the offset was set since it lost the queue: what it says to have consumed is to be read again
-	misplaced bool                // if it goes on from next, it has to be sent to the committed offset
+	misplaced bool                // if it goes on where it was, it has to be sent to the committed offset
 	told      uint64              // the reset that it was told of over this connection, see offset.Table.Reset
 }
 

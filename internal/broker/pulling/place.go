@@ -101,7 +101,8 @@ func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, mo
 	}
 	if c.misplaced {
 		c.misplaced = false
-		if q.Offset == c.at() && q.Offset != at && at != offset.None {
+		continues := q.Offset == c.at() || at < q.Offset && q.Offset < c.at() // the cursor is ahead after an answer that was cut short or lost
+		if continues && q.Offset != at && at != offset.None {
 			return p.redirect(q, at), true
 		}
 	}
