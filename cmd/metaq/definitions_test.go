@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/definitions"
 	"github.com/metaqio/metaq/internal/testing/doctest"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

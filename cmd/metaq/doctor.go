@@ -5,7 +5,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/doctor"
+	"github.com/metaqio/metaq/internal/tools/doctor"
 )
 
 func newDoctor() *cobra.Command {

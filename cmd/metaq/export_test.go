@@ -17,8 +17,8 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/bodies"
-	"github.com/metaqio/metaq/internal/operations/export"
-	"github.com/metaqio/metaq/internal/operations/export/table"
+	"github.com/metaqio/metaq/internal/tools/export"
+	"github.com/metaqio/metaq/internal/tools/export/table"
 )
 
 func parquetFiles(t *testing.T, dir string) []string {

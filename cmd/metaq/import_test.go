@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/operations/importer"
+	"github.com/metaqio/metaq/internal/tools/importer"
 )
 
 // The source is another MetaQ, which speaks the same protocol. A switch needs Apache's broker: see test/cluster.

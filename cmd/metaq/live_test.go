@@ -15,8 +15,8 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/bench"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/tools/bench"
 )
 
 // live is a real server in this process.

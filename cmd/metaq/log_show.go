@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/jsonout"
-	"github.com/metaqio/metaq/internal/operations/doctor"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/tools/doctor"
 	"github.com/metaqio/metaq/message"
 )
 

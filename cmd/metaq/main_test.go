@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/doctor"
+	"github.com/metaqio/metaq/internal/tools/doctor"
 )
 
 // metaq runs a command line.

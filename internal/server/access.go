@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 var authentications = map[daemon.Authentication]config.Authentication{

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/backup"
+	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
 // openBackups makes the use cases of backups.

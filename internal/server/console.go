@@ -7,10 +7,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/history"
-	"github.com/metaqio/metaq/internal/operations/limiting"
-	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console"
+	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/messaging"
 )
 
 // openConsole makes the console, and returns it with the history that its charts show.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/access"
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/approval"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
 func TestAnApprovalIsThePermissionOnEveryNodeAndShard(t *testing.T) {

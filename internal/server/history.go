@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/leader"
-	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/usecases/history"
 )
 
 const historyFolder = "node+history"

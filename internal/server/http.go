@@ -6,8 +6,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
+	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
 // refusedEvery is how often a line is logged about clients that are turned away.
@@ -23,7 +23,7 @@ func (n *Server) openHTTP() {
 	}
 	n.openAPI()
 	log := daemon.Throttle(n.log, refusedEvery)
-	n.metrics = exporter.New(exporter.Options{
+	n.metrics = monitoring.New(monitoring.Options{
 		CertificateExpires: n.certificate.Expires, Links: n.links, Standby: n.standby, GRPC: n.grpc, Memory: n.memory, Control: n.broker,
 		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
 		Spool:   n.spool.Sample,
@@ -41,8 +41,8 @@ func httpConfig(s daemon.Settings) httpserver.Config {
 	return httpserver.Config{Profiling: s.Profiling}
 }
 
-func metricsConfig(s daemon.Settings) exporter.Config {
-	return exporter.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
+func metricsConfig(s daemon.Settings) monitoring.Config {
+	return monitoring.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
 }
 
 // serveClassicAPI is classic.Options.API. The door is made before the API.

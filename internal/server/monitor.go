@@ -9,19 +9,19 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/base/textfile"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/alarm/notify"
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/exporter"
-	"github.com/metaqio/metaq/internal/operations/history"
-	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/transport/certificate"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
 // monitor is how a node watches itself and, while it leads, its cluster.
 type monitor struct {
-	metrics *exporter.Exporter
+	metrics *monitoring.Exporter
 	samples sample.Feed
 	history *history.Keeper
 	alarms  *alarm.Service

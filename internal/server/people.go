@@ -12,9 +12,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/access"
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // openPeople makes the services for users and for applications.

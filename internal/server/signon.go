@@ -3,7 +3,7 @@ package server
 import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/signon"
+	"github.com/metaqio/metaq/internal/usecases/signon"
 )
 
 // openSignOn makes the client of the OpenID provider, if the settings name one.

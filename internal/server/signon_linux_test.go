@@ -24,8 +24,8 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 const clientSecret = "secret-of-the-client"

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/operations/spooling"
 	"github.com/metaqio/metaq/internal/storage/spool"
+	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
 const spoolFolder = "node+spool"

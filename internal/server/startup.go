@@ -9,9 +9,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
 // startup serves the ports from the moment they are bound until the server is open: recovery, forming a cluster and copying a shard may take hours.
@@ -39,7 +39,7 @@ func (s *startup) acceptPeer(c net.Conn) {
 
 // serveStartup answers probes and other nodes until stop is called.
 func (n *Server) serveStartup() (stop func()) {
-	metrics := exporter.New(exporter.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
+	metrics := monitoring.New(monitoring.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
 	door := httpserver.NewStartup(httpserver.Options{Metrics: metrics, RequireTLS: n.requiresTLS(), Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())

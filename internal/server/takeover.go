@@ -2,21 +2,14 @@ package server
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/salvage"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -67,32 +60,4 @@ func (n *Server) completingTakeovers() broker.Duty {
 		n.manage.CompleteTakeovers(ctx, func(err error) { log.Info("the takeover is not complete yet; it is tried again", "reason", err) })
 		return nil
 	}}
-}
-
-// ReadFormerFolder opens the data folder of a node that was given up, on the machine's disk unless one is given. It takes no lock, and writes nothing.
-func ReadFormerFolder(disk vfs.FS, path string) (salvage.Folder, error) {
-	if disk == nil {
-		disk = vfs.Default
-		if _, err := daemon.ReadNode(path); err != nil {
-			return salvage.Folder{}, fmt.Errorf("%s is no data folder of this release: name the --data of a node that was given up: %w", path, err)
-		}
-	}
-	var record cluster.Record
-	if err := daemon.ReadCluster(disk, path, &record); err != nil {
-		return salvage.Folder{}, err
-	}
-	f := salvage.Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Recoveries: map[string]int{}}
-	f.Walk = func(name string, from message.Position, fn func(commitlog.Frame) error) error {
-		return commitlog.Walk(filepath.Join(path, name, "log"), disk, from, func(_ string, frame commitlog.Frame) error { return fn(frame) })
-	}
-	names, err := disk.List(path)
-	for _, name := range names {
-		if info, err := disk.Stat(filepath.Join(path, name)); err != nil || !info.IsDir() || strings.Contains(name, "+") {
-			continue
-		}
-		if _, err := disk.Stat(filepath.Join(path, name, "raft")); !errors.Is(err, fs.ErrNotExist) {
-			f.Recoveries[name] = record.Shards[name].Fork
-		}
-	}
-	return f, err
 }

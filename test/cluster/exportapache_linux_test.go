@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/export/table"
+	"github.com/metaqio/metaq/internal/tools/export/table"
 )
 
 // TestExportFromApache exports a topic of two brokers as a consumer group, replays the files there, and exports the copy.

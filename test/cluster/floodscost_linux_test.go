@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/tools/bench"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/tools/bench"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/doctor"
+	"github.com/metaqio/metaq/internal/tools/doctor"
 )
 
 func TestANodeWithDataGrowsToThree(t *testing.T) {

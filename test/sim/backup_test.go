@@ -12,11 +12,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	folders "github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/operations/backup/archive"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/protocols/problem"
-	"github.com/metaqio/metaq/internal/server/restore"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/tools/archive"
+	"github.com/metaqio/metaq/internal/tools/restore"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/message"
 )
 

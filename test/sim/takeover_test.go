@@ -12,9 +12,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/operations/salvage"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/tools/salvage"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -133,7 +132,7 @@ func (w *world) salvage(old []*machine) {
 			}()
 		}
 		w.await(patience, func() error {
-			plan, err := salvage.Prepare(context.Background(), apiAt{w, pick(w, w.nodes...)}, must(server.ReadFormerFolder(m.files, folder)))
+			plan, err := salvage.Prepare(context.Background(), apiAt{w, pick(w, w.nodes...)}, must(salvage.OpenFolder(m.files, folder)))
 			if err != nil {
 				return err
 			}

@@ -3,7 +3,7 @@ package metrics
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 )
 
 // Why an offset jumps.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 

@@ -1,7 +1,7 @@
 package sampling
 
 import (
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 )
 

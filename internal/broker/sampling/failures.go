@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/letters"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )

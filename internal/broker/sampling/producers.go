@@ -5,7 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 )
 
 // defaultProducerGroups are those that client libraries use if an application names none, so many applications share them.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/filter"
-	"github.com/metaqio/metaq/internal/operations/sample"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 )
 
 // Auto is the Step of Settings that pins none.

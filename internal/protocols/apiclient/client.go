@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // Client calls one server or cluster. It keeps no connection open.

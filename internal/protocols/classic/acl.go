@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 // The policies of RocketMQ's Auth 2.0, whose entries are rules.

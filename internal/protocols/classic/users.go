@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 // The users of RocketMQ's Auth 2.0. A Super user is an administrator, and the password is the secret of the user's only key.

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/history"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/history"
 )
 
 const (

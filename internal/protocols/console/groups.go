@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/history"
-	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (v *view) groups() (*ui.Page, error) {

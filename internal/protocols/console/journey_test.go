@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/operations/journey"
+	"github.com/metaqio/metaq/internal/usecases/journey"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

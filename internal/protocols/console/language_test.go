@@ -20,8 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/metrics"
-	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
 func isPhrase(typeName string) bool { return strings.HasSuffix(strings.ToLower(typeName), "phrase") }
@@ -82,7 +82,7 @@ func phrasesOfPackage(t *testing.T, folders ...string) map[string]bool {
 
 func TestEveryPhraseIsTranslated(t *testing.T) {
 	needed := phrasesOfPackage(t, ".", "kit")
-	maps.Copy(needed, phrasesOfPackage(t, "../../operations/alarm"))
+	maps.Copy(needed, phrasesOfPackage(t, "../../usecases/alarm"))
 	for _, cause := range []string{metrics.JumpDeleted, metrics.JumpBeyond, metrics.JumpBack, metrics.JumpAhead} {
 		needed[cause] = true
 	}

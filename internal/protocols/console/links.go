@@ -5,10 +5,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/operations/messaging"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/messaging"
 )
 
 // at is the address of a page.

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/operations/history"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/operations/access"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 var roles = map[string]kit.Phrase{"service": "Service", "viewer": "Viewer", "developer": "Developer", "operator": "Operator", "administrator": "Administrator"}

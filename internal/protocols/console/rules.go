@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
 var units = map[string]kit.Phrase{"messages": "Messages", "seconds": "Seconds", "per second": "Messages per second", "percent": "Percent", "bytes": "Bytes"}

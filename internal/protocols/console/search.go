@@ -3,9 +3,9 @@ package console
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // search looks for topics and groups by a part of their names, and for a message by its ID or key.

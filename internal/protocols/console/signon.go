@@ -5,10 +5,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/signon"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/usecases/signon"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/alarm"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
 func (v *view) silences() (*ui.Page, error) {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/metaqtest"
 )
 

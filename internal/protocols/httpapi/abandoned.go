@@ -4,8 +4,8 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // dropAbandoned refuses a change whose connection is closed, and says whether it did. A node that was frozen finds such requests in its socket

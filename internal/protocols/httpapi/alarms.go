@@ -5,8 +5,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 type alarmID struct {

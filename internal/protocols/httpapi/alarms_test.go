@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
 func TestAlarmsCanBeWatched(t *testing.T) {

@@ -12,16 +12,16 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/leader"
-	"github.com/metaqio/metaq/internal/operations/access"
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/backup"
-	"github.com/metaqio/metaq/internal/operations/history"
-	"github.com/metaqio/metaq/internal/operations/limiting"
-	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/operations/messaging"
-	"github.com/metaqio/metaq/internal/operations/spooling"
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/messaging"
+	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
 // Where the API and the console are.

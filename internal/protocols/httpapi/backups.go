@@ -6,7 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/backups"
-	"github.com/metaqio/metaq/internal/operations/backup"
+	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
 // BackupShard names the shard that a backup reads.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // SessionCookie has the secret of a person who has signed in.

@@ -6,7 +6,7 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 var exportTypes = map[string]string{"jsonl": "application/jsonl", "csv": "text/csv"}

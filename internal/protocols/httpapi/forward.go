@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/leader"
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // errorPages is a console that can tell a reader why the leader does not answer.

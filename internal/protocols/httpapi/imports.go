@@ -7,8 +7,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/operations/definitions"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // ImportedShard names the shard of an import.

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // normalizeJSON rewrites the JSON body of a request to the form that its schema describes: UTF-8, with plain integers in place of 3600.0,

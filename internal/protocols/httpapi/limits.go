@@ -9,9 +9,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/operations/limiting"
-	"github.com/metaqio/metaq/internal/operations/manage"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // numberOrText is a JSON number as it was written, or a string.

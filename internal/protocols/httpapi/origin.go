@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/protocols/problem"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // checkOrigin refuses a change that a page from another origin requests. Browsers send Sec-Fetch-Site only to HTTPS and localhost. Without that

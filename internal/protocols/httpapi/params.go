@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // The types of parameters are exported because huma passes over embedded ones that are not.

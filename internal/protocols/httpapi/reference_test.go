@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/manage"
 	"github.com/metaqio/metaq/internal/testing/doctest"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 var updateReference = flag.Bool("update-reference", false, "write the routes into docs/http.md")

@@ -13,14 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/leader"
-	"github.com/metaqio/metaq/internal/operations/access"
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/backup"
-	"github.com/metaqio/metaq/internal/operations/limiting"
-	"github.com/metaqio/metaq/internal/operations/sample"
-	"github.com/metaqio/metaq/internal/operations/spooling"
+	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
+	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
 // validBodies pass the validation that precedes a use case. Other routes take an empty object.

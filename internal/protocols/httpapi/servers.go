@@ -5,7 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (a *API) serverRoutes(r routes) {

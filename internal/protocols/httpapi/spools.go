@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/spooling"
+	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
 func (a *API) spoolRoutes(r routes) {

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (a *API) topicRoutes(r routes) {

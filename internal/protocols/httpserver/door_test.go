@@ -21,10 +21,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/operations/exporter"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/doctest"
+	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
 func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
@@ -35,7 +35,7 @@ func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
 }
 
 func newDoor(b *broker.Broker, c Config) *Door {
-	metrics := exporter.New(exporter.Options{Brokers: slices.Values([]*broker.Broker{b}), Ready: b.Ready})
+	metrics := monitoring.New(monitoring.Options{Brokers: slices.Values([]*broker.Broker{b}), Ready: b.Ready})
 	return New(Options{Broker: b, Metrics: metrics, Version: "9.9.9", Address: "127.0.0.1:8080", Config: c})
 }
 

@@ -3,8 +3,8 @@ package httpserver
 import (
 	"net/http"
 
-	apiproblem "github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	apiproblem "github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // requireTLS refuses requests in plain text, if the options say so. Probes of health are exempt, because many cannot speak TLS.

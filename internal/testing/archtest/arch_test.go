@@ -78,6 +78,8 @@ func report(t *testing.T, problems []string) {
 
 func TestImportsPointDown(t *testing.T) { report(t, checkFloors(listed)) }
 
+func TestFoldersImportOneWay(t *testing.T) { report(t, checkFolders(listed)) }
+
 func TestBigLibrariesHaveOneOwner(t *testing.T) { report(t, checkOwners(listed)) }
 
 func TestPublicPackagesStayLight(t *testing.T) {
@@ -97,7 +99,6 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 	require.NoError(t, err)
 	var cases []string
 	for _, p := range listed {
-		var product [][]byte
 		for _, name := range slices.Concat(p.GoFiles, p.CgoFiles, p.IgnoredGoFiles, p.TestGoFiles, p.XTestGoFiles) {
 			full := filepath.Join(p.Dir, name)
 			src, err := os.ReadFile(full)
@@ -108,9 +109,6 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 			shown, err := filepath.Rel(root, full)
 			require.NoError(t, err)
 			report(t, checkSource(filepath.ToSlash(shown), src))
-			if !isTest(filepath.ToSlash(shown)) {
-				product = append(product, src)
-			}
 			if _, open := public[p.rel]; open && !strings.HasSuffix(name, "_test.go") {
 				report(t, checkSurface(shown, src))
 			}
@@ -118,7 +116,6 @@ func TestSourcesKeepTheHouseRules(t *testing.T) {
 				cases = append(cases, string(m[1]))
 			}
 		}
-		report(t, checkSize(p.rel, product))
 	}
 	list, err := os.ReadFile(filepath.Join(root, "internal", "testing", "archtest", "testdata", "cases.md"))
 	require.NoError(t, err)

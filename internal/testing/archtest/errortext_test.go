@@ -18,9 +18,9 @@ import (
 
 // mayReadErrorTexts are the files below internal that search the text of an error.
 var mayReadErrorTexts = map[string]string{
-	"internal/operations/importer/source/cluster.go": "RocketMQ 4.9 has no code for a denial",
-	"internal/server/legacy/legacy.go":               "older nodes tell nothing else",
-	"internal/transport/protocol/replicated.go":      "for clients, which also talk to RocketMQ's servers",
+	"internal/tools/importer/source/cluster.go": "RocketMQ 4.9 has no code for a denial",
+	"internal/server/legacy/legacy.go":          "older nodes tell nothing else",
+	"internal/transport/protocol/replicated.go": "for clients, which also talk to RocketMQ's servers",
 }
 
 // searches matches the functions of the packages strings and regexp that test a text.

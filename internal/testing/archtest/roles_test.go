@@ -17,13 +17,13 @@ var roleInCode = regexp.MustCompile(`\b(broker|admission)\.(Viewer|Developer|Ope
 
 // mayNameRoles are the files in which a role is data, and decides no request.
 var mayNameRoles = map[string]string{
-	"internal/broker/broker.go":                "aliases",
-	"internal/operations/access/recover.go":    "makes an administrator",
-	"internal/operations/access/service.go":    "keeps the last administrator",
-	"internal/operations/access/tokens.go":     "the default scope",
-	"internal/operations/access/users.go":      "the first user",
-	"internal/operations/approval/resource.go": "the server's own identity",
-	"internal/operations/manage/resendrun.go":  "the server's own identity",
+	"internal/broker/broker.go":              "aliases",
+	"internal/usecases/access/recover.go":    "makes an administrator",
+	"internal/usecases/access/service.go":    "keeps the last administrator",
+	"internal/usecases/access/tokens.go":     "the default scope",
+	"internal/usecases/access/users.go":      "the first user",
+	"internal/usecases/approval/resource.go": "the server's own identity",
+	"internal/usecases/manage/resendrun.go":  "the server's own identity",
 }
 
 func checkRoles(shown string, src []byte) []string {

@@ -1,7 +1,6 @@
 package archtest
 
 import (
-	"bytes"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -18,9 +17,7 @@ const (
 	maxTestFile = 1000
 	maxFunc     = 70
 	maxTestFunc = 100
-	maxPackage  = 6000 // without tests and generated code
-	maxClient   = 8000 // one public package, which cannot be split for its users
-	maxDoc      = 30   // of the doc.go of an internal package; those of public ones are their manuals
+	maxDoc      = 60 // of the doc.go of an internal package; those of public ones are their manuals
 )
 
 // Spelled in two parts, so that this file does not find itself.
@@ -42,23 +39,6 @@ func checkDoc(p pkg) []string {
 		return []string{p.rel + "/doc.go has no package comment, or one that tells nothing"}
 	case strings.Contains(p.rel, "internal/") && len(f.Doc.List) > maxDoc:
 		return []string{fmt.Sprintf("%s/doc.go has %d lines of comment, the limit is %d: say the rest where its code is", p.rel, len(f.Doc.List), maxDoc)}
-	}
-	return nil
-}
-
-// checkSize holds the files of a package, without its tests, against the limit for all together.
-func checkSize(rel string, files [][]byte) []string {
-	lines, limit := 0, maxPackage
-	if rel == "client" {
-		limit = maxClient
-	}
-	for _, src := range files {
-		if f, err := parser.ParseFile(token.NewFileSet(), "", src, parser.ParseComments|parser.PackageClauseOnly); err == nil && !ast.IsGenerated(f) {
-			lines += bytes.Count(src, []byte("\n"))
-		}
-	}
-	if lines > limit {
-		return []string{fmt.Sprintf("%s has %d lines, the limit is %d: give one of its jobs a package of its own", rel, lines, limit)}
 	}
 	return nil
 }

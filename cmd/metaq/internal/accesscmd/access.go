@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 // New makes `metaq access`.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/message"
 )
 

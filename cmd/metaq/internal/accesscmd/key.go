@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/access"
+	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
 func newKey() *cobra.Command {

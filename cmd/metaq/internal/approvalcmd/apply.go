@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
 // NewApply makes `metaq apply`.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/approval"
+	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
 // NewEnvironment makes `metaq environment`.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/operations/backup/archive"
+	"github.com/metaqio/metaq/internal/tools/archive"
 )
 
 // Progress is shown so often on a terminal, and otherwise printed so often.

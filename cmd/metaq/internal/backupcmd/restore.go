@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/backup/archive"
-	"github.com/metaqio/metaq/internal/server/restore"
+	"github.com/metaqio/metaq/internal/tools/archive"
+	"github.com/metaqio/metaq/internal/tools/restore"
 )
 
 func newRestore() *cobra.Command {

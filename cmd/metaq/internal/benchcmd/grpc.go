@@ -13,7 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/tools/bench"
 )
 
 // classicOnly are the flags that gRPC cannot express, each with the reason.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/bench"
+	"github.com/metaqio/metaq/internal/tools/bench"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/protocols/problem"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 var errNoUseCases = errors.New("these brokers are not one MetaQ server of this release")

@@ -10,9 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/salvage"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/tools/salvage"
 )
 
 // salvageResult is the command's JSON.
@@ -43,7 +42,7 @@ func newSalvage() *cobra.Command {
 			if err := c.Do(ctx, http.MethodGet, "/takeovers", nil, new(any)); err != nil { // a wrong login is reported before the folder is read
 				return err
 			}
-			folder, err := server.ReadFormerFolder(nil, args[0])
+			folder, err := salvage.OpenFolder(nil, args[0])
 			if err != nil {
 				return err
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/spooled"
-	"github.com/metaqio/metaq/internal/operations/spooling"
+	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
 func newSpools() *cobra.Command {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/operations/alarm"
-	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
 // alarmRule is an [alarm.Rule] in which a missing value is the default of the kind, and not 0.

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/metaqio/metaq/internal/operations/approval"
-	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
 // application is an approved request, without the queues and the retention, which the topic's definition has.

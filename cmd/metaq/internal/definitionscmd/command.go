@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/operations/definitions"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
 // New makes `metaq definitions`.

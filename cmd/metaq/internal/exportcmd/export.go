@@ -16,8 +16,8 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/operations/export"
-	"github.com/metaqio/metaq/internal/operations/export/table"
+	"github.com/metaqio/metaq/internal/tools/export"
+	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/message"
 )
 

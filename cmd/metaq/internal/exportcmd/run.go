@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/operations/export"
+	"github.com/metaqio/metaq/internal/tools/export"
 )
 
 // Progress is shown so often on a terminal, and otherwise printed so often.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // CreateGroup creates a group on one broker, or on all if the name is empty.

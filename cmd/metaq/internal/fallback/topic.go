@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/manage"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // defaultQueues is the default of RocketMQ's own tools.

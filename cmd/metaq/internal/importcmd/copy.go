@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/importer"
+	"github.com/metaqio/metaq/internal/tools/importer"
 )
 
 func newCheck() *cobra.Command {

@@ -15,9 +15,9 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/operations/importer"
-	"github.com/metaqio/metaq/internal/operations/importer/source"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/tools/importer"
+	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/certificate"
 )
 

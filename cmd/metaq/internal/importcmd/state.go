@@ -10,8 +10,8 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/operations/importer"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/tools/importer"
 )
 
 func brokerFlag(cmd *cobra.Command) *string {

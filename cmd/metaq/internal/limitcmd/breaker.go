@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/operations/limiting"
-	"github.com/metaqio/metaq/internal/operations/sample"
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
 // NewBreaker makes `metaq breaker`.

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/operations/limiting"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
 // New makes `metaq limit`.

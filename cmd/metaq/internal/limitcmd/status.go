@@ -12,7 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/operations/limiting"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
 func moment(t time.Time) string {

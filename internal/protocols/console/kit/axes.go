@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/usecases/history"
 )
 
 // roundDurations, in seconds, and their halves are whole numbers as the console writes them.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/operations/history"
+	"github.com/metaqio/metaq/internal/usecases/history"
 )
 
 func TestAxesEndAtRoundValues(t *testing.T) {

@@ -1,0 +1,143 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/tools/importer/source"
+	"github.com/metaqio/metaq/message"
+)
+
+// unmoved are settings of a broker with a value that keeps something from moving.
+var unmoved = []struct {
+	name, value, what string
+	blocks            bool
+}{
+	{"enableLmq", "true", "light queues do not move, only the topics of their messages", false},
+	{"aclEnable", "true", "the accounts of plain_acl.yml cannot be read over the network: import that file with `metaq access import` before the switch", false},
+	{"defaultMessageRequestMode", "POP", "MetaQ has no such default, so its push consumers pull unless their mode is set", false},
+	{"popConsumerKVServiceEnable", "true", "its popped messages cannot be seen: switch with a --quiet that is longer than any invisible time", false},
+	{"timerRocksDBEnable", "true", "the progress of timers in RocksDB cannot be read", true},
+	{"transRocksDBEnable", "true", "transactions in RocksDB cannot be read", true},
+}
+
+// examine reads a broker, fills in its plan, and notes what cannot move.
+func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err error) {
+	if p.settings, err = j.broker.Settings(ctx); err != nil {
+		return err
+	}
+	if err := j.readRuntime(ctx); err != nil {
+		return err
+	}
+	if err := j.readCatalog(ctx); err != nil {
+		return err
+	}
+	p.set = j.definitions()
+	p.Version, p.Topics, p.Groups, p.Bytes = j.runtime.Version, len(p.set.Topics), len(p.set.Groups), j.runtime.LogEnd-j.runtime.LogStart
+	for _, s := range unmoved {
+		if say := f.note; p.settings[s.name] == s.value {
+			if s.blocks {
+				say = f.block
+			}
+			say("%s has %s=%s: %s", p.Shard, s.name, s.value, s.what)
+		}
+	}
+	for name := range j.catalog.Topics.TopicQueueMappingDetailMap {
+		if j.moves(name) {
+			f.block("topic %s is static, which MetaQ does not support: leave it behind with --without", name)
+		}
+	}
+	for _, name := range p.Without {
+		if _, has := j.catalog.Topics.TopicConfigTable[name]; has {
+			f.note("topic %s stays behind, and its clients fail from the switch on", name)
+		}
+	}
+	if _, has := j.catalog.Topics.TopicConfigTable[message.TopicUndelivered]; has && !slices.Contains(p.Without, message.TopicUndelivered) {
+		f.block("topic %s has the name of one of MetaQ's own: leave it behind with --without", message.TopicUndelivered)
+	}
+	if err := j.examineConsumers(ctx, p, f); err != nil {
+		return err
+	}
+	if err := j.examineNameservers(ctx, f); err != nil {
+		return err
+	}
+	if err := j.examineSystemTopics(ctx, f); err != nil {
+		return err
+	}
+	return j.examineQueues(ctx, p, f)
+}
+
+// examineConsumers names those that would not follow the switch.
+func (j *job) examineConsumers(ctx context.Context, p *BrokerPlan, f *Findings) error {
+	if p.readsSlaves() {
+		f.note("%s has slaveReadEnable=true, which blocks its switch: consumers that read from a slave would stay there", p.Shard)
+	}
+	assigning, err := j.broker.AssigningGroups(ctx, j.groupNames())
+	if len(assigning) > 0 {
+		f.note("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, some(assigning))
+	}
+	return err
+}
+
+func (j *job) examineNameservers(ctx context.Context, f *Findings) error {
+	for _, address := range j.Source.Nameservers {
+		switch compares, err := j.Source.ComparesVersions(ctx, address); {
+		case err != nil:
+			f.block("the name server %s does not answer, and MetaQ has to register with all: %v", address, err)
+		case !compares && !j.runtime.IsVersion4():
+			f.block("the name server %s is of version 4, and would let the 5.x broker %s take its name back: upgrade it", address, j.state.Shard)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (j *job) examineSystemTopics(ctx context.Context, f *Findings) error {
+	ranges, err := j.broker.Bounds(ctx, message.TopicTrace, message.TopicTransactionStale, message.TopicBenchmark, j.broker.Name, j.broker.Cluster)
+	for _, r := range ranges {
+		if r.End > r.Next {
+			f.note("%s: the messages in %s do not move", j.state.Shard, r.Topic)
+		}
+	}
+	return err
+}
+
+// examineQueues counts the messages, and tries to read one.
+func (j *job) examineQueues(ctx context.Context, p *BrokerPlan, f *Findings) error {
+	var copied map[source.Queue]importing.Queue
+	if p.Phase != "" {
+		copied, _, _ = j.contents(ctx) // an importer may have died before it added the shard
+	}
+	ranges, err := j.bounds(ctx)
+	if err != nil {
+		return err
+	}
+	if err := j.checkNoneLost(ctx, ranges, copied); errors.As(err, new(finalError)) {
+		f.block("%s: %v", p.Shard, err)
+	} else if err != nil {
+		return err
+	}
+	ranges = slices.DeleteFunc(ranges, func(r *source.Range) bool { return r.Next == r.End })
+	var first []*source.Range
+	var deleted int64
+	for _, r := range ranges {
+		p.Messages, p.Lag = p.Messages+r.End-r.Next, p.Lag+max(r.End-max(r.Next, copied[r.Queue].End), 0)
+		if !r.Sparse {
+			deleted += max(copied[r.Queue].Min-r.Next, 0)
+		}
+		switch t := j.topics[r.Topic]; {
+		case t.Perm&config.PermRead == 0:
+			f.block("%s: topic %s has messages and is not readable: give it the permission 6, or leave it behind with --without", p.Shard, r.Topic)
+		case r.ID >= t.ReadQueueNums:
+			f.block("%s: topic %s has messages beyond its %d read queues: raise readQueueNums", p.Shard, r.Topic, t.ReadQueueNums)
+		case first == nil:
+			first = []*source.Range{{Queue: r.Queue, Next: r.End - 1, End: r.End, Sparse: true}}
+		}
+	}
+	if deleted > 0 {
+		f.note("%s: MetaQ has deleted the copies of %d messages that the source still has: see retention-time and disk-max-use", p.Shard, deleted)
+	}
+	return j.broker.Read(ctx, first, source.Visitor{Message: func(*message.Record, []byte) error { return nil }})
+}

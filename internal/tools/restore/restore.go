@@ -1,0 +1,187 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"path/filepath"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/disk"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocols/nameserver"
+	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/tools/archive"
+)
+
+// Options say where a backup is restored.
+type Options struct {
+	Folder string
+	Disk   vfs.FS            // default: the machine's
+	Step   func(text string) // is told what takes time; may be nil
+}
+
+// Shard says how far a shard was restored.
+type Shard struct {
+	Name  string    `json:"name"`
+	Until time.Time `json:"until,omitzero"` // zero: no backup has the shard, and it is empty
+}
+
+type restore struct {
+	Options
+	plan *archive.Plan
+}
+
+// Run restores all shards that the cluster had at the plan's time, and returns them, the control shard first. No server opens the folder before Run has
+// succeeded. After a failure it goes on where it has stopped.
+func Run(ctx context.Context, plan *archive.Plan, o Options) (_ []Shard, err error) {
+	if plan.Format > daemon.FormatVersion {
+		return nil, fmt.Errorf("the backup has data format %d, and this program knows formats up to %d: use the release that made it", plan.Format, daemon.FormatVersion)
+	}
+	r := restore{o, plan}
+	if r.Disk == nil {
+		r.Disk = disk.Default
+	}
+	if r.Step == nil {
+		r.Step = func(string) {}
+	}
+	lock, err := daemon.BeginRestore(r.Disk, r.Folder, plan.String())
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	restored, err := r.all(ctx)
+	switch {
+	case errors.Is(err, archive.ErrDamaged):
+		return nil, fmt.Errorf("%w; put that file back and repeat the command, or delete %s and restore a backup that `metaq backup verify` finds whole", err, r.Folder)
+	case err != nil:
+		return nil, fmt.Errorf("%w; the restore is unfinished, and the same command goes on with it", err)
+	}
+	return restored, nil
+}
+
+func (r *restore) all(ctx context.Context) ([]Shard, error) {
+	var layout placement.Layout
+	control, err := r.shard(ctx, r.plan.Shards[0].Name, func(b *broker.Broker) error {
+		layout = shards.Layout(b)
+		return r.noteBackup(ctx, b)
+	})
+	if err != nil {
+		return nil, err
+	}
+	restored := []Shard{control}
+	for i := 1; i < len(layout.Shards); i++ {
+		s, err := r.shard(ctx, layout.Shards[i].Name, func(*broker.Broker) error { return nil })
+		if err != nil {
+			return nil, err
+		}
+		restored = append(restored, s)
+	}
+	if len(r.plan.Names) > 0 {
+		if err := nameserver.WriteKV(r.Disk, filepath.Join(r.Folder, "nameserver"), r.plan.Names); err != nil {
+			return nil, err
+		}
+	}
+	if len(restored) > 1 {
+		err = r.secede(layout)
+	} else { // as after a power cut, consumers may have read further than the log goes
+		o := r.options(control.Name)
+		o.Durability = shard.Async
+		_, err = shard.Ahead(o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return restored, daemon.EndRestore(r.Disk, r.Folder, max(r.plan.Format, daemon.ShardsFormat))
+}
+
+func (r *restore) options(name string) shard.Options {
+	first := r.plan.Shards[0]
+	return shard.Options{FS: r.Disk, Dir: filepath.Join(r.Folder, name), SegmentBytes: first.SegmentBytes, RingBytes: int(first.RingBytes)}
+}
+
+// shard makes a shard's folder, folds its views, and calls use with the open shard.
+func (r *restore) shard(ctx context.Context, name string, use func(*broker.Broker) error) (restored Shard, err error) {
+	source, err := r.plan.Source(ctx, name)
+	if err != nil {
+		return restored, err
+	}
+	o := r.options(name)
+	if restored.Name = name; source != nil {
+		restored.Until, o.SegmentBytes = source.Until, source.SegmentBytes
+		if _, err = r.Disk.Stat(o.Dir); errors.Is(err, fs.ErrNotExist) {
+			err = copyShard(ctx, source, o)
+		}
+	}
+	if err == nil {
+		r.Step("building the indexes of " + name)
+		err = r.fold(name, o, use)
+	}
+	if err != nil {
+		return restored, fmt.Errorf("shard %s: %w", name, err)
+	}
+	return restored, ctx.Err()
+}
+
+// copyShard makes a shard's folder, whole or not at all.
+func copyShard(ctx context.Context, source *archive.Source, o shard.Options) error {
+	c, err := shard.OpenCopy(o)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(source.Frames(ctx, c.Has.To, c.AppendFrames), c.Close()); err != nil {
+		return err
+	}
+	if base := source.Base(ctx); base != nil {
+		if err := c.PutBase(base); err != nil {
+			return err
+		}
+	}
+	return c.Install()
+}
+
+// fold opens a shard as a single server's, without running its timers or retention.
+func (r *restore) fold(name string, o shard.Options, use func(*broker.Broker) error) error {
+	if err := shard.ForgetMembers(o); err != nil { // an earlier attempt may have come so far
+		return err
+	}
+	config := broker.Defaults()
+	config.Cluster, config.Name = r.plan.Cluster, name
+	b, _, err := broker.Open(broker.Options{Shard: o, Config: config})
+	if err != nil {
+		return err
+	}
+	return errors.Join(use(b), b.Close())
+}
+
+// noteBackup has the restored cluster go on with the backups that it came from.
+func (r *restore) noteBackup(ctx context.Context, control *broker.Broker) error {
+	bytes, _ := r.plan.Size()
+	newest := backups.Backup{ID: r.plan.ID(), Time: r.plan.At.UTC(), Place: r.plan.Place(), Bytes: bytes}
+	return control.Records.Write(ctx, backups.Table.Put(backups.Key, backups.Status{Series: r.plan.Series, Begun: newest.Time, Newest: &newest}))
+}
+
+// secede makes one new node the only member of all shards. Its first start founds a cluster, which places the shards anew.
+func (r *restore) secede(layout placement.Layout) error {
+	const maxID = 1 << 53 // exact in every reader of JSON
+	record := cluster.Record{Self: cluster.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]cluster.Holding{}}
+	for i, s := range layout.Shards {
+		o := r.options(s.Name)
+		if o.ID = record.Self.ID; i > 0 {
+			record.Shards[s.Name] = cluster.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}
+		}
+		if err := shard.Secede(o); err != nil {
+			return err
+		}
+	}
+	return daemon.WriteCluster(r.Disk, r.Folder, record)
+}

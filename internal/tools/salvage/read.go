@@ -1,0 +1,102 @@
+package salvage
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// content is an entry behind the fork.
+type content struct {
+	commitlog.Header
+	messages []salvaging.Message
+	commands []entry.Command
+}
+
+func entryOf(h commitlog.Header) takeover.Entry { return takeover.Entry{Term: h.Term, Index: h.Index} }
+
+// start is where a walk finds all entries behind a fork. A later leader of the former cluster may have replaced the fork's entry.
+func (f *Folder) start(fork takeover.Fork) (from message.Position, err error) {
+	found := errors.New("found")
+	err = f.Walk(fork.Shard, message.Position(fork.Start), func(frame commitlog.Frame) error {
+		if entryOf(frame.Header) == fork.Entry {
+			from = frame.Position
+		}
+		return found
+	})
+	if errors.Is(err, found) {
+		err = nil
+	}
+	return from, err
+}
+
+// behind calls fn with each entry behind a fork, and with the index of the entry before it in the folder; 0 if there is none.
+func (f *Folder) behind(fork takeover.Fork, from message.Position, fn func(c *content, previous uint64) error) error {
+	var last uint64
+	return f.Walk(fork.Shard, from, func(frame commitlog.Frame) error {
+		previous := last
+		if last = frame.Index; entryOf(frame.Header).Compare(fork.Entry) <= 0 {
+			return nil
+		}
+		c, err := parse(frame)
+		if err != nil {
+			return fmt.Errorf("entry %d of shard %s cannot be read; salvage the folder of another node: %w", frame.Index, fork.Shard, err)
+		}
+		return fn(c, previous)
+	})
+}
+
+func parse(frame commitlog.Frame) (*content, error) {
+	c, rest := &content{Header: frame.Header}, frame.Payload
+	if frame.Kind != commitlog.KindMessages {
+		return c, nil
+	}
+	c.messages = make([]salvaging.Message, frame.Count)
+	for i := range c.messages {
+		m := &c.messages[i]
+		n, err := m.Record.Parse(rest)
+		if err != nil {
+			return nil, err
+		}
+		m.Entry, m.Number, rest = entryOf(frame.Header), i, rest[n:]
+	}
+	commands := entry.NewReader(rest)
+	for raw, ok := commands.Next(); ok; raw, ok = commands.Next() {
+		command, err := raw.Parse()
+		if err != nil {
+			return nil, err
+		}
+		c.commands = append(c.commands, command)
+	}
+	return c, commands.Err()
+}
+
+// derives says whether the broker has made a message of this entry from an earlier one: by a timer, a decision or the end of a pop's lease.
+func (c *content) derives(m *salvaging.Message) bool {
+	topic, _ := m.Destination()
+	if topic == message.TopicUndelivered || topic == message.TopicTransactionStale {
+		return true
+	}
+	for _, command := range c.commands {
+		switch command := command.(type) {
+		case *entry.TimerDone:
+			if !m.IsDelayed() && !m.IsHalf() && m.Property(message.PropertyRealTopic) != "" {
+				return true
+			}
+		case *entry.EndTransaction:
+			if command.Decision == entry.Commit && m.Record.PreparedOffset == int64(command.Half) {
+				return true
+			}
+		case *entry.ReturnPops:
+			if message.IsRetryTopic(topic) && m.Property(message.PropertyFirstPopTime) != "" {
+				return true
+			}
+		}
+	}
+	return false
+}

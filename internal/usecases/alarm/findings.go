@@ -1,0 +1,270 @@
+package alarm
+
+import (
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
+	"github.com/metaqio/metaq/message"
+)
+
+const maxSummary = 600 // bytes
+
+// finding is a condition that holds in a sample.
+type finding struct {
+	rule                  Rule
+	value                 float64
+	summary, topic, owner string
+	text                  Text // the summary, for translation
+	// event is when a dead letter was stored or a reviewer decided, in ms. An old one counts only if no alarm has fired for it: the server may have been down.
+	event int64
+	old   bool
+
+	version string   // of an application; another one is announced again
+	users   []string // who are told besides the owner
+}
+
+// findings collects what exceeds the rules.
+type findings struct {
+	rules ruleSet
+	owner func(kind, name string) string
+	found map[key]*finding
+}
+
+// check gives the finding to describe if a value exceeds its rule, and is the worst for the subject so far; else nil.
+func (fs *findings) check(kind Kind, subject string, value float64) *finding {
+	if value <= 0 {
+		return nil
+	}
+	k, rule := key{kind, subject}, fs.rules.of(kind, subject)
+	if rule.Disabled || value <= rule.Threshold || fs.found[k] != nil && fs.found[k].value >= value {
+		return nil
+	}
+	fs.found[k] = &finding{rule: rule, value: value}
+	return fs.found[k]
+}
+
+func oneIf(holds bool) float64 {
+	if holds {
+		return 1
+	}
+	return 0
+}
+
+// certificateNotice is how long before its end a certificate raises an alarm.
+const certificateNotice = 30 * 24 * time.Hour
+
+func (fs *findings) examine(s *sample.Sample) {
+	for i := range s.Groups {
+		if g := &s.Groups[i]; !message.IsSystemGroup(g.Name) && !message.IsPredefinedGroup(g.Name) {
+			fs.group(g, s.BreakersOf(g.Name))
+		}
+	}
+	for i := range s.Replicas {
+		if fs.node(&s.Replicas[i]); s.Replicas[i].Leads {
+			fs.shard(&s.Replicas[i])
+		}
+	}
+	fs.sites(s)
+	for i := range s.Slowed {
+		fs.slowed(&s.Slowed[i])
+	}
+	for node, why := range s.Down {
+		fs.check(NodeDown, node, 1).say("Node %s does not answer: %s", node, why)
+	}
+	for node, spool := range s.Spools {
+		fs.spool(node, spool, s.At)
+	}
+	for node, ends := range s.Certificates {
+		fs.check(Certificate, node, oneIf(ends.Sub(s.At) < certificateNotice)).say("The certificate of node %s is valid until %s", node, ends.UTC().Format(time.RFC3339))
+	}
+	for group, users := range s.Producers {
+		if f := fs.check(SharedProducerGroup, "producer/"+group, oneIf(len(users) > 1)); f != nil {
+			f.owner = fs.owner("producer", group)
+			f.say("Producer group %s is used by %s", group, strings.Join(users, ", "))
+		}
+	}
+	for _, shard := range s.Missing {
+		fs.check(NoLeader, shard, 1).say("No leader of shard %s can be reached", shard)
+	}
+}
+
+// worst is the topic in which a group has most of something.
+func worst(g *sample.Group, of func(*sample.Subscription) int64) (topic string) {
+	var most int64
+	for i := range g.Topics {
+		if s := &g.Topics[i]; !s.Dropped && of(s) > most {
+			topic, most = s.Topic, of(s)
+		}
+	}
+	return topic
+}
+
+// topicOwner is the owner of a topic or, without a name, of the group's topics if they have only one.
+func (fs *findings) topicOwner(g *sample.Group, topic string) (owner string) {
+	if topic != "" {
+		return fs.owner("topic", topic)
+	}
+	for i := range g.Topics {
+		switch o := fs.owner("topic", g.Topics[i].Topic); {
+		case o == "" || g.Topics[i].Dropped:
+		case owner != "" && o != owner:
+			return ""
+		default:
+			owner = o
+		}
+	}
+	return owner
+}
+
+func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
+	check := func(kind Kind, topic string, value float64) *finding {
+		f := fs.check(kind, g.Name, value)
+		if f != nil {
+			if f.topic, f.owner = notify.Line(topic, message.MaxLongTopic), fs.owner("group", g.Name); f.owner == "" {
+				f.owner = fs.topicOwner(g, topic)
+			}
+		}
+		return f
+	}
+	fullest := worst(g, func(s *sample.Subscription) int64 { return s.Lag })
+	if f := check(Lag, fullest, float64(g.Lag)); f != nil {
+		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", g.Name, g.Lag, f.topic, g.OutRate)
+	}
+	if f := check(LagAge, worst(g, func(s *sample.Subscription) int64 { return int64(s.LagAge) }), g.LagAge.Seconds()); f != nil {
+		f.say("A message in topic %s has waited %v for group %s (lag %d, members %d)", f.topic, g.LagAge.Round(time.Second), g.Name, g.Lag, g.Members)
+	}
+	active := g.Members > 0 || g.OutRate > 0 || slices.ContainsFunc(g.Topics, func(s sample.Subscription) bool { return s.Popped > 0 })
+	if f := check(NoConsumer, fullest, oneIf(!active)*float64(g.Lag)); f != nil { // who pops need not be a member
+		f.say("Group %s has no consumer and a lag of %d, most of it in topic %s", g.Name, g.Lag, f.topic)
+	}
+	if f := check(RetryRate, "", g.RetryRate); f != nil {
+		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", g.Name, g.RetryRate, g.OutRate)
+	}
+	for _, b := range breakers {
+		if f := check(Breaker, "", 1); b.State == sample.BreakerFailing {
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery goes on", b.Delivered, g.Name, b.Shard, b.Failed)
+		} else {
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery is held (%d failed probes)", b.Delivered, g.Name, b.Shard, b.Failed, b.Probes)
+		}
+	}
+	if len(g.Conflicts) > 0 {
+		check(UnequalSubscriptions, "", 1).say("In group %s, %s", g.Name, strings.Join(g.Conflicts, "; "))
+	}
+	if j := g.Jump; j != nil {
+		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", g.Name, j.Topic, j.Messages, Text{Format: j.Cause})
+	}
+	if d := g.LastDead; d != nil && d.Age < keepResolved {
+		if f := check(DeadLetters, d.Topic, float64(d.Burst)); f != nil {
+			f.event, f.old = d.Stored, d.Age > sample.Recent
+			f.say("Group %s has dead letters (%d recent, %d new in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
+				g.DeadLetters, orUnknown(d.Reason), orUnknown(d.Topic), orUnknown(d.Attempts), orUnknown(d.Client))
+		}
+	}
+}
+
+// slowed leaves out waits for the disk, which any large replay has.
+func (fs *findings) slowed(x *sample.Slowing) {
+	if !x.Ongoing || x.Limit == sample.DiskLimit {
+		return
+	}
+	lasts := x.Last.Sub(x.Since)
+	if f := fs.check(Slowed, x.Kind+"/"+x.Name, lasts.Seconds()); f != nil {
+		f.owner = fs.owner(x.Kind, x.Name)
+		f.say("%s has slowed %s/%s on shard %s for %v, and refuses %.1f sends a second", x.Limit, x.Kind, x.Name, x.Shard, lasts.Round(time.Second), x.RefusedRate)
+	}
+}
+
+func (fs *findings) shard(r *sample.Replica) {
+	fs.check(LateTimers, r.Shard, r.TimerOverdue.Seconds()).
+		say("Shard %s delivers delayed messages %v late (%d pending)", r.Shard, r.TimerOverdue.Round(time.Second), r.Timers)
+	fs.check(RefusedSends, r.Shard, r.RefusedRate).say("Shard %s refuses %.1f sends a second. The last one: %s", r.Shard, r.RefusedRate, r.Refusal)
+	fs.check(AccessDenied, r.Shard, oneIf(r.Denial != "")).say("Shard %s refuses %s", r.Shard, r.Denial)
+	fs.check(RemovalStalled, r.Shard, r.Removing.Seconds()).say("Shard %s has been in removal for %v", r.Shard, r.Removing.Round(time.Second))
+	fs.check(OldBranches, r.Shard, r.BranchAge.Seconds()).say("An XA branch has been unfinished for %v on shard %s (%d unfinished)", r.BranchAge.Round(time.Second), r.Shard, r.Branches)
+	if f := fs.check(OldTransactions, r.Shard, r.TransactionAge.Seconds()); f != nil {
+		f.owner = fs.owner("producer", r.TransactionGroup)
+		f.say("A transaction of producer group %s has been open for %v on shard %s (%d open)",
+			r.TransactionGroup, r.TransactionAge.Round(time.Second), r.Shard, r.Transactions)
+	}
+}
+
+func (fs *findings) node(r *sample.Replica) {
+	if r.Failure != "" {
+		fs.check(ReplicaFailed, r.Node, 1).say("Shard %s on node %s has failed: %s", r.Shard, r.Node, r.Failure)
+		return
+	}
+	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
+	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
+	if f := fs.check(SlowSync, r.Node, r.Sync.Seconds()); r.Hangs != "" {
+		f.say("The disk of node %s hangs: %s", r.Node, r.Hangs)
+	} else {
+		f.say("On node %s, 1 %% of the syncs take %v or longer", r.Node, r.Sync.Round(time.Millisecond))
+	}
+	fs.check(Degraded, r.Node, float64(r.Degradation.Step)).
+		say("Node %s is at step %d of degradation, and sends wait %v", r.Node, r.Degradation.Step, r.Degradation.Wait.Round(100*time.Microsecond))
+	fs.check(Damage, r.Node, oneIf(r.DamagedBytes+r.Unreadable > 0)).
+		say("Shard %s on node %s has %d damaged bytes and %d unreadable records", r.Shard, r.Node, r.DamagedBytes, r.Unreadable)
+	fs.check(ClockStep, r.Node, math.Abs(r.ClockStep.Seconds())).say("The clock of node %s jumped by %v", r.Node, r.ClockStep)
+	fs.check(ReplicaBehind, r.Node, float64(r.Behind)).say("Shard %s on node %s is at least %d bytes behind", r.Shard, r.Node, r.Behind)
+}
+
+func (fs *findings) imported(i *importing.Import, now time.Time) {
+	silence := i.Silence(now).Round(time.Second)
+	if f := fs.check(ImportStalled, i.Shard, silence.Seconds()); i.Progress.Problem == "" {
+		f.say("The importer of broker %s has not reported for %v (lag %d)", i.Shard, silence, i.Progress.Lag)
+	} else {
+		f.say("The import of broker %s has made no progress for %v: %s", i.Shard, silence, i.Progress.Problem)
+	}
+}
+
+// backup checks the age of the newest backup or, without one, of the first attempt.
+func (fs *findings) backup(control string, newest *backups.Backup, age time.Duration) {
+	if f := fs.check(BackupAge, control, age.Seconds()); newest == nil {
+		f.say("No backup has been completed since the first attempt, %v ago", age.Round(time.Minute))
+	} else {
+		f.say("The newest backup is %v old: %s in %s", age.Round(time.Minute), newest.ID, newest.Place)
+	}
+}
+
+// Expiring is an application, or a topic or group on trial, that ends soon.
+type Expiring struct {
+	Kind, Name, Owner string
+	Expires           time.Time
+}
+
+func (fs *findings) expiring(e Expiring) {
+	f := fs.check(Expiry, e.Kind+"/"+e.Name, 1)
+	switch when := e.Expires.UTC().Format(time.RFC3339); {
+	case f == nil:
+	case e.Owner == "":
+		f.say("Nobody has adopted %s %s, which expires at %s", applicationKind(e.Kind), e.Name, when)
+	default:
+		f.owner = e.Owner
+		f.say("The application of %s for %s %s ends at %s", e.Owner, applicationKind(e.Kind), e.Name, when)
+	}
+}
+
+// Subscription is an application to consume a topic, of which the topic's owner is told.
+type Subscription struct {
+	Name, Topic, Group, Owner, Purpose string
+	Pending                            bool
+}
+
+func (fs *findings) subscription(s Subscription) {
+	f := fs.check(NewSubscription, "subscription/"+s.Name, 1)
+	if f == nil {
+		return
+	}
+	state := newText("is approved")
+	if s.Pending {
+		state = newText("has applied")
+	}
+	f.topic, f.owner = s.Topic, fs.owner("topic", s.Topic)
+	f.say("%s %s to consume topic %s as group %s. Purpose: %s", s.Owner, state, s.Topic, s.Group, s.Purpose)
+}

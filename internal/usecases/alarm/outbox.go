@@ -1,0 +1,243 @@
+package alarm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
+)
+
+const (
+	maxWaiting = 50_000 // notices for one receiver
+	maxGrouped = 100    // notices in one message
+	firstPause = time.Second
+	lastPause  = time.Minute
+)
+
+// notice says that a receiver is to be told of an alarm. Only turn, most and alone change, under watch.mu.
+type notice struct {
+	Revision uint64         `json:"revision"` // gives the order
+	Receiver string         `json:"receiver"`
+	Kind     Kind           `json:"kind"`
+	State    State          `json:"state"`
+	Alarm    notify.Alarm   `json:"alarm"`
+	Labels   *notify.Labels `json:"labels,omitempty"` // stores Alarm.Labels, which webhooks leave out
+
+	refresh bool // it is no news, and is not stored
+	turn    int  // the queue's rejections when it was last in a rejected message; a lower one goes first
+	most    int  // notices in its next message, after a rejection
+	alone   bool // it was the only notice of a rejected message
+}
+
+func (n *notice) key(state State) string { return n.Receiver + "/" + n.Alarm.ID + "/" + string(state) }
+
+// queue is what waits for one receiver: at most two notices for each alarm, however long the receiver is down.
+type queue struct {
+	notices  map[string]*notice
+	running  bool // its goroutine
+	failures int  // in a row
+	err      string
+
+	rejections int  // messages, ever
+	regrouped  bool // the halves of rejected messages that wait now have been joined once
+
+	pause *pause // while the goroutine waits after a failure
+}
+
+// due says whether a notice may be sent: a resolution waits for its firing.
+func (q *queue) due(n *notice) bool { return n.State == Firing || q.notices[n.key(Firing)] == nil }
+
+// queue finds that of a receiver, or makes it. REQUIRES: w.mu.
+func (w *watch) queue(receiver string) *queue {
+	if w.queues[receiver] == nil {
+		w.queues[receiver] = &queue{notices: map[string]*notice{}}
+	}
+	return w.queues[receiver]
+}
+
+// enqueue puts the state of an alarm into the outbox, unless it fires and there is no room. REQUIRES: w.mu.
+func (w *watch) enqueue(receiver string, a *tracked, link string, refresh bool) bool {
+	q, n := w.queue(receiver), &notice{Receiver: receiver, Kind: a.Kind, State: a.State, Alarm: a.notice(link), Labels: a.Labels[receiver], refresh: refresh}
+	switch waits := q.notices[n.key(a.State)] != nil; {
+	case waits && refresh:
+		return true
+	case !waits && a.State == Firing && len(q.notices) >= maxWaiting:
+		w.log().Error("the outbox of a receiver is full: the alarm waits for room", "receiver", receiver, "alarm", a.ID, "limit", maxWaiting)
+		return false
+	}
+	n.Revision, w.stored = w.change(), !w.alone
+	delete(q.notices, n.key(Resolved))
+	q.notices[n.key(a.State)] = n
+	return true
+}
+
+// dispatch gives each queue a goroutine, so that a dead receiver holds up no other.
+func (w *watch) dispatch(ctx context.Context) {
+	w.resumeChanged()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for name, q := range w.queues {
+		if !q.running {
+			q.running = true
+			w.workers.Go(func() { w.deliver(ctx, name, q) })
+		}
+	}
+}
+
+// deliver empties a queue, unless ctx ends first.
+func (w *watch) deliver(ctx context.Context, name string, q *queue) {
+	for backoff := firstPause; ; {
+		group := w.next(name, q)
+		if group == nil {
+			return
+		}
+		w.awaitSave(ctx) // also of the last delivery: a crash repeats at most one message
+		r, _ := w.receiver(name)
+		err := w.send(ctx, r, group)
+		if ctx.Err() != nil {
+			return
+		}
+		if w.settle(name, q, group, err); err == nil {
+			backoff = firstPause
+			continue
+		}
+		if w.wait(ctx, q, r.target(), max(backoff, notify.RetryAfter(err))); ctx.Err() != nil {
+			return
+		}
+		backoff = min(2*backoff, lastPause)
+	}
+}
+
+// next is the oldest notice of a queue, rejected ones last, with others of its kind, state and turn. It removes a queue that is empty, and gives nil.
+func (w *watch) next(name string, q *queue) (group []*notice) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(q.notices) == 0 {
+		delete(w.queues, name)
+		return nil
+	}
+	due := slices.DeleteFunc(slices.Collect(maps.Values(q.notices)), func(n *notice) bool { return !q.due(n) })
+	first := slices.MinFunc(due, func(a, b *notice) int {
+		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.Revision, b.Revision))
+	})
+	group = append(group, first)
+	for _, n := range due {
+		if len(group) == cmp.Or(first.most, maxGrouped) {
+			break
+		}
+		if n != first && n.Kind == first.Kind && n.State == first.State && n.turn == first.turn {
+			group = append(group, n)
+		}
+	}
+	slices.SortFunc(group, func(a, b *notice) int { return cmp.Compare(a.Alarm.Subject, b.Alarm.Subject) })
+	return group
+}
+
+func (w *watch) send(ctx context.Context, r Receiver, group []*notice) error {
+	if r.Address == "" {
+		return nil // it was deleted
+	}
+	m := w.message(group[0].Kind, group[0].State)
+	for _, n := range group {
+		a := n.Alarm
+		a.Labels = n.Labels
+		m.Alarms = append(m.Alarms, a)
+	}
+	return w.opts.Sender.Send(ctx, r.target(), m)
+}
+
+// settle notes the outcome of an attempt.
+func (w *watch) settle(name string, q *queue, group []*notice, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if errors.Is(err, notify.ErrRejected) { // halving finds the notice that is to blame, or a size that fits
+		q.rejections++
+		for _, n := range group {
+			n.turn, n.most, n.alone = q.rejections, (len(group)+1)/2, len(group) == 1
+		}
+	}
+	if err != nil {
+		if q.failures, q.err = q.failures+1, notify.Line(err.Error(), maxSummary); q.failures == 1 {
+			w.opts.Log.Warn("a receiver did not accept an alarm: it is tried until it does", "receiver", name, "error", q.err)
+		}
+		return
+	}
+	for _, n := range group {
+		if k := n.key(n.State); q.notices[k] == n { // else there is news meanwhile
+			delete(q.notices, k)
+		}
+	}
+	q.regroup(group)
+	if q.failures = 0; !q.holdsRejected() { // else receiver-failing has to tell of it
+		q.err = ""
+	}
+	if slices.ContainsFunc(group, func(n *notice) bool { return !n.refresh }) {
+		w.change()
+	}
+}
+
+// regroup joins the halves of rejected messages after a success, because the cause may have been the receiver. It does so only once, so that
+// halving still arrives at a size that fits. Notices that were rejected alone stay apart until one of them is accepted.
+func (q *queue) regroup(accepted []*notice) {
+	recovered := slices.ContainsFunc(accepted, func(n *notice) bool { return n.alone })
+	var split []*notice
+	for _, n := range q.notices {
+		if n.turn > 0 && (recovered || !n.alone) {
+			split = append(split, n)
+		}
+	}
+	if len(split) > 0 && (recovered || !q.regrouped) {
+		q.rejections++
+		for _, n := range split {
+			n.turn, n.most, n.alone = q.rejections, 0, false
+		}
+	}
+	q.regrouped = len(split) > 0
+}
+
+func (q *queue) holdsRejected() bool {
+	for _, n := range q.notices {
+		if n.turn > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Backlog is what waits for a receiver.
+type Backlog struct {
+	Receiver string `json:"receiver"`
+	Waiting  int    `json:"waiting"`
+	Failures int    `json:"failures" doc:"Failed attempts in a row"`
+	Error    string `json:"error,omitempty" doc:"Of the last failed attempt, while what it carried waits"`
+
+	NextAttempt time.Time `json:"next_attempt,omitzero" doc:"After a failure; a change of the receiver or a successful test brings it forward"`
+}
+
+// Outbox lists the receivers for which notifications wait, by name.
+func (s *Service) Outbox(c *broker.Caller) ([]Backlog, error) {
+	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
+		return nil, err
+	}
+	return s.current().backlogs(), nil
+}
+
+func (w *watch) backlogs() (list []Backlog) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
+		q := w.queues[name]
+		b := Backlog{Receiver: name, Waiting: len(q.notices), Failures: q.failures, Error: q.err}
+		if q.pause != nil {
+			b.NextAttempt = q.pause.until.UTC()
+		}
+		list = append(list, b)
+	}
+	return list
+}

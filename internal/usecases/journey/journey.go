@@ -1,0 +1,133 @@
+package journey
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+// Kind says what a step is.
+type Kind string
+
+// Events, which have a time.
+const (
+	Sent          Kind = "sent"     // by the producer's clock
+	Prepared      Kind = "prepared" // as the half message of a transaction
+	Delayed       Kind = "delayed"
+	Stored        Kind = "stored"
+	SentBack      Kind = "sent-back" // a consumer has asked for a retry
+	Retried       Kind = "retried"   // the retry is in the group's queue
+	Dead          Kind = "dead"
+	Resent        Kind = "resent"
+	Delivered     Kind = "delivered" // this and the next two come from a consumer's trace
+	Handled       Kind = "handled"
+	HandlerFailed Kind = "handler-failed"
+)
+
+// States. One of them, or Dead, is the last step in a group.
+const (
+	RetryPending Kind = "retry-pending"
+	Waiting      Kind = "waiting"
+	NoConsumer   Kind = "no-consumer"
+	InFlight     Kind = "in-flight"
+	Passed       Kind = "passed" // acknowledged, or skipped by a reset
+	Filtered     Kind = "filtered"
+	Broadcast    Kind = "broadcast"
+	Recalled     Kind = "recalled" // its retry was
+)
+
+// Expired is the reason for the retry of a popped message.
+const Expired = "EXPIRED"
+
+// maxGroups bounds the groups of a journey.
+const maxGroups = 50
+
+// Query names a message, or any of its retries or dead letters.
+type Query struct {
+	manage.Ref
+	Group string `query:"group" maxLength:"255" doc:"Only this group."`
+	Limit int    `query:"limit" minimum:"0" maximum:"50" doc:"Of groups; 50 unless given."`
+}
+
+// Journey is what is known of a message.
+type Journey struct {
+	ID            string `json:"id"`
+	Topic         string `json:"topic"`
+	Steps         []Step `json:"steps" doc:"Until it was in its queue."`
+	Groups        []Path `json:"groups"`
+	GroupsOmitted int    `json:"groups_omitted"`
+	Incomplete    bool   `json:"incomplete" doc:"Steps may be missing: it has no ID, is partly deleted, or has too many copies."`
+}
+
+// Path is the part of a journey in one group.
+type Path struct {
+	Group string `json:"group"`
+	Steps []Step `json:"steps"`
+}
+
+// Step is an event, or the present state.
+type Step struct {
+	Kind    Kind        `json:"kind" enum:"sent,prepared,delayed,stored,sent-back,retried,dead,resent,delivered,handled,handler-failed,retry-pending,waiting,no-consumer,in-flight,passed,filtered,broadcast,recalled"`
+	Time    time.Time   `json:"time,omitzero" doc:"Of retry-pending, when it is due."`
+	Attempt int32       `json:"attempt,omitempty" doc:"From 1."`
+	Client  string      `json:"client,omitempty"`
+	Reason  string      `json:"reason,omitempty"`
+	Message *manage.Ref `json:"message,omitempty" doc:"The copy that was stored."`
+}
+
+// Of tells a viewer the journey of a message. It reads the disk, within the budget of searches.
+func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Journey, error) {
+	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
+		return Journey{}, err
+	}
+	q.Limit = min(cmp.Or(max(q.Limit, 0), maxGroups), maxGroups)
+	j, err := fromLog.On(ctx, m, c, q.Shard, q)
+	if err != nil || j.ID == "" {
+		return j, err
+	}
+	events, _ := m.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
+	for i := range j.Groups {
+		j.Groups[i].addTraces(events)
+	}
+	return j, nil
+}
+
+// addTraces sorts what the group's consumers have reported in before the last step.
+func (p *Path) addTraces(events []manage.TraceEvent) {
+	requests := map[string]bool{} // older clients name the group only before they consume
+	for _, e := range events[max(len(events)-2*maxCopies, 0):] {
+		step := Step{Kind: HandlerFailed, Time: moment(e.Time), Client: e.Client, Reason: e.Outcome}
+		switch {
+		case e.Kind == admin.TraceGiven && e.Group == p.Group:
+			step.Kind, step.Attempt, requests[e.RequestID] = Delivered, int32(e.Retries)+1, true
+		case e.Kind != admin.TraceConsumed || e.Group != p.Group && !requests[e.RequestID]:
+			continue
+		case e.Success != nil && *e.Success:
+			step.Kind, step.Reason = Handled, ""
+		}
+		at := 0
+		for at < len(p.Steps)-1 && p.Steps[at].precedes(step) {
+			at++
+		}
+		p.Steps = slices.Insert(p.Steps, at, step)
+	}
+}
+
+// precedes orders a step and a consumer's report. Within one millisecond, a consumer fails before it sends back.
+func (s Step) precedes(report Step) bool {
+	return s.Time.Before(report.Time) || s.Time.Equal(report.Time) && s.Kind != SentBack && s.Kind != Dead
+}
+
+// moment converts milliseconds, which may be a client's. What JSON cannot hold is unknown.
+func moment(ms int64) time.Time {
+	if t := time.UnixMilli(ms).UTC(); ms > 0 && t.Year() <= 9999 {
+		return t
+	}
+	return time.Time{}
+}

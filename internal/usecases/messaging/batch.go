@@ -1,0 +1,123 @@
+package messaging
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/message"
+)
+
+// Outcome is what has become of one of several messages.
+type Outcome struct {
+	Sent    *Sent            `json:"sent,omitempty"`
+	Problem *problem.Problem `json:"error,omitempty"`
+}
+
+// alone says whether a message needs what the broker does only for those that are not in a batch.
+func (p *encoded) alone(t *entry.Topic) bool {
+	for name := range message.Properties(p.properties) {
+		switch string(name) {
+		case message.PropertyDelayLevel, message.PropertyTimerDelaySec, message.PropertyTimerDelayMs, message.PropertyTimerDeliverMs, message.PropertyPriority:
+			return true
+		}
+	}
+	config, _ := t.On(p.to.Shard)
+	return config.Attributes["dedup"] != "" || strings.HasPrefix(t.Name, "%") // a duplicate has an offset of its own
+}
+
+// memberBytes is more than a message takes in a batch besides its body and properties.
+const memberBytes = 32
+
+// bundle says which messages go together, by their indexes. Those for one queue keep their order.
+func bundle(list []encoded, t *entry.Topic, maxBytes int) (bundles [][]int) {
+	type open struct{ bundle, room int }
+	last := map[gateway.Queue]open{}
+	for i := range list {
+		p := &list[i]
+		to, size := p.to, len(p.body)+len(p.properties)+memberBytes
+		if p.alone(t) {
+			size = maxBytes
+		}
+		o := last[to]
+		if size > o.room {
+			o, bundles = open{len(bundles), maxBytes}, append(bundles, nil)
+		}
+		bundles[o.bundle], last[to] = append(bundles[o.bundle], i), open{o.bundle, o.room - size}
+	}
+	return bundles
+}
+
+// withoutBody refuses to take a missing body for an empty one, which deletes its key in a compacted topic.
+func withoutBody(i int) error {
+	return invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
+}
+
+// SendAll stores messages, those for one queue together. It fails if it has stored none. Else it stops at the first error, so that no message
+// overtakes another one, and the outcomes say which are stored.
+func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
+	session, err := s.producer(c, topic)
+	if err != nil {
+		return nil, err
+	}
+	maxBytes, list, ids := s.catalog.Config().MaxMessageBytes, make([]encoded, len(messages)), make([]string, len(messages))
+	for i, o := range messages {
+		if o.Body == nil && o.BodyBase64 == nil {
+			return nil, withoutBody(i)
+		}
+		o.ID = cmp.Or(o.ID, o.Properties[message.PropertyUniqueKey], message.NewUniqueKey())
+		if list[i], err = o.encode(maxBytes); err != nil {
+			return nil, refusal.New(refusal.Of(err).Reason, "messages[%d]: %v", i, err)
+		}
+		ids[i] = o.ID
+	}
+	route, err := session.Route(ctx, topic)
+	for i := 0; i < len(list) && err == nil; i++ {
+		list[i].to, err = route.Choose(list[i].to, messages[i].OrderKey)
+	}
+	if err != nil {
+		return nil, err
+	}
+	outcomes := make([]Outcome, len(messages))
+	for n, members := range bundle(list, &route.Topic, maxBytes) {
+		var sent sending.Sent
+		if err == nil {
+			sent, err = session.Send(ctx, list[members[0]].to.Shard, join(topic, list, members))
+		}
+		if err != nil && n == 0 {
+			return nil, err
+		}
+		for k, i := range members {
+			if err != nil {
+				outcomes[i].Problem = problem.Of(err)
+				continue
+			}
+			outcomes[i].Sent = new(sentOf(list[i].to.Shard, &sent, k))
+			outcomes[i].Sent.ID = ids[i]
+		}
+		if err != nil {
+			err = problem.New(http.StatusFailedDependency, "not-attempted", "another message of the request has failed", "send it again")
+		}
+	}
+	return outcomes, nil
+}
+
+// join is the request for the messages of a bundle.
+func join(topic string, list []encoded, members []int) *sending.Request {
+	first := list[members[0]]
+	if len(members) == 1 {
+		return SendRequest(topic, first.to.ID, false, first.properties, first.body)
+	}
+	var body []byte
+	for _, i := range members {
+		body = message.AppendBatchMember(body, 0, list[i].body, list[i].properties)
+	}
+	return SendRequest(topic, first.to.ID, true, nil, body)
+}

@@ -1,0 +1,36 @@
+package messaging
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/message"
+)
+
+// ofFirstSend are the properties, beside those of timers, that concern one send and not its content.
+var ofFirstSend = []string{
+	message.PropertyUniqueKey, message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf,
+	message.PropertyProducerGroup, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
+	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME",
+}
+
+// SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
+func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref) (Sent, error) {
+	old, err := s.manage.Message(ctx, c, at)
+	switch {
+	case err != nil:
+		return Sent{}, err
+	case s.manage.SystemTopics()(old.Topic):
+		return Sent{}, invalid("the message is in %s, which is the server's own topic: copy its original", old.Topic)
+	case old.Compression != "":
+		return Sent{}, invalid("the %s body of the message is damaged, or too large to be decompressed", old.Compression)
+	}
+	maps.DeleteFunc(old.Properties, func(name, _ string) bool {
+		return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_")
+	})
+	return s.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
+}

@@ -1,0 +1,87 @@
+package messaging
+
+import (
+	"context"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/message"
+)
+
+// MaxWait is how long a request may wait for messages.
+const MaxWait = 20 * time.Second
+
+// Receive asks for messages that nobody else of a group gets for a while.
+type Receive struct {
+	Topic, Group    string
+	Max             int32
+	Wait, Invisible time.Duration
+	Tag, SQL        string
+	Ordered         bool   // a queue gives nothing more until what it gave is acknowledged
+	Attempt         string // names such a request, so that it can be repeated
+	FromLatest      bool   // a new group skips old messages
+	Shard           string
+	Queue           *int32
+}
+
+// Delivery is a message that was received.
+type Delivery struct {
+	Receipt string `json:"receipt" doc:"By which it is acknowledged."`
+	manage.Message
+}
+
+// Request is the broker's form of the request.
+func (r *Receive) Request() (*popping.Request, error) {
+	kind, text, err := manage.Expression(r.Tag, r.SQL)
+	return &popping.Request{
+		Group: []byte(r.Group), Topic: []byte(r.Topic), QueueID: queueOrAny(r.Queue), Max: r.Max, Invisible: r.Invisible.Milliseconds(), Wait: r.Wait,
+		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt),
+	}, err
+}
+
+// Deliveries describes what a group has received. It fails if a limit has kept messages back.
+func Deliveries(ctx context.Context, got broker.Received, group string, conf *broker.Config) ([]Delivery, error) {
+	if err := got.Limit(group, conf); err != nil {
+		return nil, err
+	}
+	described, err := manage.Describe(ctx, len(got.Messages), func(i int) (string, *message.Record) {
+		one := got.Messages[i]
+		one.Record.ReconsumeTimes = one.Attempts
+		return string(one.Receipt.Broker), &one.Record
+	})
+	list := make([]Delivery, len(described))
+	for i, m := range described {
+		list[i] = Delivery{got.Messages[i].Receipt.Text(), m}
+	}
+	return list, err
+}
+
+// Receive gives messages of one shard, as soon as any has some. Those that are not acknowledged in time come again.
+func (s *Service) Receive(ctx context.Context, c *broker.Caller, r Receive) ([]Delivery, error) {
+	session, err := s.consumer(c, r.Group, r.Topic)
+	if err != nil {
+		return nil, err
+	}
+	if err := message.ValidGroup(r.Group); err != nil {
+		return nil, refusal.New(refusal.InvalidName, "%v", err)
+	}
+	if r.Wait < 0 || r.Wait > MaxWait {
+		return nil, invalid("wait is %v: it is not negative, and the limit is %v", r.Wait, MaxWait)
+	}
+	request, err := r.Request()
+	if err != nil {
+		return nil, err
+	}
+	got, err := session.Receive(ctx, r.Shard, request)
+	if err != nil {
+		return nil, err
+	}
+	list, err := Deliveries(ctx, got, r.Group, s.catalog.Config())
+	if err != nil && len(got.Messages) > 0 {
+		_ = session.Release(ctx, got.Receipts()...) // otherwise they come again after their invisible time
+	}
+	return list, err
+}

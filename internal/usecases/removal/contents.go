@@ -1,0 +1,100 @@
+package removal
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/message"
+)
+
+// maxLines bounds each list of a report.
+const maxLines = 20
+
+// contents is what a shard still has.
+type contents struct {
+	Permanent []string // topics whose messages are not finished by consuming them
+	Pending   []string // work that consumers, producers or operators have to finish
+	Consumed  int64    // messages that only retention keeps
+	Arrivals  int64    // messages, ever
+	Closed    bool     // the shard's leader refuses sends
+}
+
+var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
+	c.Closed = s.Config().Hold.Covers("*")
+	if _, err := s.Fence(ctx); err != nil { // all sends that were acknowledged are in the views
+		return c, err
+	}
+	// Timers and transactions become messages, so they are counted first.
+	g := s.Gauges()
+	c.pend(int64(g.Timers), "%d delayed messages are not due yet")
+	c.pend(int64(g.Transactions), "%d transactions are not decided")
+	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
+	r := s.Sampler.Count(ctx)
+	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t })
+	c.Permanent, c.Pending = shorten(c.Permanent), shorten(c.Pending)
+	return c, ctx.Err() // after the end of ctx, the reading may be an old one
+})
+
+func (c *contents) pend(count int64, format string, names ...any) {
+	if count > 0 {
+		c.Pending = append(c.Pending, fmt.Sprintf(format, append([]any{count}, names...)...))
+	}
+}
+
+// add sorts the stored messages of a reading into the lists.
+func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topic) {
+	subscribed := map[string]bool{}
+	for i := range r.Groups {
+		g := &r.Groups[i]
+		if g.Deleted || definitions.IsSystemGroup(g.Name) {
+			continue
+		}
+		for _, s := range g.Topics {
+			if !s.Dropped {
+				subscribed[s.Topic] = true
+				c.pend(s.Lag, "%d messages of topic %s are not consumed by group %s", s.Topic, g.Name)
+			}
+		}
+		c.pend(g.DeadLetters, "%d dead letters of group %s are neither sent again nor dismissed", g.Name)
+	}
+	for _, t := range r.Topics {
+		c.Arrivals += t.In
+		switch {
+		case t.Stored == 0 || definitions.IsSystemTopic(t.Name) && t.Name != message.TopicUndelivered:
+		case configOf(t.Name).Attributes[entry.AttributeCleanup] == entry.Compaction:
+			c.Permanent = append(c.Permanent, "topic "+t.Name+" is compacted, and has messages there")
+		case !subscribed[t.Name] && !message.IsDLQTopic(t.Name):
+			c.pend(t.Stored, "%d messages of topic %s have no consumer group", t.Name)
+		case t.Type == sending.TypeLite: // lag counts only the lite topics that are subscribed now
+			c.pend(t.Stored, "%d messages of the lite topics of %s have not expired", t.Name)
+		default:
+			c.Consumed += t.Stored
+		}
+	}
+}
+
+// pinned lists the topics that no shard besides those that go has.
+func pinned(topics []entry.Topic, staying []string, shard string) (lines []string) {
+	for i := range topics {
+		t := &topics[i]
+		if _, there := t.On(shard); there && len(t.Configs(staying)) == 0 && !strings.HasPrefix(t.Name, "%") {
+			lines = append(lines, "topic "+t.Name+" is on no shard that stays")
+		}
+	}
+	slices.Sort(lines)
+	return shorten(lines)
+}
+
+func shorten(lines []string) []string {
+	if len(lines) <= maxLines {
+		return lines
+	}
+	return append(lines[:maxLines:maxLines], fmt.Sprintf("and %d more", len(lines)-maxLines))
+}
