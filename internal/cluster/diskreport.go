@@ -28,7 +28,7 @@ func (r *Replica) startDiskReports(s *shard.Shard) {
 				return
 			case report := <-s.DiskReports().Outgoing():
 				if err := r.sendDiskReport(s, report); err != nil && r.life.Err() == nil {
-					r.node.opts.Throttled.Warn("the leader has not got the report of this node's full disk; if it runs an older release, upgrade it",
+					r.node.opts.Throttled.Warn("the leader has not got the report of this node's full disk",
 						"shard", r.name, "disk_use", report.Use, "error", err)
 				}
 			}

@@ -30,12 +30,6 @@ func (s SnapshotStatus) String() string {
 	return fmt.Sprintf("%s is copied from %s to %s: %d %% of %.1f MiB", s.Shard, s.From, s.To, min(99, 100*s.Bytes/max(s.LogBytes, 1)), float64(s.LogBytes)/(1<<20))
 }
 
-// serveSnapshot is for releases that cannot resume.
-func (r *Replica) serveSnapshot(to uint64, c net.Conn) {
-	defer c.Close()
-	r.sendSnapshot(to, c, commitlog.Span{})
-}
-
 func (r *Replica) serveResume(to uint64, c net.Conn) {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(stallTime))

@@ -163,7 +163,7 @@ func (n *Node) saveFork(ctx context.Context, old, next placement.Layout) error {
 }
 
 // neverCommitted says that a shard waits for the vote of a founder that is no member any more, and that the others, a majority, have empty logs.
-// Founders wait for all votes if an older release has started them, or after a power cut.
+// Founders wait for all votes after a power cut, or in a folder that an older release has started.
 func (n *Node) neverCommitted(v *view, s *placement.Shard) bool {
 	members, empty, gone := n.control.state().members(), 0, 0
 	for _, id := range s.Founders {

@@ -204,10 +204,10 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 	})
 }
 
-// firstShards is Record.FirstShards. Data keep their one shard, and so does a cluster with a release that knows no more.
+// firstShards is Record.FirstShards. Data keep their one shard.
 func (n *Node) firstShards(founders []sighting) int {
 	shards := cmp.Or(n.opts.Shards, min(len(founders), placement.MaxShards))
-	if shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData || s.Replicas == nil }) {
+	if shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData }) {
 		return 0
 	}
 	return shards

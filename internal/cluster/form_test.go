@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -50,6 +51,7 @@ func (s *site) start(o Options, join ...*site) *site {
 	if o.Record.Self.ID == 0 {
 		o.Record.Self.ID = uint64(s.ln.Addr().(*net.TCPAddr).Port)
 	}
+	o.Format = cmp.Or(o.Format, previousFormat)
 	o.Log, o.Throttled, o.Save = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler), func(Record) error { return nil }
 	s.Node = New(o)
 	go func() {
@@ -113,6 +115,7 @@ func TestNoClusterFormsUnlessAllAgree(t *testing.T) {
 		"does not answer":        func(all []*site) { all[2].start(Options{}, all...).Close() },
 		"secrets differ":         func(all []*site) { all[2].start(Options{Secret: NewSecret()}, all...) },
 		"ring-bytes is 2, not 1": func(all []*site) { all[2].start(Options{Shared: Shared{"ring-bytes": "2"}}, all...) },
+		"release older than":     func(all []*site) { all[2].start(Options{Format: 5}, all...) },
 		"its join is":            func(all []*site) { all[2].start(Options{}, all[1:]...) },
 	} {
 		all := sites(t, 3)

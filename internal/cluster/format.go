@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"strconv"
@@ -9,13 +10,16 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Releases can be mixed as long as each reads the data that the cluster has. So a node tells two formats: the newest that it reads (Member.Format), and
-// the one that its data need. Nothing that needs a newer one is written before all members read it.
+// A release can be mixed with the previous one, as long as each reads the data that the cluster has. So a node tells two formats: the newest that it reads
+// (Member.Format), and the one that its data need. Nothing that needs a newer one is written before all members read it.
 
 const (
-	// firstFormat is that of the first release with clusters, which tells no Member.Format.
+	// previousRelease is the oldest release whose nodes are accepted. It is the first that reads previousFormat, which identifies it: the handshake is the
+	// same in all releases, and the version is whatever the build has set.
+	previousRelease, previousFormat = "52fa6c68", 11
+	// firstFormat is that of the first release with clusters, whose records have no Member.Format.
 	firstFormat = 4
-	// neededFormat is the key in Shared. That release compares it like a setting, and so leaves as soon as the data are too new for it.
+	// neededFormat is the key in Shared.
 	neededFormat = "program's data format"
 )
 
@@ -35,7 +39,25 @@ func (n *Node) shared() Shared {
 
 // check says why this node cannot share a log with another one.
 func (n *Node) check(m Member, theirs Shared) error {
-	return cmp.Or(n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
+	return cmp.Or(m.checkRelease(), n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
+}
+
+// checkRelease refuses a node that is older than the previous release. The error is worded for both sides.
+func (m Member) checkRelease() error {
+	if m.Format >= previousFormat {
+		return nil
+	}
+	return fmt.Errorf("%s runs a release older than %[2]s, which cannot share a cluster with this one: upgrade all nodes to %[2]s first, "+
+		"or stop all nodes and upgrade them together", cmp.Or(m.Address, "the new node"), previousRelease)
+}
+
+// confirmRelease asks a member that was too old when it was last seen whether it has been upgraded. An older node would accept the stream.
+func (n *Node) confirmRelease(ctx context.Context, m Member) error {
+	if m.Format >= previousFormat {
+		return nil
+	}
+	s := n.survey(ctx, m.Address)[0]
+	return cmp.Or(s.err, s.Self.checkRelease())
 }
 
 // checkFormats is worded for both sides.

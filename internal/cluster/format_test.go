@@ -2,16 +2,18 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// asIfUpgraded runs f while a node believes that another one reads a format. The lock keeps gossip from correcting that.
-func asIfUpgraded(believer, other *site, format int, f func()) {
+// asIfSeenWith runs f while a node believes that another one reads a format. The lock keeps gossip from correcting that.
+func asIfSeenWith(believer, other *site, format int, f func()) {
 	believer.mu.Lock()
 	defer believer.mu.Unlock()
 	r := *believer.record.Load()
@@ -22,32 +24,72 @@ func asIfUpgraded(believer, other *site, format int, f func()) {
 }
 
 func TestANewerFormatWaitsForAllMembers(t *testing.T) {
+	const next, afterNext = previousFormat + 1, previousFormat + 2
 	all, folder, diskErr := sites(t, 3), 0, error(nil)
-	a := all[0].start(Options{Format: 6, Raise: func(format int) error { folder = format; return diskErr }}, all...)
-	b, first := all[1].start(Options{Format: 5}, all...), all[2].start(Options{}, all...)
+	a := all[0].start(Options{Format: afterNext, Raise: func(format int) error { folder = format; return diskErr }}, all...)
+	b, previous := all[1].start(Options{Format: next}, all...), all[2].start(Options{}, all...)
 	for _, s := range all {
 		require.NoError(t, s.form())
 	}
+	readsOnly := func(s *site) string { return fmt.Sprintf("%s reads only up to %d", s.address, s.opts.Format) }
 	require.NoError(t, a.Require(firstFormat))
-	require.ErrorIs(t, a.Require(5), shard.ErrOlderMember)
-	require.ErrorContains(t, a.Require(5), first.address+" reads only up to 4")
+	require.ErrorIs(t, a.Require(next), shard.ErrOlderMember)
+	require.ErrorContains(t, a.Require(next), readsOnly(previous))
 	require.Zero(t, folder)
-	require.Equal(t, first.shared(), a.shared(), "the first release demands that")
 
-	asIfUpgraded(a, first, 6, func() {
-		require.ErrorContains(t, a.Require(6), b.address+" reads only up to 5")
+	asIfSeenWith(a, previous, afterNext, func() {
+		require.ErrorContains(t, a.Require(afterNext), readsOnly(b))
 		diskErr = errors.New("no room")
-		require.ErrorIs(t, a.Require(5), diskErr)
+		require.ErrorIs(t, a.Require(next), diskErr)
 		diskErr, folder = nil, 0
-		require.NoError(t, a.Require(5))
-		require.Equal(t, 5, folder)
+		require.NoError(t, a.Require(next))
+		require.Equal(t, next, folder)
 	})
 
 	require.NoError(t, a.check(b.Self(), b.shared()))
-	for _, pair := range [][2]*site{{a, first}, {first, a}} { // it was downgraded again
+	for _, pair := range [][2]*site{{a, previous}, {previous, a}} { // it was downgraded again
 		_, err := pair[0].Dial(t.Context(), pair[1].Self().ID, purposeRaft)
-		require.ErrorContains(t, err, "the release on "+first.address+" reads only up to 4: upgrade")
+		require.ErrorContains(t, err, "the release on "+readsOnly(previous)+": upgrade")
 	}
 	late := sites(t, 1)[0]
-	require.ErrorContains(t, late.start(Options{}, a, late).form(), "the cluster has data of format 5")
+	require.ErrorContains(t, late.start(Options{}, a, late).form(), fmt.Sprint("the cluster has data of format ", next))
+}
+
+const bothWays = " runs a release older than 52fa6c68, which cannot share a cluster with this one: upgrade all nodes to 52fa6c68 first, " +
+	"or stop all nodes and upgrade them together"
+
+// restartWith has a node tell another format from now on.
+func (s *site) restartWith(format int) {
+	require.NoError(s.t, s.commit(func(r *Record) { r.Self.Format = format }))
+	s.Refresh()
+}
+
+func TestAMemberOlderThanThePreviousReleaseIsRefused(t *testing.T) {
+	for _, format := range []int{0, 5, previousFormat - 1} {
+		a, old, _ := three(t)
+		hears := func() bool { return slices.Contains(a.heard(), old.Self().ID) }
+		require.Eventually(t, hears, time.Minute, 10*time.Millisecond)
+		old.restartWith(format)
+		require.Eventually(t, func() bool { m, _ := a.Member(old.Self().ID); return m.Format == format && !hears() }, time.Minute, 10*time.Millisecond)
+
+		for _, pair := range [][2]*site{{a, old}, {old, a}} {
+			_, err := pair[0].Dial(t.Context(), pair[1].Self().ID, purposeRaft)
+			require.ErrorContains(t, err, old.address+bothWays)
+		}
+		require.ErrorContains(t, a.obstacle(&sighting{state: *old.state()}), old.address+bothWays)
+		late := sites(t, 1)[0]
+		require.ErrorContains(t, late.start(Options{}, old, late).form(), old.address+bothWays)
+
+		old.restartWith(previousFormat)
+		require.Eventually(t, hears, time.Minute, 10*time.Millisecond)
+	}
+}
+
+func TestNodesThatWereUpgradedTogetherReachEachOther(t *testing.T) {
+	a, b, _ := three(t)
+	asIfSeenWith(a, b, 5, func() {
+		m, _ := a.Member(b.Self().ID)
+		require.Error(t, m.checkRelease())
+		require.NoError(t, a.confirmRelease(t.Context(), m))
+	})
 }

@@ -74,14 +74,9 @@ func (n *Node) gossip(ctx context.Context) {
 	}
 }
 
-// heard lists the nodes in the view, and this one. The first release with clusters streams no state, so its nodes are taken to be heard.
+// heard lists the nodes in the view, and this one.
 func (n *Node) heard() []uint64 {
 	ids := slices.AppendSeq([]uint64{n.Self().ID}, maps.Keys(n.view.Load().peers))
-	for _, m := range n.record.Load().Known {
-		if m.Format == 0 {
-			ids = append(ids, m.ID)
-		}
-	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
@@ -122,12 +117,15 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 			if known, _ := n.Member(id); p.Self.ID == id && known != p.Self {
 				n.learn(p.Self, nil)
 			}
+			if err := p.Self.checkRelease(); err != nil { // it was downgraded
+				return err
+			}
 		}
 		n.see(id, p)
 	}
 }
 
-func (n *Node) serveWatch(watcher uint64, c net.Conn) {
+func (n *Node) serveWatch(_ uint64, c net.Conn) {
 	defer c.Close()
 	var told *state
 	for {
@@ -136,7 +134,7 @@ func (n *Node) serveWatch(watcher uint64, c net.Conn) {
 		c.SetWriteDeadline(time.Now().Add(silenceTime))
 		switch s := v.peers[n.Self().ID].state; {
 		case s == nil:
-		case s == told && v.peers[watcher].tellsLinks():
+		case s == told:
 			_, err = c.Write(make([]byte, 4))
 		default:
 			told, err = s, writeJSON(c, s)

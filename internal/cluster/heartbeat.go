@@ -52,8 +52,8 @@ func parseBeat(payload []byte) (b shardBeat, rest []byte, err error) {
 
 func (n *Node) sendBeats() {
 	self, replicas := n.Self().ID, n.attached()
-	for id, p := range n.view.Load().peers {
-		if id == self || !p.tellsLinks() {
+	for id := range n.view.Load().peers {
+		if id == self {
 			continue
 		}
 		payload := make([]byte, 0, 24*len(replicas))

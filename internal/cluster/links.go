@@ -11,11 +11,10 @@ import (
 // brokenTime is how long another voter has to be better connected. Nodes notice a failure at different moments.
 const brokenTime = time.Second
 
-// tellsLinks says that the node is known to run a release that reports whom it hears. Such a release also reads empty states, and takes beats.
-func (s *state) tellsLinks() bool { return s != nil && s.Hears != nil }
-
 // deafTo says that a node is known not to hear another one.
-func (s *state) deafTo(id uint64) bool { return s.tellsLinks() && !slices.Contains(s.Hears, id) }
+func (s *state) deafTo(id uint64) bool {
+	return s != nil && s.Hears != nil && !slices.Contains(s.Hears, id)
+}
 
 // heardByAll says that no node in the view is deaf to one.
 func (v *view) heardByAll(id uint64) bool {
@@ -30,7 +29,7 @@ func (v *view) heardByAll(id uint64) bool {
 // links counts the voters of the cluster with which a node has a link that works both ways, as far as that is known.
 func (v *view) links(id uint64) (count int) {
 	p := v.peers[id]
-	if !p.tellsLinks() {
+	if p.state == nil {
 		return 0
 	}
 	for _, other := range p.Voters {
@@ -43,7 +42,7 @@ func (v *view) links(id uint64) (count int) {
 
 // worseConnected says that a node is known to have fewer working links than the leader.
 func (v *view) worseConnected(id, leader uint64) bool {
-	return v.peers[id].tellsLinks() && v.links(id) < v.links(leader)
+	return v.peers[id].state != nil && v.links(id) < v.links(leader)
 }
 
 // betterConnected is the voter of a shard with the most working links, if it has more than the leader and could take over; else 0.

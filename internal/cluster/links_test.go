@@ -24,11 +24,10 @@ func TestALeadLeavesABrokenLink(t *testing.T) {
 		peers map[uint64]peer
 		to    uint64
 	}{
-		"all links work":     {map[uint64]peer{1: hearing(1, 1, 2, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 0},
-		"a node is down":     {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 2, 3)}, 0},
-		"broken both ways":   {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
-		"leader is unheard":  {map[uint64]peer{1: hearing(1, 1, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
-		"an older candidate": {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3)}, 0},
+		"all links work":    {map[uint64]peer{1: hearing(1, 1, 2, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 0},
+		"a node is down":    {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 2, 3)}, 0},
+		"broken both ways":  {map[uint64]peer{2: hearing(2, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
+		"leader is unheard": {map[uint64]peer{1: hearing(1, 1, 3), 2: hearing(2, 1, 2, 3), 3: hearing(3, 1, 2, 3)}, 3},
 	} {
 		v := &view{peers: c.peers}
 		require.Equal(t, c.to, v.betterConnected("broker-b", c.peers[2].replica("broker-b")), name)

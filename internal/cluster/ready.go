@@ -25,21 +25,17 @@ type verdict struct {
 	at   time.Time
 }
 
-// noteVerdicts takes what a node says of this one in the shards that it leads. before is its last state, or nil. REQUIRES: mu held.
-func (n *Node) noteVerdicts(before, s *state) {
+// noteVerdicts takes what a node says of this one in the shards that it leads. REQUIRES: mu held.
+func (n *Node) noteVerdicts(s *state) {
 	self, now := n.Self().ID, time.Now()
 	for _, r := range n.attached() {
 		leader := s.replica(r.name)
 		if !leader.Leading {
 			continue
 		}
-		inSync := leader.has(self) && !slices.Contains(leader.Trailing, self)
-		if !s.tellsLinks() { // an older release names no followers that trail
-			inSync = inSync && before != nil && int64(r.shard.Load().Applied()) >= before.replica(r.name).Applied
-		}
-		if inSync {
+		if leader.has(self) && !slices.Contains(leader.Trailing, self) {
 			r.verdict = verdict{leader.Term, now}
-		} else if r.verdict.term == leader.Term && s.tellsLinks() {
+		} else if r.verdict.term == leader.Term {
 			r.verdict = verdict{}
 		}
 	}
@@ -51,18 +47,9 @@ func (n *Node) inSync(shard string) bool {
 	if r == nil {
 		return false
 	}
-	if n.leaderIsSilent(r) {
-		return !r.state().InDoubt
-	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return time.Since(r.verdict.at) <= forgetTime
-}
-
-// leaderIsSilent says that a shard is led by the first release with clusters, which streams no state.
-func (n *Node) leaderIsSilent(r *Replica) bool {
-	m, known := n.Member(r.shard.Load().Status().Leader)
-	return known && m.Format == 0 && m.ID != n.Self().ID
 }
 
 // kept names the shards of which this node should have a replica.

@@ -37,7 +37,7 @@ func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
 func TestNobodyWaitsForALeadToReturnToAFullDisk(t *testing.T) {
 	node := func(id uint64, r replicaState) peer {
 		r.Term, r.Leader, r.Leading = 1, 1, id == 1
-		return peer{state: &state{Record: Record{Self: Member{ID: id}}, replicaState: r}}
+		return peer{state: &state{Record: Record{Self: Member{ID: id}}, Replicas: map[string]replicaState{"broker-a": r}}}
 	}
 	v := view{peers: map[uint64]peer{
 		1: node(1, replicaState{}), 2: node(2, replicaState{}), 3: node(3, replicaState{Full: true}), 4: node(4, replicaState{Refusing: true}),

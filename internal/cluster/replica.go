@@ -60,7 +60,6 @@ func (r *Replica) Attach(s *shard.Shard) {
 	r.shard.Store(s)
 	r.startDiskReports(s)
 	r.handle(purposeRaft, r.receive)
-	r.handle(purposeSnapshot, r.serveSnapshot)
 	r.handle(purposeResume, r.serveResume)
 	r.handle(purposeRaft+compressed, func(from uint64, c net.Conn) { r.receive(from, compress.Reads(c)) })
 	r.handle(purposeResume+compressed, func(to uint64, c net.Conn) { r.serveResume(to, compress.Writes(c)) })
@@ -84,7 +83,7 @@ func (r *Replica) Close() {
 	n := r.node
 	n.mu.Lock()
 	n.replicas.Store(new(slices.DeleteFunc(slices.Clone(n.attached()), func(other *Replica) bool { return other == r })))
-	for _, kind := range []string{purposeRaft, purposeSnapshot, purposeResume, purposeRaft + compressed, purposeResume + compressed} {
+	for _, kind := range []string{purposeRaft, purposeResume, purposeRaft + compressed, purposeResume + compressed} {
 		delete(n.handlers, r.purpose(kind))
 	}
 	n.mu.Unlock()

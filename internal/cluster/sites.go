@@ -57,7 +57,7 @@ func (n *Node) joinsStandby(m Member) (bool, error) {
 	case m.Region == "" || m.Region == active || active == "" && (m.Learner || slices.ContainsFunc(n.control.state().Voters, sameRegion)):
 		return false, nil
 	case active == "":
-		return false, fmt.Errorf("%s has the region %s, and the cluster has no active region yet: first restart all voters with this release and their --region",
+		return false, fmt.Errorf("%s has the region %s, and the cluster has no active region yet: first restart all voters with their --region",
 			m.Address, m.Region)
 	case slices.Contains(n.hosts(l), m.Address):
 		return false, fmt.Errorf("%s has the region %s, and its address belongs to a node of the active region %s: correct --region, or first remove that node",

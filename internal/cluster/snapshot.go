@@ -116,9 +116,7 @@ func (r *Replica) copyFrom(ctx context.Context, o shard.Options, source *state) 
 
 func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) error {
 	n, purpose, had := r.node, purposeResume, usable(to.Has, source.LogStart)
-	if source.Self.Format == 0 {
-		purpose, had = purposeSnapshot, 0
-	} else if n.inOtherRegion(source.Self.ID) {
+	if n.inOtherRegion(source.Self.ID) {
 		purpose += compressed
 	}
 	c, err := n.Dial(ctx, source.Self.ID, r.purpose(purpose))
@@ -134,10 +132,8 @@ func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) erro
 		n.opts.Throttled.Info("copying the shard", "shard", r.name, "from", source.Self.Address, "bytes", bytes, "log_bytes", source.Applied-source.LogStart)
 	}
 	return within(ctx, c, func() error {
-		if purpose != purposeSnapshot {
-			if err := writeJSON(c, to.Has); err != nil {
-				return err
-			}
+		if err := writeJSON(c, to.Has); err != nil {
+			return err
 		}
 		return to.Receive(bufio.NewReaderSize(&transfer{conn: c, read: had, progress: progress}, bufferBytes))
 	})

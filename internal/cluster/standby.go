@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// inOtherRegion says that the link to a node is taken to be long and narrow. Only a release that compresses streams tells a region.
+// inOtherRegion says that the link to a node is taken to be long and narrow.
 func (n *Node) inOtherRegion(id uint64) bool {
 	m, _ := n.Member(id)
 	return m.Region != "" && n.Self().Region != "" && m.Region != n.Self().Region

@@ -17,13 +17,12 @@ const openTime = 5 * time.Second
 
 // The purposes of this package's own streams.
 const (
-	purposeRaft     = "raft"
-	purposeSnapshot = "snapshot"
-	purposeResume   = "resume" // a snapshot of what the dialer lacks
-	compressed      = "-s2"    // follows purposeRaft and purposeResume between regions
-	purposeWatch    = "watch"
-	purposeBeat     = "beat"
-	purposeCall     = "call" // the only one that needs no more than the secret
+	purposeRaft   = "raft"
+	purposeResume = "resume" // a snapshot of what the dialer lacks
+	compressed    = "-s2"    // follows purposeRaft and purposeResume between regions
+	purposeWatch  = "watch"
+	purposeBeat   = "beat"
+	purposeCall   = "call" // the only one that needs no more than the secret
 )
 
 // hello follows the handshake. Its answer is the verdict: why the stream is refused, or "".
@@ -40,6 +39,9 @@ func (n *Node) Dial(ctx context.Context, to uint64, purpose string) (net.Conn, e
 	m, ok := n.Member(to)
 	if !ok {
 		return nil, fmt.Errorf("the address of node %d is not known yet", to)
+	}
+	if err := n.confirmRelease(ctx, m); err != nil {
+		return nil, fmt.Errorf("node %s: %w", m.Address, err)
 	}
 	r := n.record.Load()
 	c, err := n.at(m.Address).open(ctx, hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.shared()})
@@ -144,7 +146,7 @@ func (n *Node) serve(accepted net.Conn) error {
 	accepted.SetDeadline(time.Now().Add(openTime))
 	var h hello
 	c, err := handshake.Welcome(accepted, n.credentials)
-	if errors.Is(err, handshake.ErrPlainText) && readJSON(accepted, &h) == nil { // older releases show the verdict too
+	if errors.Is(err, handshake.ErrPlainText) && readJSON(accepted, &h) == nil { // commands of older releases show the verdict too
 		return errors.Join(err, writeJSON(accepted, err.Error()))
 	} else if err != nil {
 		return err
@@ -168,6 +170,9 @@ func (n *Node) serve(accepted net.Conn) error {
 func (n *Node) handler(h hello) (func(uint64, net.Conn), error) {
 	if h.Purpose == purposeCall {
 		return n.serveCall, nil
+	}
+	if err := h.From.checkRelease(); err != nil {
+		return nil, err
 	}
 	n.mu.Lock()
 	serve := n.handlers[h.Purpose]

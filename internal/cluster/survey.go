@@ -47,7 +47,7 @@ type state struct {
 	Stopping     bool                    `json:"stopping,omitempty"`
 
 	Failed   map[string]string         `json:"failed,omitempty"`   // why replicas are closed, by shard
-	Hears    []uint64                  `json:"hears,omitempty"`    // the nodes whose states arrive, and itself; nil in older releases
+	Hears    []uint64                  `json:"hears,omitempty"`    // the nodes whose states arrive, and itself
 	Encrypts []uint64                  `json:"encrypts,omitempty"` // those of them whose states arrive over TLS
 	Leaders  map[string]leaderEndpoint `json:"leaders,omitempty"`  // see relayedLeaders
 	layout   uint64                    // its version; only in this node's own view
@@ -110,12 +110,7 @@ func (r *Replica) state() (s replicaState) {
 }
 
 // replica is zero for a shard that is not open on the node.
-func (s *state) replica(shard string) replicaState {
-	if s.Replicas == nil { // its release knows only one
-		return s.replicaState
-	}
-	return s.Replicas[shard]
-}
+func (s *state) replica(shard string) replicaState { return s.Replicas[shard] }
 
 // of is the state with another shard in the place of the control shard.
 func (s *state) of(shard string) *state {

@@ -121,7 +121,7 @@ func (r *Replica) consume(from uint64, stream net.Conn, read func(context.Contex
 	defer end()
 	r.spawn(func() {
 		defer end()
-		sendPulses(ctx, c, func() bool { return r.node.view.Load().peers[from].tellsLinks() })
+		sendPulses(ctx, c, func() bool { return r.node.view.Load().peers[from].state != nil })
 	})
 	if err := read(ctx, c); errors.Is(err, raftlog.ErrMessage) {
 		r.node.opts.Throttled.Warn("closing the connection of a node", "remote", c.RemoteAddr().String(), "error", err)

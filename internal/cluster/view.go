@@ -32,7 +32,7 @@ func (n *Node) see(id uint64, p peer) {
 	old := n.view.Load()
 	was := old.peers[id].state
 	if p.state != nil {
-		n.noteVerdicts(was, p.state)
+		n.noteVerdicts(p.state)
 		n.lastHeard[id] = p.state
 	}
 	if was == p.state {
