@@ -6,4 +6,18 @@
 //
 // Batches, long polling, reads from the disk, topics and groups that have to be made first, and counting all happen behind this API.
 // Of several replicas only the one that leads serves: see [Broker.Leader].
+//
+// All requests of one iteration of an event loop share a log entry. A goroutine drives a Loop of its own until its result is there. A
+// feature gets the log, the views and lower features, never the whole broker. Its Pass type is the part that never blocks, and its Service
+// may block. All scheduled work reads one clock, Options.Now, so tests can advance the time.
+//
+// # A change of leader
+//
+// A new leader begins as after a start: it rebuilds locks and subgroups from the views, forgets its clients, and creates missing system
+// topics. Every batch is bound to the term in which its work began. Followers apply the log, free what retention has dropped, and follow
+// changed settings.
+//
+// Requests arrive between a proposal and its commit. Offset commits and the end of a reset therefore count in the leader's memory at once,
+// and are acknowledged only when they are committed. A leader that may lack acknowledged entries records that in its first entry
+// (docs/formats/raft.md). Only then are the offsets of consumers checked.
 package broker

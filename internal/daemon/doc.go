@@ -18,6 +18,10 @@
 // at once), [LimitMemory] (the container's limit), [QuietScheduler] (fewer wake-ups in a cluster's node) and [Group] (services that start
 // in order and stop in reverse).
 //
+// With spare-processor, a node gives Go's runtime one processor more than GOMAXPROCS, and a sleeping goroutine occupies that processor
+// while the node is busy. Otherwise the runtime's monitor thread causes half of the node's context switches. An embedded server leaves the
+// runtime alone.
+//
 // Goroutines: one each in Signals and QuietScheduler until their stop functions are called; one for each service while Group.Run runs.
 // Files: writes LOCK and node in the data folder, and the ready file; reads the configuration files.
 package daemon

@@ -2,4 +2,21 @@
 //
 // A [Session] is one client. It chooses shards and queues, receives from all shards, and settles a send whose leader has died. A session with a peer
 // is also present at the leader of every shard, and is set up again after a change of leader.
+//
+// The gateway chooses shard and queue by the node's own replica of the control shard. A long poll waits in all shards without taking a
+// message, and then pops from one shard.
+//
+// A session is present at a leader through one long-running operation, which carries transaction checks and other questions to the client.
+// After a change of leader, the session starts that operation again with the client's last heartbeat.
+//
+// # Sends in doubt
+//
+// Once a second, the gateway asks a leader where its log ends. If the leader dies during a send, the gateway gives the message and that
+// position to the next leader. The new leader searches its log from there, and stores the message only if it is missing. It recognizes the
+// record by the sender's address and the content, so identical sends of one address go one at a time.
+//
+// # Leases
+//
+// The session that delivered a message renews its lease. The view ignores a renewal after a client has changed the time, so sessions need
+// not know of each other. A cancelled receive runs to its answer, also between nodes, so that its messages can be released.
 package gateway

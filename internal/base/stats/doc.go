@@ -5,4 +5,6 @@
 //
 // [Counter] is a number that grows; [Histogram] counts durations in buckets that
 // double, from 1 µs to about 34 s.
+//
+// Looking up labels would be too slow for the hot path.
 package stats

@@ -2,4 +2,18 @@
 //
 // The broker's operations call Check with the identity of their caller. Administrative use cases call it through Broker.Admit. To add a kind of
 // restriction, add a rule to Check. To add an operation, choose an [Action], or add one to the table in action.go.
+//
+// Check applies the table of roles, the setting classic-admin-from, the rules and grants of an authenticated user, and the permits of a
+// controlled environment. Each shard copies these tables from the control shard and keeps them in memory. A user's rules are indexed at
+// first use, and an event loop caches what a key may send and receive until a table changes.
+//
+// Each protocol has one table that gives the action and resource of each request, and says whether the request may be repeated. A request
+// that names a message by its position is checked again with the topic of that message.
+//
+// Nodes forward the whole identity, so the leader decides. Classic frames travel unchanged, and the leader verifies the signature of each.
+// The node that has the connection verifies signatures only until the client has signed in, and for the heartbeat that it replays to a new
+// leader.
+//
+// A key is stored as the two states of HMAC-SHA1 after the block of the secret. That hides the secret without an encryption key, which
+// would have to lie in every data folder and backup too, and it saves two blocks for each signature.
 package admission

@@ -5,4 +5,8 @@
 // has besides as new messages: late arrivals, delayed messages and open transactions.
 //
 // Every operation can be repeated, so the importer keeps no state of its own.
+//
+// Because offsets stay the same, the offsets of groups need no translation. A late arrival is adopted in one entry with the cursor of its
+// queue. A delayed or half message is adopted unless the key index finds the message or its delivery. The phase of an import is a record of
+// the control shard, from which each node derives what the shard refuses.
 package importing

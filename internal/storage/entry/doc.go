@@ -17,6 +17,8 @@
 // The package is pure data: [Command] is what all commands can do, [Append]
 // writes one, [Reader] reads a run. docs/formats/entries.md lists all fields.
 //
+// The commands are encoded by hand. They are few and small, so a generator would cost more than it saves.
+//
 // Files: command.go (the run), topic.go, group.go, offset.go, compact.go, system.go, txn.go, pop.go,
 // popmode.go, own.go (the commands), parse.go, wire.go (protobuf fields).
 package entry

@@ -8,4 +8,7 @@
 // A node without a network uses raft only to be elected; then it commits whatever it has stored.
 //
 // A [Node] has no goroutine: whoever holds the shard's tail drives it. Only the clock and the heartbeats run beside that ([Node.Tick], [Node.Hear]).
+//
+// The node uses Ready and Advance, not asynchronous storage writes. That allocates less, and a leader still sends its entries before it
+// syncs them.
 package raftlog

@@ -7,4 +7,27 @@
 //
 // Features decide what is stored through one seam, [Admitter]. Committed entries are folded in log order under the state lock, which readers of views
 // hold shared ([Shard.RLock]). Checkpoints are written in the background; a start loads the last one and folds the rest.
+//
+// The tail is the end of the log with the exclusive right to append, and to fold is to apply committed entries to the views. Before
+// retention deletes a segment, the state that could no longer be replayed is saved in a second, small store, so the views can always be
+// rebuilt.
+//
+// # Slow disks
+//
+// If syncs take more than 1 ms on average, the shard's goroutine writes, so the event loop keeps reading and sends are committed in groups.
+// If a sync hangs, another thread takes over the loop after 50 ms. Raft's heartbeats do not wait for the disk. A replicated leader whose
+// sync takes more than 1 s hands the lead to a follower.
+//
+// # Choices
+//
+//   - The leader applies its batches without parsing the records, which is faster. Built with -race or the tag invariants, it also reads
+//     each entry as a follower would, and stops at a difference.
+//   - The goroutine that reads entries or confirmations from another node also appends and applies all that have arrived together, because
+//     waking a thread costs more than a small entry.
+//   - With async durability, a follower that the next commit does not need gets its entries up to 5 ms later, in one piece. If the faster
+//     follower stalls, a commit is late by that much, and the two followers change places.
+//   - With sync durability, both followers get each entry at once: delaying one showed no gain. An entry does not wait for the entry before
+//     it. Waiting gains about 13 % on loopback, but adds up to a round trip between zones.
+//   - Each shard syncs its own log and has its own streams. A journal that a node's shards share gains about 11 % with three nodes on one
+//     disk, but would be a second log to recover. Writing and reading the streams takes an eighth of the processor time.
 package shard

@@ -17,6 +17,9 @@
 // It has no buffers and no goroutines, and a Poll has no portable twin: elsewhere a goroutine drives each connection.
 // Nothing but [Poll.Wake] may be called by two goroutines at once.
 //
+// While a single connection sends request after request, [Poll.Wait] polls for up to 0.1 ms before it sleeps, because waking the thread is
+// a large part of such a round trip. It yields between polls, since a local client may need the processor.
+//
 // # Files
 //
 //   - poll_linux.go: the epoll set.

@@ -26,6 +26,12 @@
 // [Client] is one connection: calls that wait, calls that call back, one-way requests, and the server's own requests.
 // Calls made together leave in one write. A call that finds nobody reading reads its answer itself. It does not reconnect.
 //
+// After the handshake, a loop passes the records of a TLS connection through crypto/tls in memory. Encrypted sends therefore share log
+// entries and system calls as plain sends do.
+//
+// The loops of a cluster's node wait in Go's poller, and so share their threads with the goroutines of replication. The loops of a single
+// server keep a thread each.
+//
 // Goroutines: one for each listener, one for each loop (locked to a thread, unless Options.ShareThreads), one for each connection outside
 // of the loops with one more while something is written or posted. Of a client: one that reads, one more while something is written.
 package remoting

@@ -3,4 +3,7 @@
 // A use case admits its caller, and runs an [Op] at the leader of each shard that it concerns, by way of package leader.
 // The brokers audit the changes. Lists name the shards that did not answer; a change fails if one does not,
 // and can be repeated.
+//
+// Use cases run on the leader of the control shard, which has the alarms and samples in memory and runs the resends. Messages are listed in
+// the order of the log, so a cursor is one position for each shard, however many queues there are.
 package manage

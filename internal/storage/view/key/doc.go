@@ -15,6 +15,9 @@
 // leader it comes with the batch (shard.Batch.Keys), elsewhere it is made from the
 // record.
 //
+// The runs are files beside Pebble, whose compactions would rewrite data in hash order again and again. A look-up takes two small reads for
+// each file, so Bloom filters are not worth their memory.
+//
 // Files: view.go (fold, checkpoint, load), search.go (look-ups), run.go (the file),
 // merge.go (sorting and merging), block.go (keys in memory), hash.go.
 package key

@@ -4,4 +4,6 @@
 // ([Records]). No queue has a file, timer or goroutine.
 //
 // The shard's state lock guards everything that does not say otherwise. Entries that are not in memory are [ErrCold]; [Stored] reads them without a lock.
+//
+// Light queues have no chunks because many short queues would leave them half empty.
 package queue
