@@ -50,7 +50,7 @@ func (r Reader) Kept(dst []byte, pos message.Position) (record []byte, found boo
 
 // loadKept finds out up to where records are kept.
 func (s *Store) loadKept() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: keptKey, UpperBound: PrefixEnd(keptKey)})
+	it, err := pebbleDB(s).NewIter(&pebble.IterOptions{LowerBound: keptKey, UpperBound: PrefixEnd(keptKey)})
 	if err != nil {
 		return fmt.Errorf("look for kept records: %w", err)
 	}

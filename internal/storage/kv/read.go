@@ -8,17 +8,19 @@ import (
 )
 
 // Reader is what can be read: the store as it is, or a snapshot.
-type Reader struct{ from pebble.Reader }
+type Reader struct{ from opaque }
 
 // Snapshot is the store at one moment. It holds up the removal of what was deleted since, so it is to be closed soon.
 type Snapshot struct {
 	Reader
-	of *pebble.Snapshot
+	of opaque
 }
 
 // Snapshot takes one; that costs next to nothing.
+//
+//go:noinline
 func (s *Store) Snapshot() Snapshot {
-	of := s.db.NewSnapshot()
+	of := pebbleDB(s).NewSnapshot()
 	return Snapshot{Reader{of}, of}
 }
 
@@ -33,7 +35,7 @@ func (s Snapshot) Close() error {
 // Get calls fn with the value of key, which is valid until fn returns. When there
 // is no such key, fn is not called and the error is nil.
 func (r Reader) Get(key []byte, fn func(value []byte) error) error {
-	v, closer, err := r.from.Get(key)
+	v, closer, err := pebbleReader(r).Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil
 	}
@@ -46,7 +48,7 @@ func (r Reader) Get(key []byte, fn func(value []byte) error) error {
 // Scan calls fn for all keys k with from <= k < to in ascending order; key and
 // value are valid until fn returns. It ends early when fn returns false.
 func (r Reader) Scan(from, to []byte, fn func(key, value []byte) (more bool)) error {
-	it, err := r.from.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	it, err := pebbleReader(r).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return reading("scan", err)
 	}

@@ -29,7 +29,7 @@ var ErrDamaged = errors.New("view store is damaged")
 // All methods may be called from any goroutine.
 type Store struct {
 	Reader
-	db      *pebble.DB
+	db      opaque
 	applied Applied
 	kept    atomic.Int64 // no record from here on is kept
 	state   *state
@@ -131,7 +131,9 @@ func (s *Store) loadApplied() error {
 func (s *Store) Applied() Applied { return s.applied }
 
 // NewBatch begins a set of changes. Every batch ends in Commit.
-func (s *Store) NewBatch() *Batch { return &Batch{b: s.db.NewBatch(), store: s} }
+//
+//go:noinline
+func (s *Store) NewBatch() *Batch { return &Batch{b: pebbleDB(s).NewBatch(), store: s} }
 
 // Commit makes the changes of b visible together, along with the place in the
 // log that they are true for. They are safe once Flush has returned.
@@ -147,7 +149,7 @@ func (s *Store) commit(b *Batch) error {
 	if b.err != nil {
 		return errors.Join(b.err, b.b.Close())
 	}
-	if err := b.b.Commit(pebble.NoSync); err != nil {
+	if err := pebbleBatch(b).Commit(pebble.NoSync); err != nil {
 		return fmt.Errorf("commit to view store: %w", err)
 	}
 	return b.b.Close()
@@ -159,7 +161,7 @@ func (s *Store) Flush() error {
 	if err := s.state.failure(); err != nil {
 		return err
 	}
-	done, err := s.db.AsyncFlush()
+	done, err := pebbleDB(s).AsyncFlush()
 	if err != nil {
 		return fmt.Errorf("flush view store: %w", err)
 	}

@@ -98,7 +98,7 @@ func TestCheckpointsAreCompactedByThemselves(t *testing.T) {
 		require.NoError(t, s.Flush())
 	}
 	require.Eventually(t, func() bool {
-		m := s.db.Metrics()
+		m := pebbleDB(s).Metrics()
 		return m.Compact.NumInProgress == 0 && m.Levels[0].TablesCount < 8 // the eighth starts a compaction, which also takes those that come while it waits
 	}, 10*time.Second, time.Millisecond)
 }
