@@ -15,7 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/server"
 )
 
@@ -217,7 +217,7 @@ func (n *Node) ifLeader(ctx context.Context, shard string, f func(context.Contex
 
 // healthy tells why the cluster, as this node sees it, would not survive a failure.
 func (n *Node) healthy(ctx context.Context) error {
-	s, err := cluster.Operator{Address: n.addr, Secret: n.c.config.settings["cluster-secret"]}.Status(ctx)
+	s, err := operator.Client{Address: n.addr, Secret: n.c.config.settings["cluster-secret"]}.Status(ctx)
 	if err == nil && (s.Leader == "" || s.Survives < 1) {
 		err = errors.New(s.Summary)
 	}

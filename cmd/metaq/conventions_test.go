@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
@@ -84,7 +84,7 @@ func TestCommandsBehaveAlike(t *testing.T) {
 		}
 	})
 	t.Run("status of a single server", func(t *testing.T) {
-		var s cluster.Status
+		var s health.Status
 		code, stdout, stderr := metaq("cluster", "status", "--output", "json")
 		require.Equal(t, exitDone, code, stderr)
 		require.NoError(t, json.Unmarshal([]byte(stdout), &s))

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
+
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // Command is what an operator has asked for with the cluster secret.
@@ -16,17 +18,17 @@ type Command struct {
 
 // audit notes a command that this node has carried out as the leader, and passes its result on. One that takes long is noted at its beginning too:
 // it goes on if the operator hangs up.
-func (n *Node) audit(r request, outcome string, err error) (string, error) {
+func (n *Node) audit(r wire.Request, outcome string, err error) (string, error) {
 	c := Command{From: r.From, Action: strings.ReplaceAll(r.Op, "-", " "), Node: r.Node, Outcome: outcome}
 	switch {
 	case n.opts.Audit == nil || !r.From.IsValid() || r.DryRun:
 		return outcome, err
-	case errors.As(err, new(pending)) && !r.Again:
+	case errors.As(err, new(wire.Pending)) && !r.Again:
 		c.Outcome = "begun: " + err.Error()
-	case err != nil, r.removes(n.Self().Address): // its successor has removed it, and noted that
+	case err != nil, removes(r, n.Self().Address): // its successor has removed it, and noted that
 		return outcome, err
 	}
-	ctx, cancel := context.WithTimeout(n.life, openTime)
+	ctx, cancel := context.WithTimeout(n.life, wire.OpenTime)
 	defer cancel()
 	if failed := n.opts.Audit(ctx, c); failed != nil {
 		n.opts.Log.Warn("a command is not in the audit trail", "action", c.Action, "node", c.Node, "by", c.From, "error", failed)
@@ -35,6 +37,6 @@ func (n *Node) audit(r request, outcome string, err error) (string, error) {
 	return outcome, err
 }
 
-func (r *request) removes(address string) bool {
-	return r.Node == address && (r.Op == opRemove || r.Op == opReplace && r.By != address)
+func removes(r wire.Request, address string) bool {
+	return r.Node == address && (r.Op == wire.OpRemove || r.Op == wire.OpReplace && r.By != address)
 }

@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // admit takes the node at an address one step further: to a learner, or from that to a voter, in place of any that had its address.
@@ -30,27 +32,19 @@ func (n *Node) admit(ctx context.Context, address string) error {
 		return nil
 	case standby && slices.Contains(own.Learners, id):
 		return nil
-	case s.staysLearner():
-		return n.change(ctx, own, own.without(own.Voters, address), append(own.without(own.Learners, address), id))
+	case s.StaysLearner():
+		return n.change(ctx, own, own.Without(own.Voters, address), append(own.Without(own.Learners, address), id))
 	case slices.Contains(own.Learners, id):
-		return n.change(ctx, own, append(own.without(own.Voters, address), id), own.without(own.Learners, address))
+		return n.change(ctx, own, append(own.Without(own.Voters, address), id), own.Without(own.Learners, address))
 	default:
-		return n.change(ctx, own, own.Voters, append(own.without(own.Learners, address), id))
+		return n.change(ctx, own, own.Voters, append(own.Without(own.Learners, address), id))
 	}
-}
-
-// without is a copy of ids without the nodes at an address.
-func (r *Record) without(ids []uint64, address string) []uint64 {
-	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool {
-		m, _ := r.find(id)
-		return m.Address == address
-	})
 }
 
 // change returns when the shard has other members than it had in a state. REQUIRES: changing held since then.
 func (n *Node) change(ctx context.Context, from *state, voters, learners []uint64) error {
 	if !from.Leading {
-		return errNoLeader
+		return wire.ErrNoLeader
 	}
 	if err := n.control.shard.Load().ChangeMembers(voters, learners); err != nil {
 		return err
@@ -65,27 +59,27 @@ func (n *Node) change(ctx context.Context, from *state, voters, learners []uint6
 			break
 		}
 	}
-	return pending("the change of members is begun, and not confirmed yet")
+	return wire.Pending("the change of members is begun, and not confirmed yet")
 }
 
 func noMember(address string) error {
 	return fmt.Errorf("%s is no member: name a node as `metaq cluster status` does", address)
 }
 
-func (n *Node) remove(ctx context.Context, r request) (string, error) {
+func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 	status, l := n.Status(ctx), n.opts.Layout()
 	nodes := status.Nodes
-	rest := slices.DeleteFunc(slices.Clone(nodes), func(s NodeStatus) bool { return s.Address == r.Node })
-	spare, summary := tolerance(rest)
+	rest := slices.DeleteFunc(slices.Clone(nodes), func(s health.NodeStatus) bool { return s.Address == r.Node })
+	spare, summary := health.Tolerance(rest)
 	if len(l.Shards) > 1 {
-		summary = summarize(rest, min(spare, placement.Replicas/2))
+		summary = health.Summarize(rest, min(spare, placement.Replicas/2))
 	}
 	switch {
 	case len(rest) == len(nodes) && r.Again:
 		return fmt.Sprintf("%s is removed. Now %s", r.Node, status.Summary), nil
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
-	case slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == r.Node && s.joins() && s.Up }):
+	case slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == r.Node && s.Joins() && s.Up }):
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
@@ -102,7 +96,7 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 		return "", err
 	}
 	if r.Node == n.Self().Address {
-		if _, err := n.moveLeader(ctx, request{}); err != nil {
+		if _, err := n.moveLeader(ctx, wire.Request{}); err != nil {
 			return "", err
 		}
 		period.Sleep(ctx, 2*retryPause) // a new leader changes nothing before it has heard its followers
@@ -112,10 +106,10 @@ func (n *Node) remove(ctx context.Context, r request) (string, error) {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	own := n.state()
-	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary), n.change(ctx, own, own.without(own.Voters, r.Node), own.without(own.Learners, r.Node))
+	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary), n.change(ctx, own, own.Without(own.Voters, r.Node), own.Without(own.Learners, r.Node))
 }
 
-func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
+func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {
 	self, names := n.Self(), n.opts.Layout().Grow(n.control.name, 1).Names()
 	if r.Shard = cmp.Or(r.Shard, names[0]); !slices.Contains(names, r.Shard) {
 		return "", fmt.Errorf("there is no shard %s: name one of %s", r.Shard, strings.Join(names, ", "))
@@ -147,16 +141,16 @@ func (n *Node) moveLeader(ctx context.Context, r request) (string, error) {
 }
 
 // successor is the follower at an address or, for "", the one that is least behind.
-func successor(nodes []NodeStatus, address string) (best NodeStatus, err error) {
+func successor(nodes []health.NodeStatus, address string) (best health.NodeStatus, err error) {
 	for _, s := range nodes {
-		if s.Role == roleFollower && s.counts() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {
+		if s.Role == health.RoleFollower && s.Counts() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {
 			best = s
 		}
 	}
 	switch {
 	case best.ID != 0:
 		return best, nil
-	case address != "" && !slices.ContainsFunc(nodes, func(s NodeStatus) bool { return s.Address == address }):
+	case address != "" && !slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == address }):
 		return best, noMember(address)
 	}
 	return best, errors.New("only a follower that is up and has caught up can take the lead: see `metaq cluster status`")

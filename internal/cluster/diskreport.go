@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -49,7 +50,7 @@ func (r *Replica) sendDiskReport(s *shard.Shard, report shard.DiskReport) error 
 	}
 	defer c.Close()
 	var start message.Position
-	if err := within(ctx, c, func() error { return exchange(c, diskRequest{r.name, report}, &start) }); err != nil {
+	if err := wire.Within(ctx, c, func() error { return wire.Exchange(c, diskRequest{r.name, report}, &start) }); err != nil {
 		return err
 	}
 	s.FollowLeaderStart(start)
@@ -60,7 +61,7 @@ func (n *Node) serveDiskReport(from uint64, c net.Conn) {
 	defer c.Close()
 	c.SetDeadline(time.Now().Add(surveyTime))
 	var request diskRequest
-	if readJSON(c, &request) != nil {
+	if wire.ReadJSON(c, &request) != nil {
 		return
 	}
 	var start message.Position
@@ -74,5 +75,5 @@ func (n *Node) serveDiskReport(from uint64, c net.Conn) {
 			r.shard.Load().DiskReports().Receive(from, request.DiskReport)
 		}
 	}
-	_ = writeJSON(c, start) // the sender repeats its report
+	_ = wire.WriteJSON(c, start) // the sender repeats its report
 }

@@ -1,9 +1,53 @@
-// Package cluster connects the replicas of shards: it forms the cluster, carries raft's messages, admits new nodes, moves shards and answers operators.
+// Package cluster runs one node of a cluster. It forms the cluster, admits and removes nodes, moves replicas and leaders to where the layout
+// wants them, and carries out the commands of operators.
 //
 //	New → Form (learn id and founders) → Copy → open the shard with Node.Send → Attach → Run → Close
 //
-// That is the control shard, whose members are the nodes of the cluster. Its log holds the layout of all others, which are each a [Replica].
+// That shard is the control shard. It is on every node, so its members are the nodes of the cluster, and its log holds what all nodes must know,
+// such as the layout of the other shards. Each of those is a [Replica]. All other state converges on the control shard's, so a new leader can
+// always finish what the last one began.
 //
-// Every connection begins with a mutual challenge on the cluster's secret, and then names its purpose. Other packages add purposes of their own with
-// [Node.Handle] and [Node.Dial]. A node is a data folder at an address: an empty folder gets a new id, and an id never moves, so no vote is cast twice.
+// A node is a data folder at an address. An empty folder gets a new id, and an id never moves to another address, so no vote is cast twice.
+// Other packages open streams between nodes with [Node.Handle] and [Node.Dial].
+//
+// The packages below this one do not know a [Node]:
+//
+//   - handshake and wire: authentication, streams and requests between nodes
+//   - replication and snapshot: the transport of Raft's messages, and of copies of shards
+//   - noderecord: what a node stores about itself and its cluster
+//   - discovery: the addresses behind a DNS name
+//   - placement and diskspace: which nodes keep and lead each shard, and whether their disks have room
+//   - takeover: which logs the survivors of a disaster keep
+//   - health and operator: the status of a cluster, and the client that administers one
+//
+// # Placement
+//
+// The layout names the nodes and the preferred leader of each shard. A node that is named copies the shard. The shard's leader then makes that node
+// a learner, and swaps the voters when the learner has caught up.
+//
+// Each node reports its zone and region. The layout turns them into roles: the active region, the nodes of standby regions, and the nodes that have
+// no vote in the control shard. A switchover only stores another layout, which each shard's leader follows by joint consensus.
+//
+// # Health
+//
+// Each node streams its state to all others, which gives routes the leaders and ports of the shards. The state names the nodes that the sender
+// hears and, for each shard that the sender leads, the followers that trail. Readiness and `metaq cluster status` follow from these states. A leader
+// hands over to a voter that has more working links, because Raft alone would leave a replica behind a broken link without new entries.
+//
+// # Recovery and takeover
+//
+// When a shard has lost its majority for good, its recovery stores a fork number in the layout, and the replica from which the shard continues.
+// Streams between replicas carry the fork number, so the old history never meets the new one.
+//
+// When the control shard has lost its majority, the surviving nodes take over. Each takes a new cluster ID, closes its replicas and publishes where
+// their logs end. All survivors compute the same plan from those ends: see package takeover.
+//
+// # An idle cluster
+//
+// An idle shard is quiescent: its leader sends no Raft heartbeats. Instead, each pair of nodes exchanges one heartbeat every 100 ms. It has the term
+// and the last entry of each quiescent shard, and keeps the election timers from expiring. When a follower's part is missing for 250 ms, the leader
+// returns to Raft's heartbeats.
+//
+// One clock ticks all shards of a node. Other work waits for events, or runs at multiples of its period on the wall clock, so that all shards
+// wake together.
 package cluster

@@ -1,28 +1,15 @@
 package cluster
 
 import (
-	"crypto/rand"
 	"net"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/transport/eventloop"
 	"github.com/metaqio/metaq/internal/transport/peertls"
 )
-
-// NewSecret makes a cluster secret.
-func NewSecret() string { return rand.Text() + rand.Text() }
 
 func isEncrypted(c net.Conn) bool {
 	_, ok := c.(*peertls.Conn)
 	return ok
-}
-
-// offerer is [eventloop.Offerer] for a stream that may be encrypted.
-func offerer(c net.Conn) func([]byte) int {
-	if encrypted, ok := c.(*peertls.Conn); ok {
-		return encrypted.Offerer()
-	}
-	return eventloop.Offerer(c)
 }
 
 // encryptedPeers lists the nodes whose states arrive over TLS. All streams between two processes are negotiated alike.

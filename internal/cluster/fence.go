@@ -5,16 +5,14 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // ErrFenced says that the node's cluster has been given up.
 var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` or `takeover` on other nodes. Its data folder may have messages " +
 	"that the new cluster lacks, so keep it for `metaq cluster salvage`; to join again, start with an empty one")
-
-// refusedStream is the verdict of a node that has answered.
-type refusedStream string
-
-func (r refusedStream) Error() string { return string(r) }
 
 // fence acts on a node whose cluster has taken the place of this one's. It returns [ErrTakeover] if this node is one of the survivors, and else
 // [ErrFenced], now and at every start.
@@ -31,12 +29,12 @@ func (n *Node) fence(s *sighting) error {
 }
 
 func (n *Node) noteFenced(cluster string) error {
-	return n.commit(func(r *Record) { r.Fenced = r.Fenced || r.Cluster == cluster })
+	return n.commit(func(r *noderecord.Record) { r.Fenced = r.Fenced || r.Cluster == cluster })
 }
 
 // checkRefusal looks at once whether a member that refuses a stream has left the cluster.
 func (n *Node) checkRefusal(ctx context.Context, id uint64, err error) {
-	if m, _ := n.Member(id); errors.As(err, new(refusedStream)) {
+	if m, _ := n.Member(id); errors.As(err, new(wire.Refusal)) {
 		_ = n.fence(&n.survey(ctx, m.Address)[0]) // Run returns it
 	}
 }
@@ -59,7 +57,7 @@ func (n *Node) departure() error {
 	var telling sync.WaitGroup
 	for _, address := range n.everywhere() {
 		telling.Go(func() {
-			_ = n.at(address).call(ctx, request{Op: opFenced, Node: r.Self.Address, Cluster: r.Cluster}, new(string))
+			_ = n.at(address).Call(ctx, wire.Request{Op: wire.OpFenced, Node: r.Self.Address, Cluster: r.Cluster}, new(string))
 		})
 	}
 	telling.Wait()
@@ -67,7 +65,7 @@ func (n *Node) departure() error {
 }
 
 // hearFenced takes the word of a node that its cluster has been given up.
-func (n *Node) hearFenced(ctx context.Context, r request) error {
+func (n *Node) hearFenced(ctx context.Context, r wire.Request) error {
 	switch own := n.state(); {
 	case r.Cluster == "" || r.Node == own.Self.Address:
 	case own.Cluster == r.Cluster && slices.Contains(own.Voters, own.Self.ID):

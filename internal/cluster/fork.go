@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // A shard that can elect no leader any more is recovered by a fork: the layout names one replica as the source, which becomes the only voter. The other nodes
@@ -27,13 +29,7 @@ func (s *state) dropSuperseded(l placement.Layout) {
 	}
 }
 
-// RecoverShard returns when a shard whose majority is gone for good has a leader again, with the log of the node at an address; "" means the most complete one.
-// It says what was done or, in a dry run, would be.
-func (o Operator) RecoverShard(ctx context.Context, from string, dryRun bool) (outcome string, err error) {
-	return o.await(ctx, request{Op: opRecoverShard, Shard: o.Shard, Node: from, DryRun: dryRun})
-}
-
-func (n *Node) recoverShard(ctx context.Context, r request) (string, error) {
+func (n *Node) recoverShard(ctx context.Context, r wire.Request) (string, error) {
 	l := n.opts.Layout()
 	i := slices.Index(l.Names(), r.Shard)
 	switch {
@@ -88,7 +84,7 @@ func viewOf(found map[uint64]sighting) *view {
 }
 
 // chooseSource is the node that the request names, or else the one with the most complete log; 0 if no replica is open.
-func chooseSource(r request, found map[uint64]sighting) (source uint64, err error) {
+func chooseSource(r wire.Request, found map[uint64]sighting) (source uint64, err error) {
 	var best replicaState
 	for id, s := range found {
 		replica := s.replica(r.Shard)
@@ -138,7 +134,7 @@ func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]s
 }
 
 // describeFork says what a fork keeps, and what may be missing.
-func describeFork(s *placement.Shard, before ShardStatus, found map[uint64]sighting) []string {
+func describeFork(s *placement.Shard, before health.ShardStatus, found map[uint64]sighting) []string {
 	lines := []string{"no node that runs has an open replica, so it begins empty: ALL its messages are missing"}
 	if source := found[s.Source]; s.Source != 0 {
 		r := source.replica(s.Name)

@@ -13,7 +13,10 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/discovery"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // retryPause is the time between two looks at something that is waited for.
@@ -24,23 +27,23 @@ const maxID = 1 << 53
 
 // Form returns when the node belongs to a cluster, with what its shard is to be opened by. A member needs no other node for that, and a new node one
 // member. Where there is none, all nodes of Options.Join have to answer. What waiting cannot mend is an error, and leaves the data as they were.
-func (n *Node) Form(ctx context.Context) (Record, error) {
+func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 	r, step := n.record.Load(), n.resume
 	switch {
 	case r.Fenced:
-		return Record{}, ErrFenced
+		return noderecord.Record{}, ErrFenced
 	case r.Cluster == "" && r.Self.Learner && n.opts.HasData:
-		return Record{}, errLearnerFounds
+		return noderecord.Record{}, errLearnerFounds
 	case r.Cluster == "":
 		step = n.enter
 		n.opts.Log.Info("looking for the cluster; a new one forms when all nodes answer", "join", strings.Join(n.opts.Join, ","))
-		if err := n.commit(func(r *Record) { r.Self.ID = cmp.Or(r.Self.ID, 1+mathrand.Uint64N(maxID)) }); err != nil {
-			return Record{}, err
+		if err := n.commit(func(r *noderecord.Record) { r.Self.ID = cmp.Or(r.Self.ID, 1+mathrand.Uint64N(maxID)) }); err != nil {
+			return noderecord.Record{}, err
 		}
 	case r.Opened && !n.opts.HasData:
-		return Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start with an empty data folder to get a new copy")
+		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start with an empty data folder to get a new copy")
 	case !n.discovers() && !slices.Contains(n.opts.Join, r.Self.Address):
-		return Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
+		return noderecord.Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
 	}
 	for {
 		if done, err := step(ctx); err != nil {
@@ -50,7 +53,7 @@ func (n *Node) Form(ctx context.Context) (Record, error) {
 			return *n.record.Load(), err
 		}
 		if !period.Sleep(ctx, retryPause) {
-			return Record{}, context.Cause(ctx)
+			return noderecord.Record{}, context.Cause(ctx)
 		}
 	}
 }
@@ -148,7 +151,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 		if s.Cluster != members[0].Cluster {
 			return false, fmt.Errorf("%s and %s belong to different clusters: correct --join", members[0].address, s.address)
 		}
-		if m, ok := s.find(n.Self().ID); ok && m.Address != address {
+		if m, ok := s.Find(n.Self().ID); ok && m.Address != address {
 			return false, copyError(m.Address)
 		}
 	}
@@ -165,7 +168,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	}
 	n.learn(s.Self, s.Known)
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
-	return true, n.commit(func(r *Record) {
+	return true, n.commit(func(r *noderecord.Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
 		r.Former, r.Takeovers = s.Former, s.Takeovers
 	})
@@ -199,7 +202,7 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 		n.learn(s.Self, nil)
 	}
 	n.opts.Log.Info("founding the cluster", "as", address)
-	return true, n.commit(func(r *Record) {
+	return true, n.commit(func(r *noderecord.Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.FirstShards = address, rand.Text(), ids, n.firstShards(founders)
 	})
 }
@@ -211,4 +214,25 @@ func (n *Node) firstShards(founders []sighting) int {
 		return 0
 	}
 	return shards
+}
+
+// discovers says that Options.Join is one name for all nodes.
+func (n *Node) discovers() bool { return len(n.opts.Join) == 1 }
+
+// named are the addresses that Options.Join stands for, in order.
+func (n *Node) named() []string { return *n.join.Load() }
+
+// discover looks the nodes up, and says why they are not enough to found a cluster.
+func (n *Node) discover(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, wire.OpenTime)
+	defer cancel()
+	addresses, err := discovery.Lookup(ctx, n.opts.Resolver, n.opts.Join[0])
+	if err != nil {
+		return err
+	}
+	n.join.Store(&addresses)
+	if len(addresses) < n.opts.Nodes {
+		return fmt.Errorf("it stands for %d nodes, and a new cluster waits for %d (join-nodes): publish also those that are not ready", len(addresses), n.opts.Nodes)
+	}
+	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
@@ -52,7 +54,7 @@ func (s *site) start(o Options, join ...*site) *site {
 		o.Record.Self.ID = uint64(s.ln.Addr().(*net.TCPAddr).Port)
 	}
 	o.Format = cmp.Or(o.Format, previousFormat)
-	o.Log, o.Throttled, o.Save = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler), func(Record) error { return nil }
+	o.Log, o.Throttled, o.Save = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler), func(noderecord.Record) error { return nil }
 	s.Node = New(o)
 	go func() {
 		for c, err := s.ln.Accept(); err == nil; c, err = s.ln.Accept() {
@@ -93,7 +95,7 @@ func three(t *testing.T) (a, b, c *site) {
 func TestEmptyNodesAllVoteFromTheStart(t *testing.T) {
 	a, b, c := three(t)
 	for _, s := range []*site{a, b, c} {
-		require.Equal(t, []Member{a.Self(), b.Self(), c.Self()}, s.Members())
+		require.Equal(t, []noderecord.Member{a.Self(), b.Self(), c.Self()}, s.Members())
 		require.Equal(t, a.state().Cluster, s.state().Cluster)
 		require.Len(t, s.state().Voters, 3)
 	}
@@ -113,7 +115,7 @@ func TestTheNodeWithDataIsTheOnlyFounder(t *testing.T) {
 func TestNoClusterFormsUnlessAllAgree(t *testing.T) {
 	for want, third := range map[string]func(all []*site){
 		"does not answer":        func(all []*site) { all[2].start(Options{}, all...).Close() },
-		"secrets differ":         func(all []*site) { all[2].start(Options{Secret: NewSecret()}, all...) },
+		"secrets differ":         func(all []*site) { all[2].start(Options{Secret: handshake.NewSecret()}, all...) },
 		"ring-bytes is 2, not 1": func(all []*site) { all[2].start(Options{Shared: Shared{"ring-bytes": "2"}}, all...) },
 		"release older than":     func(all []*site) { all[2].start(Options{Format: 5}, all...) },
 		"its join is":            func(all []*site) { all[2].start(Options{}, all[1:]...) },
@@ -135,16 +137,18 @@ func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
 	a, b, c := three(t)
 	copied := Options{Record: b.state().Record, HasData: true}
 	for want, start := range map[string]func(s, other *site){
-		"has data of its own":     func(s, _ *site) { s.start(Options{HasData: true}, a, s) },
-		"ring-bytes is 1, not 2":  func(s, _ *site) { s.start(Options{Shared: Shared{"ring-bytes": "2"}}, a, s) },
-		"leads to this node":      func(s, _ *site) { s.start(Options{}, a, b, c) },
-		"are the same node":       func(s, _ *site) { s.start(Options{}, s, s) },
-		"is another process":      func(s, _ *site) { s.start(copied, a, b, s) },
-		"--join does not name":    func(s, _ *site) { s.start(copied, a, c, s) },
-		"holds no such shard":     func(s, _ *site) { s.start(Options{Record: copied.Record}, a, b, c) },
-		"id cannot be used twice": func(s, _ *site) { s.start(Options{Record: Record{Self: Member{ID: b.Self().ID}}}, a, s) },
-		"both have data":          func(s, o *site) { s.start(Options{HasData: true}, s, o.start(Options{HasData: true}, s, o)) },
-		"copies of one data":      func(s, o *site) { s.start(Options{Record: o.start(Options{}, s, o).state().Record}, s, o) },
+		"has data of its own":    func(s, _ *site) { s.start(Options{HasData: true}, a, s) },
+		"ring-bytes is 1, not 2": func(s, _ *site) { s.start(Options{Shared: Shared{"ring-bytes": "2"}}, a, s) },
+		"leads to this node":     func(s, _ *site) { s.start(Options{}, a, b, c) },
+		"are the same node":      func(s, _ *site) { s.start(Options{}, s, s) },
+		"is another process":     func(s, _ *site) { s.start(copied, a, b, s) },
+		"--join does not name":   func(s, _ *site) { s.start(copied, a, c, s) },
+		"holds no such shard":    func(s, _ *site) { s.start(Options{Record: copied.Record}, a, b, c) },
+		"id cannot be used twice": func(s, _ *site) {
+			s.start(Options{Record: noderecord.Record{Self: noderecord.Member{ID: b.Self().ID}}}, a, s)
+		},
+		"both have data":     func(s, o *site) { s.start(Options{HasData: true}, s, o.start(Options{HasData: true}, s, o)) },
+		"copies of one data": func(s, o *site) { s.start(Options{Record: o.start(Options{}, s, o).state().Record}, s, o) },
 	} {
 		two := sites(t, 2)
 		start(two[0], two[1])
@@ -152,7 +156,7 @@ func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
 		require.ErrorContains(t, two[0].form(), want)
 		require.Equal(t, before, two[0].state().Record)
 	}
-	stranger := sighting{state: state{Record: Record{Cluster: "other"}}}
+	stranger := sighting{state: state{Record: noderecord.Record{Cluster: "other"}}}
 	require.ErrorIs(t, a.obstacle(&stranger), errForeign)
 	_, err := a.adopt(a.address, []sighting{{state: *b.state()}, stranger})
 	require.ErrorContains(t, err, "different clusters")
@@ -177,18 +181,6 @@ func TestClocksThatAreApartAreNamed(t *testing.T) {
 	}
 }
 
-func TestToleranceCountsOnlyVotesThatCount(t *testing.T) {
-	kinds := map[rune]NodeStatus{'u': {Up: true}, 'd': {}, 'c': {Up: true, CatchingUp: true}, 'l': {Up: true, Role: roleLearner}}
-	for states, want := range map[string]int{"u": 0, "uu": 0, "ud": -1, "uuu": 1, "uuc": 0, "ull": 0, "udc": -1, "uuuu": 1, "uuuuu": 2} {
-		var nodes []NodeStatus
-		for _, s := range states {
-			nodes = append(nodes, kinds[s])
-		}
-		spare, _ := tolerance(nodes)
-		require.Equal(t, want, spare, states)
-	}
-}
-
 func TestNobodyWaitsForAVoteWhileANodeIsDown(t *testing.T) {
 	a, _, c := three(t)
 	require.NoError(t, c.ln.Close())
@@ -208,4 +200,47 @@ func TestAClusterSurvivesNothingBeforeItsShardsAreFounded(t *testing.T) {
 	}
 	require.Eventually(t, func() bool { return strings.HasPrefix(a.Status(t.Context()).Summary, "3 of 3") }, time.Minute, 20*time.Millisecond)
 	require.Zero(t, a.Status(t.Context()).Survives)
+}
+
+// zone answers for any name.
+type zone struct{ targets, ips []string }
+
+func (z *zone) LookupHost(context.Context, string) ([]string, error) { return z.ips, nil }
+
+func (z *zone) LookupSRV(context.Context, string, string, string) (_ string, records []*net.SRV, err error) {
+	for _, target := range z.targets {
+		records = append(records, &net.SRV{Target: target + ".", Port: 1}, &net.SRV{Target: target + ".", Port: 2})
+	}
+	return "", records, nil
+}
+
+func TestNodesFindEachOtherByOneName(t *testing.T) {
+	all, z := sites(t, 3), &zone{targets: []string{"pod0", "pod1"}, ips: []string{"127.0.0.9"}}
+	o := Options{Join: []string{"metaq:7"}, Nodes: 3, Resolver: z, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, all[strings.TrimPrefix(address, "pod")[0]-'0'].address)
+	}}
+	for _, s := range all {
+		require.ErrorContains(t, s.start(o).discover(t.Context()), "waits for 3 (join-nodes)")
+	}
+	for _, s := range all {
+		done, err := s.enter(t.Context())
+		require.NoError(t, err)
+		require.False(t, done, "two agree, and the third is not named yet")
+	}
+	z.targets = append(z.targets, "pod2")
+	for _, s := range all {
+		require.NoError(t, s.discover(t.Context()))
+	}
+	for i, s := range all {
+		require.NoError(t, s.form())
+		require.Equal(t, z.targets[i]+":7", s.Self().Address)
+		require.Len(t, s.state().Voters, 3)
+		require.Equal(t, 3, s.state().FirstShards)
+	}
+
+	*z = zone{ips: []string{"127.0.0.3", "::1", "127.0.0.2", "127.0.0.1"}}
+	n := New(o)
+	defer n.Close()
+	require.NoError(t, n.discover(t.Context()))
+	require.Equal(t, []string{"127.0.0.1:7", "127.0.0.2:7", "127.0.0.3:7"}, n.named())
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -23,7 +24,7 @@ const (
 	neededFormat = "program's data format"
 )
 
-func (m Member) reads() int { return max(m.Format, firstFormat) }
+func newestFormat(m noderecord.Member) int { return max(m.Format, firstFormat) }
 
 func (s Shared) needs() int {
 	format, _ := strconv.Atoi(s[neededFormat]) // without one it needs nothing
@@ -38,12 +39,12 @@ func (n *Node) shared() Shared {
 }
 
 // check says why this node cannot share a log with another one.
-func (n *Node) check(m Member, theirs Shared) error {
-	return cmp.Or(m.checkRelease(), n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
+func (n *Node) check(m noderecord.Member, theirs Shared) error {
+	return cmp.Or(checkRelease(m), n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
 }
 
 // checkRelease refuses a node that is older than the previous release. The error is worded for both sides.
-func (m Member) checkRelease() error {
+func checkRelease(m noderecord.Member) error {
 	if m.Format >= previousFormat {
 		return nil
 	}
@@ -52,21 +53,21 @@ func (m Member) checkRelease() error {
 }
 
 // confirmRelease asks a member that was too old when it was last seen whether it has been upgraded. An older node would accept the stream.
-func (n *Node) confirmRelease(ctx context.Context, m Member) error {
+func (n *Node) confirmRelease(ctx context.Context, m noderecord.Member) error {
 	if m.Format >= previousFormat {
 		return nil
 	}
 	s := n.survey(ctx, m.Address)[0]
-	return cmp.Or(s.err, s.Self.checkRelease())
+	return cmp.Or(s.err, checkRelease(s.Self))
 }
 
 // checkFormats is worded for both sides.
-func (n *Node) checkFormats(m Member, theirs Shared) error {
+func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 	needs := max(theirs.needs(), int(n.needs.Load()))
-	for _, m := range []Member{m, n.Self()} {
-		if m.reads() < needs {
+	for _, m := range []noderecord.Member{m, n.Self()} {
+		if newestFormat(m) < needs {
 			return fmt.Errorf("the cluster has data of format %d, and the release on %s reads only up to %d: upgrade metaq there",
-				needs, cmp.Or(m.Address, "the new node"), m.reads())
+				needs, cmp.Or(m.Address, "the new node"), newestFormat(m))
 		}
 	}
 	return nil
@@ -86,9 +87,9 @@ func (n *Node) CheckFormat(format int) error {
 		return nil
 	}
 	for _, id := range n.control.state().members() {
-		if m, _ := n.Member(id); m.reads() < format {
+		if m, _ := n.Member(id); newestFormat(m) < format {
 			return fmt.Errorf("%w: this needs data format %d, and %s reads only up to %d. Nothing was changed; upgrade or remove that node, then try again",
-				shard.ErrOlderMember, format, cmp.Or(m.Address, "a new node"), m.reads())
+				shard.ErrOlderMember, format, cmp.Or(m.Address, "a new node"), newestFormat(m))
 		}
 	}
 	return nil

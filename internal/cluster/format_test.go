@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -18,7 +19,7 @@ func asIfSeenWith(believer, other *site, format int, f func()) {
 	defer believer.mu.Unlock()
 	r := *believer.record.Load()
 	r.Known = slices.Clone(r.Known)
-	r.Known[slices.IndexFunc(r.Known, func(m Member) bool { return m.ID == other.Self().ID })].Format = format
+	r.Known[slices.IndexFunc(r.Known, func(m noderecord.Member) bool { return m.ID == other.Self().ID })].Format = format
 	believer.record.Store(&r)
 	f()
 }
@@ -60,7 +61,7 @@ const bothWays = " runs a release older than 52fa6c68, which cannot share a clus
 
 // restartWith has a node tell another format from now on.
 func (s *site) restartWith(format int) {
-	require.NoError(s.t, s.commit(func(r *Record) { r.Self.Format = format }))
+	require.NoError(s.t, s.commit(func(r *noderecord.Record) { r.Self.Format = format }))
 	s.Refresh()
 }
 
@@ -89,7 +90,7 @@ func TestNodesThatWereUpgradedTogetherReachEachOther(t *testing.T) {
 	a, b, _ := three(t)
 	asIfSeenWith(a, b, 5, func() {
 		m, _ := a.Member(b.Self().ID)
-		require.Error(t, m.checkRelease())
+		require.Error(t, checkRelease(m))
 		require.NoError(t, a.confirmRelease(t.Context(), m))
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // Each node streams its state to all others: at once when there is news, and else each publishTime. A state that has not changed is an empty chunk.
@@ -19,6 +20,8 @@ const (
 	publishTime = 500 * time.Millisecond
 	// forgetTime is the silence after which a node counts as down.
 	forgetTime = 2 * time.Second
+	// publishTimeout is how long the write of a state may block.
+	publishTimeout = 4 * time.Second
 )
 
 var errStale = errors.New("the state has waited in a buffer while this process was stopped")
@@ -90,7 +93,7 @@ func (n *Node) watch(ctx context.Context, id uint64) {
 			n.checkRefusal(ctx, id, err)
 			continue // tend tells the operator
 		}
-		_ = within(ctx, c, func() error { return n.readStates(id, c) }) // whatever ends it, the node is asked again
+		_ = wire.Within(ctx, c, func() error { return n.readStates(id, c) }) // whatever ends it, the node is asked again
 		c.Close()
 		n.see(id, peer{})
 	}
@@ -102,7 +105,7 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 	for {
 		deadline := time.Now().Add(forgetTime)
 		c.SetReadDeadline(deadline)
-		b, err := readChunk(c, word, maxHeader, func(size int) []byte { return make([]byte, size) })
+		b, err := wire.ReadChunk(c, word, wire.MaxChunk, func(size int) []byte { return make([]byte, size) })
 		switch {
 		case err != nil:
 			return err
@@ -117,7 +120,7 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 			if known, _ := n.Member(id); p.Self.ID == id && known != p.Self {
 				n.learn(p.Self, nil)
 			}
-			if err := p.Self.checkRelease(); err != nil { // it was downgraded
+			if err := checkRelease(p.Self); err != nil { // it was downgraded
 				return err
 			}
 		}
@@ -131,13 +134,13 @@ func (n *Node) serveWatch(_ uint64, c net.Conn) {
 	for {
 		published, v := *n.published.Load(), n.view.Load()
 		var err error
-		c.SetWriteDeadline(time.Now().Add(silenceTime))
+		c.SetWriteDeadline(time.Now().Add(publishTimeout))
 		switch s := v.peers[n.Self().ID].state; {
 		case s == nil:
 		case s == told:
 			_, err = c.Write(make([]byte, 4))
 		default:
-			told, err = s, writeJSON(c, s)
+			told, err = s, wire.WriteJSON(c, s)
 		}
 		if err != nil {
 			return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // Only the control shard's leader changes the layout.
@@ -106,7 +107,7 @@ func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) er
 	}
 	if err := n.opts.SaveLayout(ctx, next); err != nil {
 		if n.opts.Layout().Version != old.Version || !n.control.state().Leading {
-			return pending("the cluster is changing")
+			return wire.Pending("the cluster is changing")
 		}
 		return err
 	}
@@ -114,11 +115,11 @@ func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) er
 	return nil
 }
 
-// settled returns nil when replicas and leads are where the layout wants them, else what is [pending], or what no waiting can change.
+// settled returns nil when replicas and leads are where the layout wants them, else what is [wire.Pending], or what no waiting can change.
 func (n *Node) settled() error {
 	l, v := n.opts.Layout(), n.view.Load()
 	if !n.fits(l) {
-		return pending("the shards are being placed")
+		return wire.Pending("the shards are being placed")
 	}
 	var moving []string
 	for i := range l.Shards {
@@ -131,7 +132,7 @@ func (n *Node) settled() error {
 		}
 	}
 	if len(moving) > 0 {
-		return pending(fmt.Sprintf("%d of %d shards are in place: %s", len(l.Shards)-len(moving), len(l.Shards), strings.Join(moving, "; ")))
+		return wire.Pending(fmt.Sprintf("%d of %d shards are in place: %s", len(l.Shards)-len(moving), len(l.Shards), strings.Join(moving, "; ")))
 	}
 	return nil
 }

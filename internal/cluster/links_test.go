@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -14,7 +16,7 @@ import (
 func hearing(id uint64, hears ...uint64) peer {
 	r := replicaState{Term: 1, Leader: 2, Leading: id == 2, Voters: []uint64{1, 2, 3}}
 	return peer{ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}), state: &state{
-		Record:       Record{Self: Member{ID: id}, Shards: map[string]Holding{"broker-b": {Port: 11011, Held: true, Epoch: 1}}},
+		Record:       noderecord.Record{Self: noderecord.Member{ID: id}, Shards: map[string]noderecord.Holding{"broker-b": {Port: 11011, Held: true, Epoch: 1}}},
 		replicaState: r, Replicas: map[string]replicaState{"broker-b": r}, Hears: hears,
 	}}
 }
@@ -40,17 +42,17 @@ func TestRoutesNameALeaderThatOnlyAnotherNodeHears(t *testing.T) {
 	third.peers[3].Leaders = third.relayedLeaders(third.peers[3].Shards)
 	first := &view{peers: maps.Clone(third.peers)}
 	delete(first.peers, 2)
-	require.Equal(t, Endpoint{Holding{Port: 11011}, netip.MustParseAddr("10.0.0.2")}, first.endpoint("broker-b"))
+	require.Equal(t, Endpoint{noderecord.Holding{Port: 11011}, netip.MustParseAddr("10.0.0.2")}, first.endpoint("broker-b"))
 }
 
 func TestABrokenLinkLeavesNoFailureToSpare(t *testing.T) {
 	found := map[uint64]sighting{1: {state: *hearing(1, 1, 3).state}, 2: {state: *hearing(2, 1, 2, 3).state}, 3: {state: *hearing(3, 1, 2, 3).state}}
-	nodes := []NodeStatus{
-		{Member: Member{ID: 1, Address: "a"}, Role: roleFollower, Up: true}, {Member: Member{ID: 2, Address: "b"}, Role: roleLeader, Up: true},
-		{Member: Member{ID: 3, Address: "c"}, Role: roleFollower, Up: true},
+	nodes := []health.NodeStatus{
+		{Member: noderecord.Member{ID: 1, Address: "a"}, Role: health.RoleFollower, Up: true}, {Member: noderecord.Member{ID: 2, Address: "b"}, Role: health.RoleLeader, Up: true},
+		{Member: noderecord.Member{ID: 3, Address: "c"}, Role: health.RoleFollower, Up: true},
 	}
 	markBrokenLinks(nodes, found)
-	spare, _ := tolerance(nodes)
+	spare, _ := health.Tolerance(nodes)
 	require.Zero(t, spare)
 	require.Contains(t, nodes[0].Problem, "its link to b is broken")
 }

@@ -5,30 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// AddShard returns when the cluster has a shard of that name, and all shards are in place.
-func (o Operator) AddShard(ctx context.Context, name string) error {
-	_, err := o.await(ctx, request{Op: opAddShard, Shard: name})
-	return err
-}
-
-// DropShard removes a shard with all its messages. Each node deletes its replica when it learns of that.
-func (o Operator) DropShard(ctx context.Context, name string) error {
-	_, err := o.await(ctx, request{Op: opDropShard, Shard: name})
-	return err
-}
-
-func (n *Node) addShard(ctx context.Context, r request) (string, error) {
+func (n *Node) addShard(ctx context.Context, r wire.Request) (string, error) {
 	l := n.opts.Layout()
 	if l.Find(r.Shard) == nil {
 		if len(l.Shards) >= placement.MaxShards {
 			return "", fmt.Errorf("the cluster has %d shards, which is the limit", placement.MaxShards)
 		}
-		if err := n.Status(ctx).checkAllReady(); err != nil {
+		if err := n.Status(ctx).CheckAllReady(); err != nil {
 			return "", err
 		}
 		if err := n.replaceLayout(ctx, l, n.place(l, l.Grow(n.control.name, 1).With(r.Shard))); err != nil {
@@ -38,7 +27,7 @@ func (n *Node) addShard(ctx context.Context, r request) (string, error) {
 	return r.Shard + " is added", n.settled()
 }
 
-func (n *Node) dropShard(ctx context.Context, r request) (string, error) {
+func (n *Node) dropShard(ctx context.Context, r wire.Request) (string, error) {
 	if r.Shard == n.control.name {
 		return "", fmt.Errorf("%s is the control shard, and cannot be dropped", r.Shard)
 	}
@@ -53,7 +42,7 @@ type Shrinking struct {
 }
 
 // shrink is the part of a rebalance that removes shards. Without a report and an error, the rebalance goes on.
-func (n *Node) shrink(ctx context.Context, r request, now int) (report string, err error) {
+func (n *Node) shrink(ctx context.Context, r wire.Request, now int) (report string, err error) {
 	switch {
 	case r.Shards < 0 || r.Shards > placement.MaxShards:
 		return "", fmt.Errorf("1 to %d shards are possible, not %d", placement.MaxShards, r.Shards)
@@ -65,25 +54,17 @@ func (n *Node) shrink(ctx context.Context, r request, now int) (report string, e
 	report, waiting, err := n.opts.Shrink(ctx, Shrinking{r.Shards, r.Discard, r.Again, r.DryRun})
 	switch {
 	case err != nil && !n.control.state().Leading:
-		return "", errNoLeader
+		return "", wire.ErrNoLeader
 	case waiting:
-		return "", pending(report)
+		return "", wire.Pending(report)
 	}
 	return report, err
-}
-
-// checkAllReady says which voter keeps shards from being placed.
-func (s Status) checkAllReady() error {
-	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return s.joins() || !s.Learner && !s.Standby && !s.counts() }); i >= 0 {
-		return fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", s.Nodes[i].Address)
-	}
-	return nil
 }
 
 // Forget removes what this node has noted of a shard that was dropped, durably.
 func (n *Node) Forget(name string) error {
 	n.NoteFailure(name, nil)
-	return n.commit(func(r *Record) {
+	return n.commit(func(r *noderecord.Record) {
 		r.Shards = maps.Clone(r.Shards)
 		delete(r.Shards, name)
 	})

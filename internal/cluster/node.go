@@ -9,25 +9,28 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"golang.org/x/time/rate"
-
+	"github.com/metaqio/metaq/internal/cluster/discovery"
+	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/snapshot"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Options say how a node is made.
 type Options struct {
-	Join      []string // host:port of nodes, this one among them; or one DNS name for all
-	Nodes     int      // how many that name has to stand for before a cluster is founded
-	Resolver  Resolver // default the machine's
-	Secret    string   // empty: only loopback is reached and served
+	Join      []string           // host:port of nodes, this one among them; or one DNS name for all
+	Nodes     int                // how many that name has to stand for before a cluster is founded
+	Resolver  discovery.Resolver // default the machine's
+	Secret    string             // empty: only loopback is reached and served
 	TLS       handshake.TLSMode
-	Advertise string // see Member
+	Advertise string // see noderecord.Member
 	Version   string // of the program
 	Shared    Shared
-	Dial      DialFunc // default a net.Dialer's
+	Dial      wire.DialFunc // default a net.Dialer's
 
 	Shard  string // the name of the control shard
 	Shards int    // how many a cluster gets that empty nodes found; 0: one for each node
@@ -40,22 +43,22 @@ type Options struct {
 	// Refusing says that the disk is too full for sends, though it may still take the log. It is called only after Attach; nil: never.
 	Refusing func() bool
 	// Disk reports the disk of the data folder, also before Attach; it may be nil, or return nil.
-	Disk func() *Disk
+	Disk func() *diskspace.Disk
 	// Audit notes a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error
 
 	Takeovers Takeovers
 
-	Zone, Region string       // see Member
-	Learner      bool         // see Member; it counts when the node joins
+	Zone, Region string       // see noderecord.Member
+	Learner      bool         // see noderecord.Member; it counts when the node joins
 	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit
 
 	Format, DataFormat int                    // the newest data format that the program reads, and that of the folder
 	Raise              func(format int) error // notes a newer one in the folder; may be nil
 
-	Record  Record             // as it was saved last; zero in a new folder
-	Save    func(Record) error // durably and atomically
-	HasData bool               // the shard's folder is not empty
+	Record  noderecord.Record             // as it was saved last; zero in a new folder
+	Save    func(noderecord.Record) error // durably and atomically
+	HasData bool                          // the shard's folder is not empty
 
 	Log       *slog.Logger
 	Throttled *slog.Logger // for what others can cause at any rate
@@ -64,18 +67,18 @@ type Options struct {
 // Node is one process of a cluster. Form, Copy, Attach and Run are called in this order; all else by any goroutine.
 type Node struct {
 	*tasks
-	opts     Options
-	process  string                 // random: tells this process from one on a copy of its folder
-	record   atomic.Pointer[Record] // replaced under mu
-	view     atomic.Pointer[view]   // replaced under mu
-	join     atomic.Pointer[[]string]
-	control  *Replica
-	clock    raftClock
-	stopping atomic.Bool
-	stranded atomic.Bool
-	needs    atomic.Int64  // see neededFormat
-	throttle *rate.Limiter // of feeds
-	ready    chan struct{}
+	opts      Options
+	process   string                            // random: tells this process from one on a copy of its folder
+	record    atomic.Pointer[noderecord.Record] // replaced under mu
+	view      atomic.Pointer[view]              // replaced under mu
+	join      atomic.Pointer[[]string]
+	control   *Replica
+	clock     raftClock
+	stopping  atomic.Bool
+	stranded  atomic.Bool
+	needs     atomic.Int64 // see neededFormat
+	snapshots *snapshot.Sender
+	ready     chan struct{}
 
 	credentials *handshake.Credentials
 	left        *tasks // its life ends when the node has left its cluster
@@ -85,8 +88,8 @@ type Node struct {
 	published  atomic.Pointer[chan struct{}] // closed when that was done
 	publishing sync.Mutex                    // before mu
 
-	saving sync.Mutex // guards saved; before mu
-	saved  Record     // as on the disk
+	saving sync.Mutex        // guards saved; before mu
+	saved  noderecord.Record // as on the disk
 
 	changing sync.Mutex // held from reading the members to proposing the next ones
 
@@ -94,7 +97,6 @@ type Node struct {
 	handlers map[string]func(uint64, net.Conn)
 	failed   map[string]string // see NoteFailure
 	copied   map[string]int64  // bytes of the copies that are under way, by shard
-	feeds    map[*feed]SnapshotStatus
 	problems map[string]string // that were logged last, by address
 
 	lastHeard map[uint64]*state // of each node, also after it has gone down
@@ -114,7 +116,7 @@ func New(o Options) *Node {
 	n := &Node{
 		tasks: newTasks(context.Background()), opts: o, process: rand.Text(), ready: make(chan struct{}), saved: o.Record,
 		outdated: make(chan struct{}, 1), failed: map[string]string{}, copied: map[string]int64{}, problems: map[string]string{},
-		feeds: map[*feed]SnapshotStatus{}, throttle: rate.NewLimiter(rate.Inf, burstBytes), credentials: handshake.NewCredentials(o.Secret, o.TLS),
+		snapshots: snapshot.NewSender(o.SnapshotRate), credentials: handshake.NewCredentials(o.Secret, o.TLS),
 	}
 	n.handlers = map[string]func(uint64, net.Conn){purposeWatch: n.serveWatch, purposeBeat: n.receiveBeats}
 	n.lastHeard = map[uint64]*state{}
@@ -138,7 +140,7 @@ func New(o Options) *Node {
 
 // Attach gives the node its control shard, opened as [Node.Form] said. From now on the node ticks every shard that runs, and streams its state.
 func (n *Node) Attach(s *shard.Shard) error {
-	if err := n.commit(func(r *Record) { r.Opened, r.SegmentBytes = true, s.Log().SegmentBytes() }); err != nil {
+	if err := n.commit(func(r *noderecord.Record) { r.Opened, r.SegmentBytes = true, s.Log().SegmentBytes() }); err != nil {
 		return err
 	}
 	n.control.Attach(s)

@@ -9,7 +9,10 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // What operators ask of the control shard's leader. A request that takes long answers that it is pending, and is repeated: each does what is left.
@@ -20,17 +23,17 @@ func outcome(changes []string, format string, args ...any) string {
 }
 
 // joined returns the node that runs at an address once it is a member.
-func (n *Node) joined(ctx context.Context, address string) (Member, error) {
+func (n *Node) joined(ctx context.Context, address string) (noderecord.Member, error) {
 	s, own := n.survey(ctx, address)[0], n.state()
 	switch err := n.obstacle(&s); {
 	case s.err != nil:
-		return s.Self, pending(fmt.Sprintf("start %[1]s with an empty data folder and --join %[1]s,%s (%v)", address, own.Self.Address, s.err))
+		return s.Self, wire.Pending(fmt.Sprintf("start %[1]s with an empty data folder and --join %[1]s,%s (%v)", address, own.Self.Address, s.err))
 	case err != nil && len(s.Voters) > 0:
 		return s.Self, fmt.Errorf("%s cannot be added: %w", address, err)
 	case s.Self.Address != "" && s.Self.Address != address:
 		return s.Self, fmt.Errorf("the node at %s calls itself %s: name it as its --join does", address, s.Self.Address)
 	case err != nil || !s.serves() || !slices.Contains(own.members(), s.Self.ID):
-		return s.Self, pending(fmt.Sprintf("%s is copied to %s (%d %%)", n.control.name, address, s.percentOf(n.control.name, own.replicaState)))
+		return s.Self, wire.Pending(fmt.Sprintf("%s is copied to %s (%d %%)", n.control.name, address, s.percentOf(n.control.name, own.replicaState)))
 	}
 	return s.Self, nil
 }
@@ -53,7 +56,7 @@ func (n *Node) checkJoin(ctx context.Context, address, replaced string) (lines [
 }
 
 // add waits for a node, which joins by itself, and for its share of the shards. It calls off its removal.
-func (n *Node) add(ctx context.Context, r request) (string, error) {
+func (n *Node) add(ctx context.Context, r wire.Request) (string, error) {
 	if err := checkAddress(r.Node); err != nil {
 		return "", err
 	}
@@ -83,12 +86,12 @@ func (n *Node) add(ctx context.Context, r request) (string, error) {
 }
 
 // replace removes a node once another one has joined.
-func (n *Node) replace(ctx context.Context, r request) (string, error) {
+func (n *Node) replace(ctx context.Context, r wire.Request) (string, error) {
 	if err := checkAddress(r.By); err != nil {
 		return "", err
 	}
 	switch {
-	case !r.Again && !slices.ContainsFunc(n.Members(), func(m Member) bool { return m.Address == r.Node }):
+	case !r.Again && !slices.ContainsFunc(n.Members(), func(m noderecord.Member) bool { return m.Address == r.Node }):
 		return "", noMember(r.Node)
 	case r.By == r.Node:
 		return n.add(ctx, r)
@@ -119,7 +122,7 @@ func (n *Node) without(l placement.Layout, address string) placement.Layout {
 }
 
 // rebalance adds or removes shards, and spreads replicas and leads evenly.
-func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
+func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 	if report, err := n.shrink(ctx, r, max(len(n.opts.Layout().Shards), 1)); report != "" || err != nil {
 		return report, err
 	}
@@ -134,7 +137,7 @@ func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
 		}
 	}
 	changes := l.Changes(next)
-	if err := status.checkAllReady(); len(changes) > 0 && err != nil {
+	if err := status.CheckAllReady(); len(changes) > 0 && err != nil {
 		return "", err
 	}
 	lines, err := n.checkSpace(ctx, l, next)
@@ -151,7 +154,7 @@ func (n *Node) rebalance(ctx context.Context, r request) (string, error) {
 }
 
 // prefer is moveLeader where there is a layout: the lead follows the layout.
-func (n *Node) prefer(ctx context.Context, r request) (string, error) {
+func (n *Node) prefer(ctx context.Context, r wire.Request) (string, error) {
 	l, shards := n.opts.Layout(), n.Status(ctx).Shards
 	next := l.Clone()
 	s := next.Find(r.Shard)
@@ -161,7 +164,7 @@ func (n *Node) prefer(ctx context.Context, r request) (string, error) {
 	}
 	done := r.Node + " leads already"
 	if s.Preferred = r.Node; r.Node == "" || r.Node != now.Leader {
-		to, err := successor(slices.DeleteFunc(now.Nodes, func(o NodeStatus) bool { return !slices.Contains(s.Nodes, o.Address) }), r.Node)
+		to, err := successor(slices.DeleteFunc(now.Nodes, func(o health.NodeStatus) bool { return !slices.Contains(s.Nodes, o.Address) }), r.Node)
 		if err != nil || r.DryRun {
 			return fmt.Sprintf("the lead would move from %s to %s", now.Leader, to.Address), err
 		}

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 )
 
 func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
 	own := replicaState{Term: 1, Leader: 1, Applied: 100, Voters: []uint64{1, 2, 3}}
-	fit := state{Record: Record{Self: Member{ID: 2}}, Process: "first", replicaState: own}
+	fit := state{Record: noderecord.Record{Self: noderecord.Member{ID: 2}}, Process: "first", replicaState: own}
 	var h handBack
 	now := time.Now()
 	waited := func(preferred state) (d time.Duration) {
@@ -37,7 +39,7 @@ func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
 func TestNobodyWaitsForALeadToReturnToAFullDisk(t *testing.T) {
 	node := func(id uint64, r replicaState) peer {
 		r.Term, r.Leader, r.Leading = 1, 1, id == 1
-		return peer{state: &state{Record: Record{Self: Member{ID: id}}, Replicas: map[string]replicaState{"broker-a": r}}}
+		return peer{state: &state{Record: noderecord.Record{Self: noderecord.Member{ID: id}}, Replicas: map[string]replicaState{"broker-a": r}}}
 	}
 	v := view{peers: map[uint64]peer{
 		1: node(1, replicaState{}), 2: node(2, replicaState{}), 3: node(3, replicaState{Full: true}), 4: node(4, replicaState{Refusing: true}),

@@ -11,7 +11,10 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/replication"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -36,12 +39,12 @@ type Replica struct {
 	verdict  verdict      // guarded by Node.mu
 
 	mu       sync.Mutex // guards outboxes
-	outboxes map[route]*outbox
+	outboxes map[route]*replication.Outbox
 }
 
 // NewReplica makes the replica of a shard. That of the control shard is part of the node.
 func (n *Node) NewReplica(name string) *Replica {
-	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.Holding(name).Fork, outboxes: map[route]*outbox{}}
+	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.Holding(name).Fork, outboxes: map[route]*replication.Outbox{}}
 }
 
 // purpose is that of this shard's streams of a kind.
@@ -73,7 +76,7 @@ func (r *Replica) Attach(s *shard.Shard) {
 // handle serves streams that end with the replica.
 func (r *Replica) handle(kind string, serve func(from uint64, c net.Conn)) {
 	r.node.Handle(r.purpose(kind), func(from uint64, c net.Conn) {
-		s := &stream{Conn: c, release: context.AfterFunc(r.life, func() { c.Close() })}
+		s := wire.Bind(r.life, c)
 		r.spawn(func() { serve(from, s) })
 	})
 }
@@ -113,13 +116,13 @@ func (n *Node) attachedReplica(name string) *Replica {
 }
 
 // Holding is what this node has noted of a shard besides the control shard.
-func (n *Node) Holding(name string) Holding { return n.record.Load().Shards[name] }
+func (n *Node) Holding(name string) noderecord.Holding { return n.record.Load().Shards[name] }
 
 // Hold replaces that, durably.
-func (n *Node) Hold(name string, h Holding) error {
+func (n *Node) Hold(name string, h noderecord.Holding) error {
 	defer n.Refresh()
-	return n.commit(func(r *Record) {
-		shards := map[string]Holding{}
+	return n.commit(func(r *noderecord.Record) {
+		shards := map[string]noderecord.Holding{}
 		maps.Copy(shards, r.Shards)
 		shards[name] = h
 		r.Shards = shards

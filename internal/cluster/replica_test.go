@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"log/slog"
 	"net"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -34,7 +36,7 @@ func TestAReplicaThatWaitsForRoomCanBeClosed(t *testing.T) {
 			require.NoError(t, err)
 			defer sh.Close()
 			quiet := slog.New(slog.DiscardHandler)
-			n := New(Options{Record: Record{Self: Member{ID: 2}}, Log: quiet, Throttled: quiet})
+			n := New(Options{Record: noderecord.Record{Self: noderecord.Member{ID: 2}}, Log: quiet, Throttled: quiet})
 			r, closeIt := n.control, func() { n.Close() }
 			if !control {
 				r = n.NewReplica("b")
@@ -45,12 +47,12 @@ func TestAReplicaThatWaitsForRoomCanBeClosed(t *testing.T) {
 
 			header, err := new(raftlog.Message).AppendHeader(nil)
 			require.NoError(t, err)
-			newTerm, err := raftlog.ParseHeader(append(header, "\x08\x03\x10\x02\x18\x01\x20\x05"...)) // which has to be stored
-			require.NoError(t, err)
+			newTerm := append(header, "\x08\x03\x10\x02\x18\x01\x20\x05"...) // which has to be stored
 			ours, theirs := net.Pipe()
 			n.handlers[r.purpose(purposeRaft)](1, ours)
 			full.Store(true)
-			require.NoError(t, new(encoder).write(theirs, newTerm))
+			_, err = theirs.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(newTerm))), newTerm...))
+			require.NoError(t, err)
 			synctest.Wait()
 			require.True(t, sh.Full())
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // How often the other nodes are asked how they are: while this one lacks something, and else.
@@ -126,15 +127,15 @@ func (n *Node) apply(ctx context.Context, leader *sighting) {
 
 // cannotReach says that a node lacks the address of a member. The log has only ids, and a crash may take an address that was just learnt.
 func (s *state) cannotReach(id uint64) bool {
-	_, known := s.find(id)
+	_, known := s.Find(id)
 	return !known && slices.Contains(s.members(), id)
 }
 
 // introduce tells the leader this node's address, and has it admitted as far as it can be.
 func (n *Node) introduce(ctx context.Context, leader *sighting) {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
+	ctx, cancel := context.WithTimeout(ctx, wire.OpenTime)
 	defer cancel()
-	if err := n.at(leader.address).call(ctx, request{Op: opAdmit, Node: n.Self().Address}, new(string)); err != nil {
+	if err := n.at(leader.address).Call(ctx, wire.Request{Op: wire.OpAdmit, Node: n.Self().Address}, new(string)); err != nil {
 		n.opts.Throttled.Info("waiting to be admitted", "reason", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
@@ -48,7 +49,7 @@ func (n *Node) arrange(l placement.Layout) (next placement.Layout, hosts []strin
 }
 
 // joinsStandby says whether a new node gets no vote because of its region, or why its region keeps it out.
-func (n *Node) joinsStandby(m Member) (bool, error) {
+func (n *Node) joinsStandby(m noderecord.Member) (bool, error) {
 	l, active := n.opts.Layout(), n.ActiveRegion()
 	sameRegion := func(id uint64) bool { voter, _ := n.Member(id); return voter.Region == m.Region }
 	switch {

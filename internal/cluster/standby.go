@@ -1,15 +1,15 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -20,21 +20,14 @@ func (n *Node) inOtherRegion(id uint64) bool {
 	return m.Region != "" && n.Self().Region != "" && m.Region != n.Self().Region
 }
 
-// StandbyLag is what a node of a standby region lacks of a shard.
-type StandbyLag struct {
-	Shard, Node, Region string
-	Bytes               int64
-	Age                 time.Duration // of the oldest entry that it lacks
-}
-
 // StandbyLags are those of the shards that this node leads. It may read the disk.
-func (n *Node) StandbyLags() (lags []StandbyLag) {
+func (n *Node) StandbyLags() (lags []health.StandbyLag) {
 	for _, r := range n.attached() {
 		own, l := r.state(), n.opts.Layout()
 		for _, m := range n.Members() {
 			if own.Leading && l.IsStandby(m.Address) && m.ID != own.Leader {
 				bytes, age := r.lagOf(m.ID, own)
-				lags = append(lags, StandbyLag{r.name, m.Address, m.Region, bytes, age})
+				lags = append(lags, health.StandbyLag{Shard: r.name, Node: m.Address, Region: m.Region, Bytes: bytes, Age: age})
 			}
 		}
 	}
@@ -59,13 +52,8 @@ func (r *Replica) lagOf(id uint64, own replicaState) (bytes int64, age time.Dura
 	return own.Applied - has, age
 }
 
-// Switchover returns when a standby region has all votes and leads, and the region that had them is a standby.
-func (o Operator) Switchover(ctx context.Context, region string, dryRun bool) (outcome string, err error) {
-	return o.await(ctx, request{Op: opSwitchover, Node: region, DryRun: dryRun})
-}
-
 // switchOver only changes the layout. Each shard's leader then moves the votes by joint consensus, so nothing is lost whatever fails meanwhile.
-func (n *Node) switchOver(ctx context.Context, r request) (string, error) {
+func (n *Node) switchOver(ctx context.Context, r wire.Request) (string, error) {
 	l, region := n.opts.Layout(), r.Node
 	switch {
 	case l.Region == "":
@@ -76,11 +64,11 @@ func (n *Node) switchOver(ctx context.Context, r request) (string, error) {
 		return "", fmt.Errorf("another change has come between, and the active region is %s: see `metaq cluster status`, and repeat the command if need be", l.Region)
 	case l.Region != region:
 		status := n.Status(ctx)
-		if err := status.checkRegion(region); err != nil {
+		if err := status.CheckRegion(region); err != nil {
 			return "", err
 		}
 		next := n.place(l, l.SwitchTo(region, n.roster(l)))
-		if err := status.checkCopies(next); err != nil {
+		if err := status.CheckCopies(next); err != nil {
 			return "", err
 		}
 		if lines := l.Changes(next); r.DryRun {
@@ -97,38 +85,4 @@ func (n *Node) switchOver(ctx context.Context, r request) (string, error) {
 		return "", err
 	}
 	return fmt.Sprintf("%s is the active region. Now %s", region, n.Status(ctx).Summary), nil
-}
-
-// checkRegion says why a region cannot become the active one.
-func (s Status) checkRegion(region string) error {
-	var regions []string
-	for _, node := range s.Nodes {
-		switch regions = append(regions, node.Region); {
-		case node.Region == "":
-			return fmt.Errorf("%s has no region: restart it with --region, or remove it", node.Address)
-		case node.Region == region && (!node.Standby || node.Learner):
-			return fmt.Errorf("%s is not a standby node yet: see `metaq cluster status`", node.Address)
-		}
-	}
-	if slices.Sort(regions); !slices.Contains(regions, region) {
-		return fmt.Errorf("no node has the region %.127q: name one of %q", region, slices.Compact(regions))
-	}
-	return nil
-}
-
-// checkCopies says which node of a layout is not in sync. Sends would wait for it.
-func (s Status) checkCopies(next placement.Layout) error {
-	for _, shard := range s.Shards {
-		for _, address := range cmp.Or(next.Find(shard.Name), new(placement.Shard)).Nodes {
-			switch i := slices.IndexFunc(shard.Nodes, func(node NodeStatus) bool { return node.Address == address }); {
-			case shard.Leader == "":
-				return fmt.Errorf("%s has no leader, and a switchover needs one: see `metaq cluster status`", shard.Name)
-			case i >= 0 && !shard.Nodes[i].Up:
-				return fmt.Errorf("%s is down (%s): start it or remove it, then repeat the command", address, shard.Nodes[i].Problem)
-			case i < 0 || !shard.Nodes[i].counts():
-				return fmt.Errorf("%s has not caught up in %s: repeat the command when `metaq cluster status` shows it ready", address, shard.Name)
-			}
-		}
-	}
-	return nil
 }

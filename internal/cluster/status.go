@@ -6,81 +6,19 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
-	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
-const roleLeader, roleFollower, roleLearner = "leader", "follower", "learner"
-
-// Status is a cluster as one of its nodes sees it. Leader, Term and Nodes are those of the control shard, which is on all nodes.
-type Status struct {
-	Leader   string        `json:"leader"` // its address; empty if there is none
-	Term     uint64        `json:"term"`
-	Survives int           `json:"survives"` // how many more nodes may fail before any shard stops; negative if too many have
-	Summary  string        `json:"summary"`  // the same in words
-	Nodes    []NodeStatus  `json:"nodes"`
-	Shards   []ShardStatus `json:"shards"` // the control shard first
-
-	ActiveRegion string          `json:"activeRegion,omitempty"` // whose nodes vote and lead
-	Zones        []ZoneStatus    `json:"zones,omitempty"`
-	Standby      []StandbyStatus `json:"standby,omitempty"`
-
-	Snapshots []SnapshotStatus `json:"snapshots,omitempty"`
-	Losses    []Loss           `json:"losses,omitempty"` // of the last 30 days, oldest first
-
-	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // oldest first
-}
-
-// ShardStatus is how a shard is.
-type ShardStatus struct {
-	Name      string       `json:"name"`
-	Leader    string       `json:"leader"`              // the node's address; empty if there is none
-	Preferred string       `json:"preferred,omitempty"` // where the lead returns to
-	Term      uint64       `json:"term"`
-	Survives  int          `json:"survives"`
-	Waiting   string       `json:"waiting,omitempty"` // why it is not where it should be
-	Lost      bool         `json:"lost,omitempty"`    // all nodes are up, and none has it
-	Removing  bool         `json:"removing,omitempty"`
-	Nodes     []NodeStatus `json:"nodes"`
-}
-
-// NodeStatus is how a member is.
-type NodeStatus struct {
-	Member
-	Role        string `json:"role"`
-	Up          bool   `json:"up"`
-	CatchingUp  bool   `json:"catchingUp"`        // its vote does not count yet, or it trails the leader
-	Failed      bool   `json:"failed,omitempty"`  // the node runs, but its replica is closed
-	CutOff      bool   `json:"cutOff,omitempty"`  // its link to another member is broken
-	BehindBytes int64  `json:"behindBytes"`       // of applied log, compared with the node that is furthest
-	Port        int    `json:"port,omitempty"`    // of the shard, unless that is the control shard
-	Leaving     bool   `json:"leaving,omitempty"` // its removal has begun
-	Standby     bool   `json:"standby,omitempty"` // its region is not the active one
-	Spare       bool   `json:"spare,omitempty"`   // it has no vote in the control shard, where its zone would have too many
-	Encrypted   bool   `json:"encrypted"`         // its links to the other nodes all use TLS
-	Version     string `json:"version,omitempty"`
-	Problem     string `json:"problem,omitempty"`
-}
-
-// InSync says that the node has a vote, and that it counts.
-func (s *NodeStatus) InSync() bool { return s.counts() && s.Role != roleLearner }
-
-// joins says that the node is a learner on its way to a vote.
-func (s *NodeStatus) joins() bool {
-	return s.Role == roleLearner && !s.Learner && !s.Standby && !s.Spare
-}
-
-func (s *NodeStatus) counts() bool { return s.Up && !s.CatchingUp && !s.CutOff }
-
 // Status asks all nodes how they are.
-func (n *Node) Status(ctx context.Context) Status {
+func (n *Node) Status(ctx context.Context) health.Status {
 	own, l := n.state(), n.opts.Layout()
 	found := n.surveyMembers(ctx, own)
 	control := n.shardStatus(n.control.name, own.replicaState, found)
 	for i, node := range control.Nodes {
 		control.Nodes[i].Leaving = slices.Contains(l.Leaving, node.ID)
 	}
-	st, weakest := Status{Leader: control.Leader, Term: control.Term, Survives: control.Survives, Nodes: control.Nodes, Shards: []ShardStatus{control}}, ""
+	st, weakest := health.Status{Leader: control.Leader, Term: control.Term, Survives: control.Survives, Nodes: control.Nodes, Shards: []health.ShardStatus{control}}, ""
 	for i := range l.Shards {
 		s := &l.Shards[i]
 		if i > 0 {
@@ -98,8 +36,9 @@ func (n *Node) Status(ctx context.Context) Status {
 	if len(l.Shards) == 0 && own.FirstShards > 1 && st.Survives > 0 {
 		st.Survives, weakest = 0, ", because its shards are not founded yet"
 	}
-	st.Summary, st.Snapshots = summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
-	st.ActiveRegion, st.Zones, st.Standby = n.ActiveRegion(), st.zones(l), st.standby(found)
+	st.Summary, st.Snapshots = health.Summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
+	st.ActiveRegion = n.ActiveRegion()
+	st.JudgeSites(l, standbyLags(found))
 	st.Losses, st.Takeovers = recentLosses(own.Losses, found), n.Takeovers()
 	return st
 }
@@ -126,8 +65,8 @@ func lost(shard *placement.Shard, found map[uint64]sighting) bool {
 }
 
 // shardStatus is how the members are that one replica knows.
-func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sighting) ShardStatus {
-	st, furthest, leader := ShardStatus{Name: name, Term: known.Term}, int64(0), new(state)
+func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sighting) health.ShardStatus {
+	st, furthest, leader := health.ShardStatus{Name: name, Term: known.Term}, int64(0), new(state)
 	for id, s := range found {
 		if r := s.of(name); s.err == nil {
 			if furthest = max(furthest, r.Applied); r.Leading && id == known.Leader {
@@ -139,12 +78,12 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 	for _, id := range known.members() {
 		m, _ := n.Member(id)
 		s, member := found[id]
-		r, node := s.of(name), NodeStatus{Member: m, Role: roleFollower, Port: s.Shards[name].Port}
+		r, node := s.of(name), health.NodeStatus{Member: m, Role: health.RoleFollower, Port: s.Shards[name].Port}
 		node.Standby, node.Spare = l.IsStandby(m.Address), l.Find(name) != nil && slices.Contains(l.Find(name).Spare, m.Address)
 		if slices.Contains(known.Learners, id) {
-			node.Role = roleLearner
+			node.Role = health.RoleLearner
 		} else if leader.Leading && id == known.Leader {
-			node.Role = roleLeader
+			node.Role = health.RoleLeader
 		}
 		switch {
 		case !member:
@@ -165,9 +104,9 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 		}
 		st.Nodes = append(st.Nodes, node)
 	}
-	slices.SortStableFunc(st.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
+	slices.SortStableFunc(st.Nodes, func(a, b health.NodeStatus) int { return cmp.Compare(a.Address, b.Address) })
 	markBrokenLinks(st.Nodes, found)
-	st.Survives, _ = tolerance(st.Nodes)
+	st.Survives, _ = health.Tolerance(st.Nodes)
 	if st.Leader == "" {
 		st.Survives = min(st.Survives, 0)
 	}
@@ -175,15 +114,15 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 }
 
 // markBrokenLinks counts one end of each broken link between two voters as cut off: if a third voter fails, those two cannot form a majority.
-func markBrokenLinks(nodes []NodeStatus, found map[uint64]sighting) {
+func markBrokenLinks(nodes []health.NodeStatus, found map[uint64]sighting) {
 	for i := range nodes {
 		for j := range i {
 			kept, cut := &nodes[j], &nodes[i]
 			a, b := found[kept.ID], found[cut.ID]
-			if !kept.Up || !cut.Up || kept.Role == roleLearner || cut.Role == roleLearner || !a.deafTo(cut.ID) && !b.deafTo(kept.ID) {
+			if !kept.Up || !cut.Up || kept.Role == health.RoleLearner || cut.Role == health.RoleLearner || !a.deafTo(cut.ID) && !b.deafTo(kept.ID) {
 				continue
 			}
-			if cut.Role == roleLeader || !kept.counts() {
+			if cut.Role == health.RoleLeader || !kept.Counts() {
 				kept, cut = cut, kept
 			}
 			cut.CutOff, cut.Problem = true, cmp.Or(cut.Problem, fmt.Sprintf("its link to %s is broken: check the network between the two", kept.Address))
@@ -191,32 +130,21 @@ func markBrokenLinks(nodes []NodeStatus, found map[uint64]sighting) {
 	}
 }
 
-func countVoters(nodes []NodeStatus) (ready, all int) {
-	for _, s := range nodes {
-		if s.Role == roleLearner {
-			continue
-		}
-		if all++; s.counts() {
-			ready++
-		}
+// snapshots are those that some nodes send, in order.
+func snapshots(found map[uint64]sighting) (all []health.SnapshotStatus) {
+	for _, s := range found {
+		all = append(all, s.Snapshots...)
 	}
-	return ready, all
+	slices.SortFunc(all, func(a, b health.SnapshotStatus) int {
+		return cmp.Or(cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.To, b.To))
+	})
+	return all
 }
 
-// tolerance says how many more voters may fail.
-func tolerance(nodes []NodeStatus) (spare int, summary string) {
-	ready, all := countVoters(nodes)
-	spare = ready - (all/2 + 1)
-	return spare, summarize(nodes, spare)
-}
-
-func summarize(nodes []NodeStatus, spare int) string {
-	verdict := fmt.Sprintf("survives the failure of %d", spare)
-	if spare < 0 {
-		verdict = fmt.Sprintf("needs %d more to serve", -spare)
-	} else if spare == 0 {
-		verdict = "stops serving if one of them fails"
+// standbyLags are those that some nodes report.
+func standbyLags(found map[uint64]sighting) (all []health.StandbyLag) {
+	for _, s := range found {
+		all = append(all, s.Lags...)
 	}
-	ready, all := countVoters(nodes)
-	return fmt.Sprintf("%d of %d voters are ready: the cluster %s", ready, all, verdict)
+	return all
 }

@@ -9,6 +9,11 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/cluster/diskspace"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 const (
@@ -27,7 +32,7 @@ var (
 
 // state is what a node says of itself.
 type state struct {
-	Record
+	noderecord.Record
 	Process string    `json:"process"`
 	Version string    `json:"version"`
 	Join    []string  `json:"join"`
@@ -37,13 +42,13 @@ type state struct {
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 
-	Disk *Disk        `json:"disk,omitempty"` // only in the answer to opState
-	Lags []StandbyLag `json:"lags,omitempty"` // likewise
+	Disk *diskspace.Disk     `json:"disk,omitempty"` // only in the answer to wire.OpState
+	Lags []health.StandbyLag `json:"lags,omitempty"` // likewise
 
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open
 	Copied       map[string]int64        `json:"copied,omitempty"`
-	Snapshots    []SnapshotStatus        `json:"snapshots,omitempty"` // that it sends
+	Snapshots    []health.SnapshotStatus `json:"snapshots,omitempty"` // that it sends
 	Stopping     bool                    `json:"stopping,omitempty"`
 
 	Failed   map[string]string         `json:"failed,omitempty"`   // why replicas are closed, by shard
@@ -88,10 +93,10 @@ func (n *Node) state() *state {
 		s.markVoteless(o.Layout())
 	}
 	s.Failed, s.Hears, s.Leaders = n.Failures(), n.heard(), n.view.Load().relayedLeaders(s.Shards)
-	s.Encrypts = n.view.Load().encryptedPeers()
+	s.Encrypts, s.Snapshots = n.view.Load().encryptedPeers(), n.snapshots.Progress()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	s.Copied, s.Snapshots = maps.Clone(n.copied), slices.Collect(maps.Values(n.feeds))
+	s.Copied = maps.Clone(n.copied)
 	return s
 }
 
@@ -155,7 +160,7 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 		asking.Go(func() {
 			s, begun := &found[i], time.Now()
 			s.address = address
-			if s.err = n.at(address).call(ctx, request{Op: opState}, &s.state); s.err == nil {
+			if s.err = n.at(address).Call(ctx, wire.Request{Op: wire.OpState}, &s.state); s.err == nil {
 				s.skew = skew(begun, s.Clock, time.Now())
 			} else if e, ok := errors.AsType[*net.OpError](s.err); ok {
 				s.err = fmt.Errorf("no answer: %w", e.Err) // without the local port, so that it is the same each time
@@ -171,7 +176,7 @@ func (n *Node) surveyMembers(ctx context.Context, own *state) map[uint64]sightin
 	ids, found, l := own.members(), map[uint64]sighting{}, n.opts.Layout()
 	var addresses []string
 	for _, id := range ids {
-		m, _ := own.find(id)
+		m, _ := own.Find(id)
 		addresses = append(addresses, m.Address)
 	}
 	for i, s := range n.survey(ctx, addresses...) {

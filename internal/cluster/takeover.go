@@ -12,7 +12,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // A takeover has two steps on each survivor, and the record keeps both. First the node takes the new cluster's ID and closes its replicas; the other
@@ -32,13 +34,6 @@ type Takeovers struct {
 	Fenced func(ctx context.Context, cluster, address string) error
 }
 
-// Takeover has the nodes that the operator's node reaches leave their cluster and form a new one. It returns when that has begun, and says what
-// is kept or, in a dry run, would be. by names the user, if there is one.
-func (o Operator) Takeover(ctx context.Context, by string, dryRun bool) (statement string, err error) {
-	err = o.call(ctx, request{Op: opTakeover, By: by, DryRun: dryRun, Audited: o.audited}, &statement)
-	return statement, err
-}
-
 // Takeovers lists those that have led to this cluster, oldest first. It follows [Node.Attach].
 func (n *Node) Takeovers() []takeover.Takeover {
 	if n.opts.Takeovers.Stored == nil {
@@ -47,7 +42,7 @@ func (n *Node) Takeovers() []takeover.Takeover {
 	return takeover.Merge(n.record.Load().Takeovers, n.opts.Takeovers.Stored())
 }
 
-func (n *Node) takeOver(ctx context.Context, r request) (string, error) {
+func (n *Node) takeOver(ctx context.Context, r wire.Request) (string, error) {
 	own := n.state()
 	if !own.canTakeOver() {
 		return "", errStarting
@@ -59,7 +54,7 @@ func (n *Node) takeOver(ctx context.Context, r request) (string, error) {
 	}
 	ends, shards := make([]map[string]takeover.End, len(t.Nodes)), []string{n.control.name}
 	for i, node := range t.Nodes {
-		if err := n.at(node.Address).call(ctx, request{Op: opEnds}, &ends[i]); err != nil {
+		if err := n.at(node.Address).Call(ctx, wire.Request{Op: wire.OpEnds}, &ends[i]); err != nil {
 			return "", fmt.Errorf("%s does not tell where its logs end, so nothing was changed. Upgrade or stop that node, and try again: %w", node.Address, err)
 		}
 		shards = slices.AppendSeq(shards, maps.Keys(ends[i]))
@@ -112,7 +107,7 @@ func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err err
 		return t, fmt.Errorf("%s does not reach itself at that address", own.Self.Address)
 	}
 	for _, id := range known.members() {
-		if m, ok := own.find(id); ok && !t.Includes(id) {
+		if m, ok := own.Find(id); ok && !t.Includes(id) {
 			t.GivenUp = append(t.GivenUp, m.Address)
 		}
 	}
@@ -165,7 +160,7 @@ func (n *Node) logEnds() (map[string]takeover.End, error) {
 // enterTakeover is the first step. From then on no node of the former cluster accepts a stream of this one.
 func (n *Node) enterTakeover(cluster string, former []string, t takeover.Takeover) error {
 	open := n.openReplicas()
-	return n.commit(func(r *Record) {
+	return n.commit(func(r *noderecord.Record) {
 		if slices.Contains(former, r.Cluster) && !r.Fenced {
 			r.Cluster, r.Former, r.Pending = cluster, former, &takeover.Pending{Takeover: t, Open: open}
 			n.opts.Log.Warn("this node leaves its cluster in a takeover", "survivors", strings.Join(t.Addresses(), ","), "by", t.By)
@@ -181,7 +176,9 @@ func (n *Node) finishTakeover(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if err := n.commit(func(r *Record) { r.Pending = &takeover.Pending{Takeover: r.Pending.Takeover, Open: p.Open, Ends: ends} }); err != nil {
+			if err := n.commit(func(r *noderecord.Record) {
+				r.Pending = &takeover.Pending{Takeover: r.Pending.Takeover, Open: p.Open, Ends: ends}
+			}); err != nil {
 				return err
 			}
 			continue
@@ -234,7 +231,7 @@ func (n *Node) applyTakeover(cluster string, t takeover.Takeover, open map[strin
 		}
 	}
 	voters := t.Fork(n.control.name).Voters
-	return n.commit(func(r *Record) {
+	return n.commit(func(r *noderecord.Record) {
 		if r.Cluster != cluster { // the command was repeated meanwhile
 			return
 		}

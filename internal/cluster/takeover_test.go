@@ -8,18 +8,19 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
 func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 	nodes := func(up ...int) (all []sighting) { // 1 to 3 vote
-		var known []Member
+		var known []noderecord.Member
 		for id := range uint64(5) {
-			known = append(known, Member{ID: id + 1, Address: fmt.Sprint("n", id+1)})
+			known = append(known, noderecord.Member{ID: id + 1, Address: fmt.Sprint("n", id+1)})
 			all = append(all, sighting{address: known[id].Address, err: errors.New("no answer")})
 		}
 		for _, id := range up {
-			all[id-1].state = state{Record: Record{Self: known[id-1], Cluster: "old", Known: known}, replicaState: replicaState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}}}
+			all[id-1].state = state{Record: noderecord.Record{Self: known[id-1], Cluster: "old", Known: known}, replicaState: replicaState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}}}
 			all[id-1].err = nil
 		}
 		return all

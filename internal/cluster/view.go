@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 )
 
 // idlePause is how long a loop without work waits at most. News in the view end the wait.
@@ -104,7 +105,7 @@ func (n *Node) Leader(shard string) (id, term uint64, changed <-chan struct{}) {
 
 // Endpoint is where a node serves a shard.
 type Endpoint struct {
-	Holding
+	noderecord.Holding
 	IP netip.Addr // by which this node reaches it; not valid if it is this one
 }
 
@@ -117,7 +118,7 @@ type leaderEndpoint struct {
 }
 
 // relayedLeaders are the endpoints of the leaders that this node hears and some other node does not.
-func (v *view) relayedLeaders(shards map[string]Holding) (leaders map[string]leaderEndpoint) {
+func (v *view) relayedLeaders(shards map[string]noderecord.Holding) (leaders map[string]leaderEndpoint) {
 	for name := range shards {
 		id, _ := v.leader(name)
 		leader := v.peers[id]
@@ -148,7 +149,7 @@ func (v *view) endpoint(shard string) Endpoint {
 	}
 	for _, other := range slices.Sorted(maps.Keys(v.peers)) {
 		if e := v.peers[other].Leaders[shard]; id != 0 && e.ID == id {
-			return Endpoint{Holding{Port: e.Port, Advertise: e.Advertise}, e.IP}
+			return Endpoint{noderecord.Holding{Port: e.Port, Advertise: e.Advertise}, e.IP}
 		}
 	}
 	return Endpoint{}

@@ -13,7 +13,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server/shards"
@@ -131,12 +133,12 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Join: s.Join, Secret: secret, TLS: handshake.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
 		Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
-		Dial: n.opts.Dial, Save: func(r cluster.Record) error { return n.savePlace(folder, r) },
+		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.savePlace(folder, r) },
 		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
 		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
 		Refusing:   func() bool { return n.broker.Refusing() },
-		Disk:       func() *cluster.Disk { return n.diskOf(folder) },
+		Disk:       func() *diskspace.Disk { return n.diskOf(folder) },
 		Audit:      func(ctx context.Context, c cluster.Command) error { return n.manage.AuditCommand(ctx, c) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
@@ -146,7 +148,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 }
 
 // savePlace shuts older programs out before the folder belongs to a cluster: they would run it alone.
-func (n *Server) savePlace(folder string, r cluster.Record) error {
+func (n *Server) savePlace(folder string, r noderecord.Record) error {
 	if n.data == nil {
 		if err := n.opts.Disk.MkdirAll(folder, 0o750); err != nil {
 			return fmt.Errorf("make data folder: %w", err)

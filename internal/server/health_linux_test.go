@@ -17,8 +17,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
@@ -32,7 +33,7 @@ func (m *member) says(t *testing.T, path, text string) {
 }
 
 // awaitStatus waits until something is true of the status that a node tells.
-func (m *member) awaitStatus(t *testing.T, holds func(cluster.Status) bool) {
+func (m *member) awaitStatus(t *testing.T, holds func(health.Status) bool) {
 	t.Helper()
 	until(t, func() error {
 		s := m.cluster.Status(t.Context())
@@ -81,8 +82,8 @@ func TestAFailedReplicaIsReportedAndOpenedAgain(t *testing.T) {
 	sick.says(t, "/readyz", "its replica of shard broker-c has failed")
 	sick.says(t, "/metrics", "\nmetaq_failed_replicas 1\n")
 	require.JSONEq(t, `{"status":"ok"}`, sick.page(t, "/healthz"))
-	all[0].awaitStatus(t, func(s cluster.Status) bool {
-		return s.Survives == 0 && slices.ContainsFunc(s.Shards[2].Nodes, func(n cluster.NodeStatus) bool { return n.Failed && n.Address == sick.addr })
+	all[0].awaitStatus(t, func(s health.Status) bool {
+		return s.Survives == 0 && slices.ContainsFunc(s.Shards[2].Nodes, func(n health.NodeStatus) bool { return n.Failed && n.Address == sick.addr })
 	})
 	for _, shard := range threeShards {
 		sick.at(shard).sends(t, "T")
@@ -133,8 +134,8 @@ func TestOneShardIsRecoveredWhileTheOthersServe(t *testing.T) {
 		_, err := o.RecoverShard(t.Context(), "", true)
 		return unless(err != nil && strings.Contains(err.Error(), "needs no recovery"), err)
 	})
-	survivor.awaitStatus(t, func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards[2].Nodes, func(n cluster.NodeStatus) bool { return !n.Up || n.BehindBytes > 0 })
+	survivor.awaitStatus(t, func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards[2].Nodes, func(n health.NodeStatus) bool { return !n.Up || n.BehindBytes > 0 })
 	})
 	for _, m := range all[1:] {
 		m.stop()
@@ -142,7 +143,7 @@ func TestOneShardIsRecoveredWhileTheOthersServe(t *testing.T) {
 		m.join = all
 		startMembers(t, m)
 	}
-	survivor.awaitStatus(t, func(s cluster.Status) bool {
+	survivor.awaitStatus(t, func(s health.Status) bool {
 		return s.Survives < 0 && strings.Contains(s.Shards[2].Waiting, "metaq cluster recover --shard broker-c")
 	})
 	for _, m := range all {
@@ -200,7 +201,7 @@ type link struct {
 	conns []net.Conn
 }
 
-func (l *link) dialer(to string) cluster.DialFunc {
+func (l *link) dialer(to string) wire.DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil || address != to {
@@ -237,8 +238,8 @@ func TestOneBrokenLinkStopsNoShard(t *testing.T) {
 
 	between.set(true)
 	third := all[2]
-	third.awaitStatus(t, func(s cluster.Status) bool {
-		return s.Survives == 0 && !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader != third.addr })
+	third.awaitStatus(t, func(s health.Status) bool {
+		return s.Survives == 0 && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool { return s.Leader != third.addr })
 	})
 	for _, m := range all {
 		for _, shard := range threeShards {
@@ -275,5 +276,5 @@ func TestAShardWithoutAnyReplicaBeginsEmpty(t *testing.T) {
 	awaitPlaces(t, all)
 	require.Equal(t, "0", all[1].at("broker-c").stored(t, "T"))
 	all[2].at("broker-c").sends(t, "T")
-	all[0].awaitStatus(t, func(s cluster.Status) bool { return len(s.Losses) == 1 && s.Losses[0].Shard == "broker-c" })
+	all[0].awaitStatus(t, func(s health.Status) bool { return len(s.Losses) == 1 && s.Losses[0].Shard == "broker-c" })
 }

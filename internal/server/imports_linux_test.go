@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -208,7 +208,7 @@ func (m *member) awaitDropped(t *testing.T, shard string) {
 	until(t, func() error {
 		_, err := os.Stat(filepath.Join(m.data, shard))
 		routes := string(m.does(t, protocol.ReqGetBrokerClusterInfo, "").Body)
-		return unless(os.IsNotExist(err) && m.at(shard).addr == "" && !strings.Contains(routes, shard) && m.cluster.Holding(shard) == cluster.Holding{}, m.addr, err, routes)
+		return unless(os.IsNotExist(err) && m.at(shard).addr == "" && !strings.Contains(routes, shard) && m.cluster.Holding(shard) == noderecord.Holding{}, m.addr, err, routes)
 	})
 }
 

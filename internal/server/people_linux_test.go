@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -150,7 +150,7 @@ func TestCommandsWithTheClusterSecretAreAudited(t *testing.T) {
 	}
 	first := leader()
 	next := all[(slices.Index(all, first)+1)%3]
-	o := cluster.Operator{Address: next.addr}
+	o := operator.Client{Address: next.addr}
 	operate(t, func(ctx context.Context) (string, error) { return o.MoveLeader(ctx, next.addr, true) })
 	operate(t, func(ctx context.Context) (string, error) { return first.cluster.Operator().Rebalance(ctx, 0, false) })
 	_, err := o.Remove(t.Context(), "nobody:1", false)

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -29,7 +30,7 @@ type Recovery struct {
 	Path      string // where Apply writes that
 
 	data   *daemon.DataDir
-	record cluster.Record
+	record noderecord.Record
 	held   map[string]bool // by shard
 	forks  []takeover.Fork
 }
@@ -118,7 +119,7 @@ func (r *Recovery) describe(name string) (string, error) {
 
 // Check makes sure that no other node of the cluster answers.
 func (r *Recovery) Check(ctx context.Context, secret string) error {
-	return r.record.CheckAlone(ctx, secret)
+	return cluster.CheckAlone(ctx, r.record, secret)
 }
 
 // Apply does it. The cluster's id changes before any shard does, so no old member ever hears the new leader. After an interruption it is done again.

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -30,7 +30,7 @@ func TestALearnerRecoversWithAnotherSurvivorsShard(t *testing.T) {
 	}
 	_, err = PlanRecovery(data.Path)
 	require.ErrorContains(t, err, "belongs to no cluster")
-	old := cluster.Record{Self: cluster.Member{ID: 4, Learner: true}, Cluster: "old", Shards: map[string]cluster.Holding{"b": {}, "c": {Held: true}}}
+	old := noderecord.Record{Self: noderecord.Member{ID: 4, Learner: true}, Cluster: "old", Shards: map[string]noderecord.Holding{"b": {}, "c": {Held: true}}}
 	require.NoError(t, daemon.WriteCluster(vfs.Default, data.Path, old))
 	voters("b", 2)
 	_, err = PlanRecovery(data.Path)
@@ -45,9 +45,9 @@ func TestALearnerRecoversWithAnotherSurvivorsShard(t *testing.T) {
 	require.NoError(t, r.Apply())
 	require.Equal(t, [][]uint64{{4}, {4}}, [][]uint64{voters("a", 4), voters("b", 4)})
 	require.NoDirExists(t, filepath.Join(data.Path, "c+copy"))
-	var now cluster.Record
+	var now noderecord.Record
 	require.NoError(t, daemon.ReadCluster(vfs.Default, data.Path, &now))
-	require.Equal(t, map[string]cluster.Holding{"b": {Held: true}, "c": {}}, now.Shards)
+	require.Equal(t, map[string]noderecord.Holding{"b": {Held: true}, "c": {}}, now.Shards)
 	require.False(t, now.Self.Learner)
 	require.Equal(t, []string{"old"}, now.Former)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sample"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/leader"
 )
 
@@ -98,7 +98,7 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 	return node
 }
 
-func (n *Server) askNode(ctx context.Context, m cluster.Member) sample.Node {
+func (n *Server) askNode(ctx context.Context, m noderecord.Member) sample.Node {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	node, err := sampleOp.Attempt(ctx, n.router, leader.Target{}, broker.Leader{ID: m.ID, Here: m.ID == n.cluster.Self().ID}, struct{}{})
@@ -114,7 +114,7 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 	if n.cluster == nil {
 		nodes = append(nodes, n.readNode(ctx))
 	} else {
-		nodes, _ = leader.Each(n.cluster.Members(), func(m cluster.Member) (sample.Node, error) { return n.askNode(ctx, m), nil })
+		nodes, _ = leader.Each(n.cluster.Members(), func(m noderecord.Member) (sample.Node, error) { return n.askNode(ctx, m), nil })
 	}
 	s := sample.Merge(time.Now(), n.Shards(), nodes, n.samples.Latest())
 	if n.sampleZones(ctx, s); ctx.Err() == nil {

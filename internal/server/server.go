@@ -23,6 +23,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/classic"
@@ -62,7 +64,7 @@ type Options struct {
 	NoLoop   bool // as in remoting.Options
 	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
 	Listen func(network, address string) (net.Listener, error)
-	Dial   cluster.DialFunc // reaches other nodes: default a net.Dialer's
+	Dial   wire.DialFunc // reaches other nodes: default a net.Dialer's
 	// Boot is that of shard.Options, for a Disk that is not the machine's.
 	Boot string
 	// Now is the clock of all that the broker does later, as in broker.Options.
@@ -83,9 +85,9 @@ type Server struct {
 	data      *daemon.DataDir        // nil where the folder is only a name
 
 	startup  startup
-	cluster  *cluster.Node  // nil without the setting join
-	place    cluster.Record // in it, at the start
-	newcomer bool           // it has founded or joined it in this run
+	cluster  *cluster.Node     // nil without the setting join
+	place    noderecord.Record // in it, at the start
+	newcomer bool              // it has founded or joined it in this run
 	replica  replica
 	imports  imports
 	host     *shards.Host // nil without a cluster

@@ -17,7 +17,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -52,7 +52,7 @@ func startThree(t *testing.T) []*member {
 }
 
 // awaitPlaces waits until exactly these nodes are ready, and all shards are where they should be.
-func awaitPlaces(t *testing.T, all []*member) (s cluster.Status) {
+func awaitPlaces(t *testing.T, all []*member) (s health.Status) {
 	t.Helper()
 	until(t, func() error {
 		if l := shards.Layout(all[0].broker); len(l.Shards) > 0 && len(l.Shards[0].Nodes) != len(all) {
@@ -61,7 +61,7 @@ func awaitPlaces(t *testing.T, all []*member) (s cluster.Status) {
 		s = all[0].cluster.Status(t.Context())
 		return unless(len(s.Nodes) == len(all) && s.Survives > 0 &&
 			!slices.ContainsFunc(all, func(m *member) bool { return m.host.Ready() != nil || len(m.Shards()) != len(s.Shards) }) &&
-			!slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
+			!slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
 				return s.Waiting != "" || s.Preferred != "" && s.Leader != s.Preferred
 			}), s)
 	})

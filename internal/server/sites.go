@@ -5,7 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker/sample"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
@@ -21,7 +21,7 @@ func (n *Server) standby() (list []sample.Standby) {
 }
 
 // retentionUse compares a lag with the limit of retention that is nearest: age, size or the disk.
-func (n *Server) retentionUse(lag cluster.StandbyLag) (share float64) {
+func (n *Server) retentionUse(lag health.StandbyLag) (share float64) {
 	b, release := n.Borrow(lag.Shard)
 	defer release()
 	if b == nil {

@@ -18,7 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -104,8 +105,8 @@ func TestAClusterEnforcesTLSAndTakesANewCertificate(t *testing.T) {
 	require.Regexp(t, `(?m)^metaq_certificate_expiry_timestamp_seconds [1-9]`, metrics)
 	until(t, func() error {
 		_, metrics := fetch(t, old, all[0].addr+"/metrics")
-		status, err := cluster.Operator{Address: all[0].addr, Secret: "the secret of this cluster"}.Status(t.Context())
-		encrypted := err == nil && !slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return !n.Encrypted })
+		status, err := operator.Client{Address: all[0].addr, Secret: "the secret of this cluster"}.Status(t.Context())
+		encrypted := err == nil && !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return !n.Encrypted })
 		return unless(encrypted && strings.Contains(metrics, `metaq_cluster_links{transport="tls"} 2`), "not all links are encrypted")
 	})
 	awaitAlarms := func(config *tls.Config, firing int) {

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 // backupPlace is a folder or a bucket, with the environment that the commands need.
@@ -181,8 +181,8 @@ func TestABackupUnderLoadBringsADeletedTopicBack(t *testing.T) {
 	})
 }
 
-func ledWithout(n *node) func(cluster.Status) bool {
-	return func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader == "" || s.Leader == n.address })
+func ledWithout(n *node) func(health.Status) bool {
+	return func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool { return s.Leader == "" || s.Leader == n.address })
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 // TestHTTPSendsNeedNoControlLeader freezes the control shard's leader and two more of five nodes. No other leader can be elected then, so a send that
@@ -28,7 +28,7 @@ func TestHTTPSendsNeedNoControlLeader(t *testing.T) {
 	control, other := shards[0], shards[1]
 	require.Len(t, control.Nodes, len(g))
 	require.NotEqual(t, control.Leader, other.Leader)
-	follower := other.Nodes[slices.IndexFunc(other.Nodes, func(n cluster.NodeStatus) bool { return n.Address != other.Leader && n.Address != control.Leader })]
+	follower := other.Nodes[slices.IndexFunc(other.Nodes, func(n health.NodeStatus) bool { return n.Address != other.Leader && n.Address != control.Leader })]
 	running := group{g.at(follower.Address), g.at(other.Leader)}
 	for _, n := range g.without(running[0]).without(running[1]) {
 		n.freeze()

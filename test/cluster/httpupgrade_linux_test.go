@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 // checkRoutes uses the HTTP API through each node, at each shard. A request may fail only if there was an election meanwhile.
 func (c *apiClient) checkRoutes(g group, prefix string) {
-	sameTerm := func(a, b cluster.ShardStatus) bool { return a.Term == b.Term }
+	sameTerm := func(a, b health.ShardStatus) bool { return a.Term == b.Term }
 	for attempt := 0; ; attempt++ {
 		before := g.awaitBalance()
 		var rounds errgroup.Group

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -38,8 +38,8 @@ func (m *move) killLeader(importer *process, shard, phase string) {
 	m.awaitPhase(importer, shard, phase)
 	leader.kill()
 	m.note("the leader of " + shard + " is killed while it is " + phase)
-	m.nodes.without(leader)[0].awaitStatus("led by the others", func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader == "" || s.Leader == leader.address })
+	m.nodes.without(leader)[0].awaitStatus("led by the others", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool { return s.Leader == "" || s.Leader == leader.address })
 	})
 	leader.start(append([]string{m.nodes.join()}, nodeSettings...)...)
 	m.nodes.awaitWhole()
@@ -71,8 +71,8 @@ func (m *move) loseMajority(c *clients, shard string) {
 }
 
 func (m *move) leaderOf(shard string) *node {
-	shards := m.nodes.awaitShards(func(cluster.ShardStatus) bool { return true })
-	return m.nodes.at(shards[slices.IndexFunc(shards, func(s cluster.ShardStatus) bool { return s.Name == shard })].Leader)
+	shards := m.nodes.awaitShards(func(health.ShardStatus) bool { return true })
+	return m.nodes.at(shards[slices.IndexFunc(shards, func(s health.ShardStatus) bool { return s.Name == shard })].Leader)
 }
 
 // startAssigned starts a consumer whose client polls routes for other consumers, and one whose client has nothing else.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 const lettersPerShard = 5
@@ -53,7 +53,7 @@ func TestDeadLettersKeepTheirStatesInAMixedCluster(t *testing.T) {
 	older.lead()
 	api.awaitLetters(current, "", letterCounts{Count: total})
 	eventually(t, func() error {
-		_, err := cluster.Operator{Address: current.address, Secret: secret, Shard: shardNames[0]}.MoveLeader(t.Context(), current.address, false)
+		_, err := operator.Client{Address: current.address, Secret: secret, Shard: shardNames[0]}.MoveLeader(t.Context(), current.address, false)
 		return err
 	})
 	awaitJob(func() bool { return job.Waiting != "" || job.State == "done" })

@@ -22,7 +22,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 // limit is how long anything may take on a slow machine; nothing waits for it to pass.
@@ -33,7 +35,7 @@ const lastLines = 30
 
 var (
 	binary = os.Getenv("METAQ_BIN")
-	secret = cluster.NewSecret()
+	secret = handshake.NewSecret()
 	long   = os.Getenv("METAQ_FAILOVERS") != ""
 )
 
@@ -227,10 +229,10 @@ func (n *node) awaitAnswer(text string, args ...string) {
 }
 
 // awaitStatus waits until the node sees its cluster in a certain state.
-func (n *node) awaitStatus(state string, is func(cluster.Status) bool) (s cluster.Status) {
+func (n *node) awaitStatus(state string, is func(health.Status) bool) (s health.Status) {
 	n.t.Helper()
 	eventually(n.t, func() (err error) {
-		if s, err = (cluster.Operator{Address: n.address, Secret: secret}).Status(n.t.Context()); err == nil && !is(s) {
+		if s, err = (operator.Client{Address: n.address, Secret: secret}).Status(n.t.Context()); err == nil && !is(s) {
 			err = fmt.Errorf("the cluster is not %s: %+v", state, s)
 		}
 		return err
@@ -239,10 +241,10 @@ func (n *node) awaitStatus(state string, is func(cluster.Status) bool) (s cluste
 }
 
 // awaitLeaders waits until each shard has a leader.
-func (n *node) awaitLeaders() []cluster.ShardStatus {
+func (n *node) awaitLeaders() []health.ShardStatus {
 	n.t.Helper()
-	return n.awaitStatus("led", func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool { return s.Leader == "" })
+	return n.awaitStatus("led", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool { return s.Leader == "" })
 	}).Shards
 }
 
@@ -250,9 +252,9 @@ func (n *node) awaitLeaders() []cluster.ShardStatus {
 func (n *node) lead() {
 	n.t.Helper()
 	for _, s := range n.awaitLeaders() {
-		if slices.ContainsFunc(s.Nodes, func(o cluster.NodeStatus) bool { return o.Address == n.address }) {
+		if slices.ContainsFunc(s.Nodes, func(o health.NodeStatus) bool { return o.Address == n.address }) {
 			eventually(n.t, func() error {
-				_, err := cluster.Operator{Address: n.address, Secret: secret, Shard: s.Name}.MoveLeader(n.t.Context(), n.address, false)
+				_, err := operator.Client{Address: n.address, Secret: secret, Shard: s.Name}.MoveLeader(n.t.Context(), n.address, false)
 				return err
 			})
 		}
@@ -300,23 +302,23 @@ func (g group) form(shards int, more ...string) group {
 // awaitWhole waits until exactly these nodes vote and all their replicas are ready, and returns the leader of the first shard.
 func (g group) awaitWhole() *node {
 	g[0].t.Helper()
-	return g.at(g.awaitShards(func(cluster.ShardStatus) bool { return true })[0].Leader)
+	return g.at(g.awaitShards(func(health.ShardStatus) bool { return true })[0].Leader)
 }
 
 // awaitBalance is awaitWhole until each shard is where it belongs.
-func (g group) awaitBalance() []cluster.ShardStatus {
+func (g group) awaitBalance() []health.ShardStatus {
 	g[0].t.Helper()
-	return g.awaitShards(func(s cluster.ShardStatus) bool { return s.Waiting == "" && cmp.Or(s.Preferred, s.Leader) == s.Leader })
+	return g.awaitShards(func(s health.ShardStatus) bool { return s.Waiting == "" && cmp.Or(s.Preferred, s.Leader) == s.Leader })
 }
 
-func (g group) awaitShards(also func(cluster.ShardStatus) bool) []cluster.ShardStatus {
+func (g group) awaitShards(also func(health.ShardStatus) bool) []health.ShardStatus {
 	g[0].t.Helper()
 	for _, n := range g {
 		n.awaitReady()
 	}
-	return g[0].awaitStatus("whole", func(s cluster.Status) bool {
-		return len(s.Nodes) == len(g) && !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
-			return s.Leader == "" || len(s.Nodes) < min(len(g), 3) || !also(s) || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return !n.InSync() })
+	return g[0].awaitStatus("whole", func(s health.Status) bool {
+		return len(s.Nodes) == len(g) && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+			return s.Leader == "" || len(s.Nodes) < min(len(g), 3) || !also(s) || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.InSync() })
 		})
 	}).Shards
 }

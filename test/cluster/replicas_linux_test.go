@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -105,8 +106,8 @@ func TestALearnerResumesItsCopyAndVotesOnlyWhenPromoted(t *testing.T) {
 
 	g[0].awaitAnswer("is no member", "cluster", "promote", "nobody:1")
 	g[0].awaitAnswer("would vote", "cluster", "promote", learner.address, "--dry-run")
-	learns := func(n cluster.NodeStatus) bool { return n.Role == "learner" && n.Up && !n.CatchingUp }
-	g[0].awaitStatus("copied", func(s cluster.Status) bool {
+	learns := func(n health.NodeStatus) bool { return n.Role == "learner" && n.Up && !n.CatchingUp }
+	g[0].awaitStatus("copied", func(s health.Status) bool {
 		return len(s.Shards) == 2 && slices.ContainsFunc(s.Shards[0].Nodes, learns) && slices.ContainsFunc(s.Shards[1].Nodes, learns)
 	})
 	g[0].awaitAnswer("votes. Now 3 of 3", "cluster", "promote", learner.address)
@@ -191,7 +192,7 @@ func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
 	g.start(options...)
 	filled := time.Now().Truncate(time.Millisecond)
 	g[0].fill(1)
-	require.Empty(t, g[0].awaitStatus("up", func(cluster.Status) bool { return true }).Losses)
+	require.Empty(t, g[0].awaitStatus("up", func(health.Status) bool { return true }).Losses)
 	for _, n := range g {
 		n.awaitFile("data/broker-b/raft.boot", true)
 		n.kill()
@@ -199,7 +200,7 @@ func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
 	}
 	cut := time.Now()
 	g.start(options...)
-	losses := g[0].awaitStatus("warned", func(s cluster.Status) bool { return len(s.Losses) > 0 }).Losses
+	losses := g[0].awaitStatus("warned", func(s health.Status) bool { return len(s.Losses) > 0 }).Losses
 	require.Len(t, losses, 1)
 	require.WithinRange(t, losses[0].Written, filled, cut)
 	require.WithinRange(t, losses[0].Elected, cut, time.Now())
@@ -207,7 +208,7 @@ func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
 
 	for _, n := range g { // each node keeps the report, whoever has made it
 		eventually(t, func() error {
-			var r cluster.Record
+			var r noderecord.Record
 			if err := daemon.ReadClusterFile(n.path("data"), &r); err != nil || len(r.Losses) == 0 {
 				return errors.Join(err, errors.New("no loss is noted"))
 			}

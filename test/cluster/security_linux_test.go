@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -122,8 +122,8 @@ func (s *security) switchOn(l *load, api *apiClient, flags []string) {
 	l.awaitProgress()
 	leader.start(append(flags, enforceNodeTLS)...)
 	g.awaitBalance()
-	leader.awaitStatus("encrypted", func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return !n.Encrypted })
+	leader.awaitStatus("encrypted", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.Encrypted })
 	})
 	l.awaitProgress()
 	s.requireAnswer(protocol.RespNoPermission, protocol.Credentials{})

@@ -14,7 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 // sixInNamespaces gives nodes that are not started; none if a copy of this process has run the test.
@@ -87,7 +87,7 @@ func TestSwitchoverAndBackLosesNothing(t *testing.T) {
 	var fired []string
 	for _, region := range []string{"west", "east"} {
 		timers := l.sendTimers(region)
-		east[0].awaitStatus("in sync", func(s cluster.Status) bool { return len(s.Standby) == 1 && s.Standby[0].Ready == 3 })
+		east[0].awaitStatus("in sync", func(s health.Status) bool { return len(s.Standby) == 1 && s.Standby[0].Ready == 3 })
 		begun := time.Now()
 		said, err := east[0].ask("cluster", "switchover", region)
 		require.NoError(t, err)

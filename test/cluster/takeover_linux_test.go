@@ -14,7 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 const fencedText = "was given up by"
@@ -22,9 +22,9 @@ const fencedText = "was given up by"
 // awaitLearners waits until each shard has so many replicas that have all of its log, or are in sync under load.
 func (n *node) awaitLearners(replicas int, idle bool) {
 	n.t.Helper()
-	n.awaitStatus("copied", func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
-			return len(s.Nodes) != replicas || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return !n.Up || n.CatchingUp || idle && n.BehindBytes > 0 })
+	n.awaitStatus("copied", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+			return len(s.Nodes) != replicas || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.Up || n.CatchingUp || idle && n.BehindBytes > 0 })
 		})
 	})
 }
@@ -101,9 +101,9 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	old[0].putSingleQueues("orphan")
 	orphaned := old.sendSix("orphan", "orphan")
 	sent = append(sent, old.sendSix(topic, "second")...)
-	old[0].awaitStatus("copied", func(s cluster.Status) bool {
-		return !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
-			return slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool {
+	old[0].awaitStatus("copied", func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+			return slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool {
 				return n.Address == standby[1].address && (!n.Up || n.BehindBytes > 0)
 			})
 		})
@@ -122,9 +122,9 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 		n.start(join)
 	}
 	for _, n := range standby {
-		n.awaitStatus("open", func(s cluster.Status) bool {
-			return len(s.Shards) == 3 && !slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
-				return !slices.ContainsFunc(s.Nodes, func(o cluster.NodeStatus) bool { return o.Address == n.address && o.Up })
+		n.awaitStatus("open", func(s health.Status) bool {
+			return len(s.Shards) == 3 && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+				return !slices.ContainsFunc(s.Nodes, func(o health.NodeStatus) bool { return o.Address == n.address && o.Up })
 			})
 		})
 	}
@@ -154,7 +154,7 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 
 	old[0].start(join)
 	old[0].requireExit(1, fencedText)
-	status := standby[1].awaitStatus("told", func(s cluster.Status) bool { return len(s.Takeovers[0].Fenced) > 0 && s.Takeovers[0].Messages() == 16 })
+	status := standby[1].awaitStatus("told", func(s health.Status) bool { return len(s.Takeovers[0].Fenced) > 0 && s.Takeovers[0].Messages() == 16 })
 	require.Equal(t, []string{old[0].address}, status.Takeovers[0].Fenced)
 	require.NoError(t, os.RemoveAll(old[0].path("data")))
 	old[0].start(join)
@@ -208,7 +208,7 @@ func TestARegionIsCutUnderLoadAndTheStandbyTakesOver(t *testing.T) {
 		n.requireExit(1, fencedText)
 	}
 	t.Log("the old region had stopped after", time.Since(begun).Round(time.Millisecond))
-	standby[0].awaitStatus("in its own region", func(s cluster.Status) bool { return s.ActiveRegion == "far" })
+	standby[0].awaitStatus("in its own region", func(s health.Status) bool { return s.ActiveRegion == "far" })
 	l.awaitProgress()
 	l.checkSalvage(old, standby)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 const (
@@ -164,7 +164,7 @@ func (b *bank) next(spread bool) string {
 
 func (b *bank) leader(shard string) *node {
 	shards := b.g[0].awaitLeaders()
-	return b.g.at(shards[slices.IndexFunc(shards, func(s cluster.ShardStatus) bool { return s.Name == shard })].Leader)
+	return b.g.at(shards[slices.IndexFunc(shards, func(s health.ShardStatus) bool { return s.Name == shard })].Leader)
 }
 
 // entrance is the node to which the application sends the requests for a shard.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 // fault is something that happens to a cluster. inject returns when it is over.
@@ -186,14 +186,14 @@ func (w *world) addShard(*machine) {
 
 // rebalance spreads the shards, and starts clients for new ones.
 func (w *world) rebalance(*machine) {
-	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+	w.operate(func(ctx context.Context, o operator.Client) (string, error) {
 		return o.Rebalance(ctx, w.wanted, false)
 	})
 	w.loadShards()
 }
 
 // operate repeats an operator's command until it succeeds.
-func (w *world) operate(command func(context.Context, cluster.Operator) (string, error)) {
+func (w *world) operate(command func(context.Context, operator.Client) (string, error)) {
 	w.await(patience, func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
@@ -231,7 +231,7 @@ func (w *world) add(old *machine) {
 	m.learner = w.oneIn(3)
 	if m.start(); m.learner {
 		sleep(w.between(0, 10*time.Second))
-		w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+		w.operate(func(ctx context.Context, o operator.Client) (string, error) {
 			return o.Promote(ctx, m.String(), false)
 		})
 		m.learner = false
@@ -260,7 +260,7 @@ func (w *world) remove(m *machine) {
 		m.down(m.cutPower)
 	}
 	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })
-	w.operate(func(ctx context.Context, o cluster.Operator) (string, error) {
+	w.operate(func(ctx context.Context, o operator.Client) (string, error) {
 		if w.consistsOf(rest) == nil {
 			return "an earlier attempt has succeeded", nil
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 )
 
 // With async durability, a power cut of all nodes may take what was acknowledged last. The other faults promise more, so it has a story of its own.
@@ -65,7 +65,7 @@ func (w *world) playPowerCut() {
 	w.audit()
 	status := must(w.operator(pick(w, w.nodes...)).Status(context.Background()))
 	for _, shard := range w.shards {
-		if i := slices.IndexFunc(status.Losses, func(l cluster.Loss) bool { return l.Shard == shard }); i >= 0 {
+		if i := slices.IndexFunc(status.Losses, func(l noderecord.Loss) bool { return l.Shard == shard }); i >= 0 {
 			w.auditReport(status.Losses[i])
 		} else {
 			w.violate("report", "the status says nothing of %s", shard)
@@ -92,7 +92,7 @@ func (l *ledger) forgive(horizon time.Duration) {
 }
 
 // auditReport requires that the reported time parts the messages that are left from those that are lost.
-func (w *world) auditReport(l cluster.Loss) {
+func (w *world) auditReport(l noderecord.Loss) {
 	written := l.Written.Sub(w.began)
 	for _, s := range w.ledger.sends {
 		switch {

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -70,14 +71,14 @@ func (w *world) moved(q *queue, format string, args ...any) {
 	text := fmt.Sprintf("%s at %.4f: ", q, w.now().Seconds()) + fmt.Sprintf(format, args...)
 	w.judging.Go(func() {
 		sleep(serviceLimit)
-		var status cluster.Status
+		var status health.Status
 		w.await(patience, func() (err error) {
 			if status, err = w.status(w.nodes); err != nil {
 				return err
 			}
 			return unless(status.Leader != "", "the cluster has no leader")
 		})
-		if slices.ContainsFunc(status.Losses, func(l cluster.Loss) bool { return l.Shard == q.shard }) {
+		if slices.ContainsFunc(status.Losses, func(l noderecord.Loss) bool { return l.Shard == q.shard }) {
 			w.Effects["consumers moved after a loss"]++
 		} else {
 			w.violate("position", "%s, but no loss is recorded", text)

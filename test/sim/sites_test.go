@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 // regionDistance is half the round trip between regions.
@@ -46,7 +47,7 @@ func (w *world) across(inside func(*machine) bool) (links []*link) {
 	return links
 }
 
-func notReady(n cluster.NodeStatus) bool {
+func notReady(n health.NodeStatus) bool {
 	if n.Standby {
 		return !n.Up || n.CatchingUp || n.Role != "learner"
 	}
@@ -54,7 +55,7 @@ func notReady(n cluster.NodeStatus) bool {
 }
 
 // awaitStatus waits until a node sees the cluster in some state.
-func (w *world) awaitStatus(m *machine, state string, is func(cluster.Status) bool) {
+func (w *world) awaitStatus(m *machine, state string, is func(health.Status) bool) {
 	w.await(patience, func() error {
 		s, err := w.operator(m).Status(context.Background())
 		return unless(err == nil && is(s), "the cluster is not %s: %+v, %v", state, s, err)
@@ -64,9 +65,9 @@ func (w *world) awaitStatus(m *machine, state string, is func(cluster.Status) bo
 func (w *world) playLostZones() {
 	for i, zone := range []string{"a", "b", "c"} {
 		other := w.nodes[(2*i+2)%len(w.nodes)]
-		mayFail := func(count int) func(cluster.Status) bool {
-			return func(s cluster.Status) bool {
-				return len(slices.DeleteFunc(s.Zones, func(z cluster.ZoneStatus) bool { return !z.MayFail })) == count
+		mayFail := func(count int) func(health.Status) bool {
+			return func(s health.Status) bool {
+				return len(slices.DeleteFunc(s.Zones, func(z health.ZoneStatus) bool { return !z.MayFail })) == count
 			}
 		}
 		w.awaitStatus(other, "safe from the loss of any zone", mayFail(3))
@@ -89,7 +90,7 @@ func (w *world) playSwitchover() {
 	w.logf("FAULT the standby is cut off")
 	w.cutFor(w.across(func(m *machine) bool { return m.region == "west" }), func() {
 		sleep(2 * serviceLimit)
-		w.awaitStatus(w.nodes[0], "ahead of its standby", func(s cluster.Status) bool {
+		w.awaitStatus(w.nodes[0], "ahead of its standby", func(s health.Status) bool {
 			return len(s.Standby) == 1 && s.Standby[0].Ready == 0 && s.Standby[0].LagSeconds > serviceLimit.Seconds()
 		})
 		if _, err := w.operator(w.nodes[0]).Switchover(context.Background(), "west", false); err == nil {
@@ -100,7 +101,7 @@ func (w *world) playSwitchover() {
 	for _, region := range []string{"west", "east"} {
 		w.recover()
 		w.voters = nil
-		w.operate(func(ctx context.Context, o cluster.Operator) (string, error) { return o.Switchover(ctx, region, false) })
+		w.operate(func(ctx context.Context, o operator.Client) (string, error) { return o.Switchover(ctx, region, false) })
 		w.recover()
 		for shard, voters := range w.voters {
 			if len(voters) != 3 || slices.ContainsFunc(voters, func(address string) bool { return w.node(address).region != region }) {

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/salvage"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -75,8 +75,8 @@ func (w *world) addStandby() (standby []*machine) {
 	}
 	w.await(patience, func() error {
 		s, err := w.status(old)
-		return cmp.Or(err, unless(!slices.ContainsFunc(s.Shards, func(s cluster.ShardStatus) bool {
-			return len(s.Nodes) < 6 || slices.ContainsFunc(s.Nodes, func(n cluster.NodeStatus) bool { return !n.Up || n.CatchingUp })
+		return cmp.Or(err, unless(!slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
+			return len(s.Nodes) < 6 || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.Up || n.CatchingUp })
 		}), "the standby is not whole: %+v", s))
 	})
 	sleep(serviceLimit)

@@ -18,7 +18,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 // patience is how long a cluster may take to recover.
@@ -154,8 +155,8 @@ func (w *world) now() time.Duration { return time.Since(w.began) }
 
 func (w *world) async() bool { return w.settings["durability"] == "async" }
 
-func (w *world) operator(m *machine) cluster.Operator {
-	return cluster.Operator{Address: m.String(), Secret: secret, Dial: w.outside.dial}
+func (w *world) operator(m *machine) operator.Client {
+	return operator.Client{Address: m.String(), Secret: secret, Dial: w.outside.dial}
 }
 
 func (w *world) healthy() error { return w.consistsOf(w.nodes) }
@@ -166,7 +167,7 @@ func (w *world) node(address string) *machine {
 }
 
 // status asks one of these nodes.
-func (w *world) status(nodes []*machine) (cluster.Status, error) {
+func (w *world) status(nodes []*machine) (health.Status, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
 	return w.operator(pick(w, nodes...)).Status(ctx)
@@ -193,7 +194,7 @@ func (w *world) recover() {
 		}
 		w.voters = map[string][]string{}
 		for _, shard := range s.Shards {
-			for _, n := range slices.DeleteFunc(shard.Nodes, func(n cluster.NodeStatus) bool { return n.Standby }) {
+			for _, n := range slices.DeleteFunc(shard.Nodes, func(n health.NodeStatus) bool { return n.Standby }) {
 				w.voters[shard.Name] = append(w.voters[shard.Name], n.Address)
 			}
 		}
@@ -210,7 +211,7 @@ func (w *world) consistsOf(nodes []*machine) error {
 	return w.whole(s, nodes)
 }
 
-func (w *world) whole(s cluster.Status, nodes []*machine) error {
+func (w *world) whole(s health.Status, nodes []*machine) error {
 	for _, shard := range s.Shards {
 		if shard.Leader == "" || shard.Waiting != "" || len(shard.Nodes) < 3 || slices.ContainsFunc(shard.Nodes, notReady) {
 			return fmt.Errorf("a shard has not recovered: %+v", shard)

@@ -139,3 +139,6 @@ func Welcome(c net.Conn, cr *Credentials) (net.Conn, error) {
 	}
 	return cr.secure(c, ours, theirs, cr.identity.Server)
 }
+
+// NewSecret makes a cluster secret.
+func NewSecret() string { return rand.Text() + rand.Text() }

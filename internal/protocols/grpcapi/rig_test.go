@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -245,7 +245,7 @@ func startCluster(t *testing.T, options ...metaqtest.Option) *metaqtest.Cluster 
 	c := metaqtest.StartCluster(t, options...)
 	for _, n := range c.Nodes() {
 		require.Eventually(t, func() bool {
-			s, err := cluster.Operator{Address: n.Addr()}.Status(t.Context())
+			s, err := operator.Client{Address: n.Addr()}.Status(t.Context())
 			settled := err == nil && len(s.Shards) == len(c.Nodes())
 			for _, shard := range s.Shards {
 				settled = settled && shard.Leader != "" && shard.Leader == shard.Preferred

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -115,7 +115,7 @@ func TestAFollowerAnswersForAllShards(t *testing.T) {
 		return n.Do(t.Context(), "GET", "/topics/T", nil, &topic) == nil && topic.Messages == 9
 	})
 	require.True(t, slices.ContainsFunc(list[manage.Setting](n, "/settings"), func(s manage.Setting) bool { return s.Value == "777" }))
-	require.Len(t, call[cluster.Status](n, "GET /cluster", nil).Shards, 3)
+	require.Len(t, call[health.Status](n, "GET /cluster", nil).Shards, 3)
 }
 
 func (n node) requireDeadLetters(c *metaqtest.Cluster) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -72,7 +72,7 @@ func (a *API) clusterRoutes(r routes) {
 		Node   string `json:"node,omitempty" maxLength:"300" doc:"Whose log is kept; the most complete one unless given."`
 		DryRun bool   `json:"dry_run,omitempty"`
 	}
-	route(r, "GET /cluster", "get-cluster", "Show the nodes, and who leads", func(ctx context.Context, c *broker.Caller, _ *none) (cluster.Status, error) {
+	route(r, "GET /cluster", "get-cluster", "Show the nodes, and who leads", func(ctx context.Context, c *broker.Caller, _ *none) (health.Status, error) {
 		return m.Cluster(ctx, c)
 	})
 	clusterRoute(r, "move-leader", "Give a lead to another node", func(ctx context.Context, c *broker.Caller, in leaderMove) (string, error) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -27,7 +27,7 @@ func (h *Host) dropUnits() (done bool) {
 	done = true
 	for name, epoch := range l.Dropped {
 		// A newer epoch belongs to a layout that this replica of the control shard has yet to apply again.
-		if held := h.opts.Node.Holding(name); l.Find(name) != nil || held == (cluster.Holding{}) || held.Epoch > epoch {
+		if held := h.opts.Node.Holding(name); l.Find(name) != nil || held == (noderecord.Holding{}) || held.Epoch > epoch {
 			continue
 		}
 		if err := h.drop(name); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -25,9 +26,9 @@ func (l namedListener) Addr() net.Addr { return &net.TCPAddr{Port: l.port} }
 
 func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 	const free = 40000
-	var saved cluster.Record
-	start := func(taken ...int) cluster.Holding {
-		node := cluster.New(cluster.Options{Advertise: "outside:20911", Record: saved, Save: func(r cluster.Record) error { saved = r; return nil }})
+	var saved noderecord.Record
+	start := func(taken ...int) noderecord.Holding {
+		node := cluster.New(cluster.Options{Advertise: "outside:20911", Record: saved, Save: func(r noderecord.Record) error { saved = r; return nil }})
 		defer node.Close()
 		h := Host{opts: Options{Node: node, Settings: daemon.Defaults(), Log: slog.New(slog.DiscardHandler)}}
 		h.units.Store(new([]*unit))
@@ -43,7 +44,7 @@ func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 		require.Equal(t, namedListener{port: saved.Shards["c"].Port + vipOffset}, p.vip)
 		return saved.Shards["c"]
 	}
-	require.Equal(t, cluster.Holding{Port: 11111, Advertise: "outside:21111"}, start())
+	require.Equal(t, noderecord.Holding{Port: 11111, Advertise: "outside:21111"}, start())
 	require.Equal(t, free, start(11111).Port)
 	require.Equal(t, free, start().Port, "offset ids name it")
 	require.Equal(t, 11111, start(free).Port)

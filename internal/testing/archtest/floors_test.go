@@ -13,7 +13,7 @@ const module = "github.com/metaqio/metaq"
 type room struct {
 	path   string // below the module, whose own package is "."; "x/*" stands for each direct child of x, "x/..." for x and all below
 	floor  int    // a package imports lower floors only
-	step   int    // of the broker's or the command's packages, which share a floor: from 1; they import lower steps too
+	step   int    // of packages that share a floor, such as the broker's: from 1; they import lower steps too
 	onlyBy string // when set, the only folders whose packages may import this one, with spaces between
 }
 
@@ -89,8 +89,16 @@ var floors = []room{
 	{path: "internal/tools/export", floor: 4, onlyBy: "cmd"},
 
 	{path: "client", floor: 4},
+	{path: "internal/cluster/discovery", floor: 0, onlyBy: "internal/cluster"},
+	{path: "internal/cluster/noderecord", floor: 1},
+	{path: "internal/cluster/health", floor: 2},
 	{path: "internal/cluster/handshake", floor: 3},
-	{path: "internal/cluster", floor: 4},
+	{path: "internal/cluster/diskspace", floor: 4, step: 1},
+	{path: "internal/cluster/wire", floor: 4, step: 1},
+	{path: "internal/cluster/operator", floor: 4, step: 2},
+	{path: "internal/cluster/replication", floor: 4, step: 2, onlyBy: "internal/cluster"},
+	{path: "internal/cluster/snapshot", floor: 4, step: 2, onlyBy: "internal/cluster"},
+	{path: "internal/cluster", floor: 4, step: 3},
 	{path: "internal/storage/view/*", floor: 4},
 
 	{path: "client/prom", floor: 5},

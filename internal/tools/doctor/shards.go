@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -30,7 +30,7 @@ func shardsOnDisk(s daemon.Settings) int {
 
 // checkShards compares the folders with what the node has noted of the shards besides the first.
 func checkShards(f *findings, dir string) {
-	var r cluster.Record
+	var r noderecord.Record
 	if err := daemon.ReadClusterFile(dir, &r); err != nil {
 		f.add(Fail, "cluster", err.Error(), "")
 		return

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
@@ -242,7 +242,7 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 
 func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, maxUse string) error {
 	shards, err := apiclient.All[manage.ShardInfo](ctx, im.Target, "/shards", 0)
-	var status cluster.Status
+	var status health.Status
 	if err == nil {
 		err = im.Target.Do(ctx, http.MethodGet, "/cluster", nil, &status)
 	}

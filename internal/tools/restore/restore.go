@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/backups"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
@@ -173,11 +173,11 @@ func (r *restore) noteBackup(ctx context.Context, control *broker.Broker) error 
 // secede makes one new node the only member of all shards. Its first start founds a cluster, which places the shards anew.
 func (r *restore) secede(layout placement.Layout) error {
 	const maxID = 1 << 53 // exact in every reader of JSON
-	record := cluster.Record{Self: cluster.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]cluster.Holding{}}
+	record := noderecord.Record{Self: noderecord.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]noderecord.Holding{}}
 	for i, s := range layout.Shards {
 		o := r.options(s.Name)
 		if o.ID = record.Self.ID; i > 0 {
-			record.Shards[s.Name] = cluster.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}
+			record.Shards[s.Name] = noderecord.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}
 		}
 		if err := shard.Secede(o); err != nil {
 			return err

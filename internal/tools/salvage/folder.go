@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
@@ -33,7 +33,7 @@ func OpenFolder(disk vfs.FS, path string) (Folder, error) {
 			return Folder{}, fmt.Errorf("%s is no data folder of this release: name the --data of a node that was given up: %w", path, err)
 		}
 	}
-	var record cluster.Record
+	var record noderecord.Record
 	if err := daemon.ReadCluster(disk, path, &record); err != nil {
 		return Folder{}, err
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 // ShardInfo is a shard as its leader sees it.
@@ -76,12 +78,12 @@ func (m *Service) ForgetShard(ctx context.Context, c *broker.Caller, shard strin
 }
 
 // Cluster is the cluster as this node sees it. A single server has no nodes.
-func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status, error) {
+func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (health.Status, error) {
 	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
-		return cluster.Status{}, err
+		return health.Status{}, err
 	}
 	if !m.router.Clustered() {
-		return cluster.Status{Summary: "a single server: it has no replicas", Nodes: []cluster.NodeStatus{}}, nil
+		return health.Status{Summary: "a single server: it has no replicas", Nodes: []health.NodeStatus{}}, nil
 	}
 	status, err := m.opts.Operator().Status(ctx)
 	if err != nil {
@@ -91,7 +93,7 @@ func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (cluster.Status
 }
 
 // operate changes the cluster, and says what was done or, in a dry run, would be.
-func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node string, dryRun bool, do func(cluster.Operator) (string, error)) (string, error) {
+func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node string, dryRun bool, do func(operator.Client) (string, error)) (string, error) {
 	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
 		return "", err
 	}
@@ -117,7 +119,7 @@ func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
 
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
 func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "move leader", node, dryRun, func(o cluster.Operator) (string, error) {
+	return m.operate(ctx, c, "move leader", node, dryRun, func(o operator.Client) (string, error) {
 		o.Shard = shard
 		return o.MoveLeader(ctx, node, dryRun)
 	})
@@ -125,17 +127,17 @@ func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node 
 
 // RemoveNode takes the node at an address out of the cluster.
 func (m *Service) RemoveNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "remove", node, dryRun, func(o cluster.Operator) (string, error) { return o.Remove(ctx, node, dryRun) })
+	return m.operate(ctx, c, "remove", node, dryRun, func(o operator.Client) (string, error) { return o.Remove(ctx, node, dryRun) })
 }
 
 // AddNode returns when a node that was started with --join has its share of the shards.
 func (m *Service) AddNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "add", node, dryRun, func(o cluster.Operator) (string, error) { return o.Add(ctx, node, dryRun) })
+	return m.operate(ctx, c, "add", node, dryRun, func(o operator.Client) (string, error) { return o.Add(ctx, node, dryRun) })
 }
 
 // ReplaceNode removes a node as soon as another one is a member.
 func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "replace", node, dryRun, func(o cluster.Operator) (string, error) { return o.Replace(ctx, node, cmp.Or(by, node), dryRun) })
+	return m.operate(ctx, c, "replace", node, dryRun, func(o operator.Client) (string, error) { return o.Replace(ctx, node, cmp.Or(by, node), dryRun) })
 }
 
 // Rebalance returns when there are so many shards (0: as now), and they are spread evenly. With discard, consumed messages do not delay the
@@ -146,7 +148,7 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, d
 			return "", err
 		}
 	}
-	return m.operate(ctx, c, "rebalance", "", dryRun, func(o cluster.Operator) (string, error) {
+	return m.operate(ctx, c, "rebalance", "", dryRun, func(o operator.Client) (string, error) {
 		o.Discard = discard
 		return o.Rebalance(ctx, shards, dryRun)
 	})
@@ -157,7 +159,7 @@ func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, nod
 	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
 		return "", err
 	}
-	return m.operate(ctx, c, "recover shard", node, dryRun, func(o cluster.Operator) (string, error) {
+	return m.operate(ctx, c, "recover shard", node, dryRun, func(o operator.Client) (string, error) {
 		o.Shard = shard
 		return o.RecoverShard(ctx, node, dryRun)
 	})
@@ -165,10 +167,10 @@ func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, nod
 
 // Switchover makes a standby region the active one.
 func (m *Service) Switchover(ctx context.Context, c *broker.Caller, region string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "switchover", region, dryRun, func(o cluster.Operator) (string, error) { return o.Switchover(ctx, region, dryRun) })
+	return m.operate(ctx, c, "switchover", region, dryRun, func(o operator.Client) (string, error) { return o.Switchover(ctx, region, dryRun) })
 }
 
 // PromoteNode makes a learner a voter.
 func (m *Service) PromoteNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "promote", node, dryRun, func(o cluster.Operator) (string, error) { return o.Promote(ctx, node, dryRun) })
+	return m.operate(ctx, c, "promote", node, dryRun, func(o operator.Client) (string, error) { return o.Promote(ctx, node, dryRun) })
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -16,8 +16,8 @@ import (
 
 // Options are what the use cases need besides the shards. All may be nil.
 type Options struct {
-	Settle   func(context.Context)   // waits a moment for all shards to have what the control shard has
-	Operator func() cluster.Operator // of this node, in a cluster
+	Settle   func(context.Context)  // waits a moment for all shards to have what the control shard has
+	Operator func() operator.Client // of this node, in a cluster
 	// Takeovers lists those that have led to the cluster.
 	Takeovers func() []takeover.Takeover
 	// Settings lists those of the process, and Set changes them.

@@ -14,7 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/message"
 )
@@ -60,7 +61,7 @@ func (m *Service) Takeover(ctx context.Context, c *broker.Caller, dryRun bool) (
 		return "", err
 	}
 	const unaudited = true
-	return m.operate(ctx, c, "takeover", "", unaudited, func(o cluster.Operator) (string, error) {
+	return m.operate(ctx, c, "takeover", "", unaudited, func(o operator.Client) (string, error) {
 		return o.Takeover(ctx, cmp.Or(c.User, c.Addr.String()), dryRun)
 	})
 }
@@ -138,7 +139,7 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 	}
 	m.settle(ctx)
 	status, err := m.opts.Operator().Status(ctx)
-	if err == nil && slices.ContainsFunc(status.Shards, func(s cluster.ShardStatus) bool { return s.Lost }) {
+	if err == nil && slices.ContainsFunc(status.Shards, func(s health.ShardStatus) bool { return s.Lost }) {
 		_, err = m.opts.Operator().Rebalance(ctx, 0, false)
 	}
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -31,7 +31,7 @@ var server = &broker.Caller{Identity: broker.Identity{Protocol: "rebalance"}}
 type Options struct {
 	Control  *broker.Broker
 	Manage   *manage.Service
-	Operator func() cluster.Operator
+	Operator func() operator.Client
 	// Layout returns a copy of the layout, Save replaces that version, and the channel of Changed is closed at the next change.
 	Layout    func() placement.Layout
 	Save      func(context.Context, placement.Layout) error

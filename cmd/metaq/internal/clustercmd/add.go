@@ -19,7 +19,7 @@ func newAdd() *cobra.Command {
 	}
 	node, dryRun := addMoveFlags(cmd), cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return node.changeNodes(cmd, args, func(ctx context.Context, o operator, nodes []string) (string, error) {
+		return node.changeNodes(cmd, args, func(ctx context.Context, o clusterClient, nodes []string) (string, error) {
 			return o.Add(ctx, nodes[0], *dryRun)
 		})
 	}

@@ -6,7 +6,8 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -19,7 +20,7 @@ type apiOperator struct {
 	discard bool
 }
 
-func (o apiOperator) Status(ctx context.Context) (s cluster.Status, err error) {
+func (o apiOperator) Status(ctx context.Context) (s health.Status, err error) {
 	if err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s); err == nil && len(s.Nodes) == 0 {
 		return o.singleStatus(ctx, s.Summary)
 	}
@@ -27,7 +28,7 @@ func (o apiOperator) Status(ctx context.Context) (s cluster.Status, err error) {
 }
 
 // statusIfSingle is Status for a server that has failed to answer the protocol of clusters with peerErr. It returns peerErr if the server is a node.
-func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s cluster.Status, err error) {
+func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s health.Status, err error) {
 	err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s)
 	switch {
 	case cli.ProblemCode(err) != "":
@@ -39,16 +40,16 @@ func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s clust
 }
 
 // singleStatus describes a server without --join as a cluster of one node, so that scripts read both alike.
-func (o apiOperator) singleStatus(ctx context.Context, summary string) (cluster.Status, error) {
+func (o apiOperator) singleStatus(ctx context.Context, summary string) (health.Status, error) {
 	var server struct{ Version string }
 	if err := o.api.Do(ctx, http.MethodGet, "/version", nil, &server); err != nil {
-		return cluster.Status{}, err
+		return health.Status{}, err
 	}
 	shards, err := apiclient.All[manage.ShardInfo](ctx, o.api, "/shards", 0)
-	s := cluster.Status{Leader: o.address, Summary: summary}
+	s := health.Status{Leader: o.address, Summary: summary}
 	for _, shard := range shards {
-		s.Nodes = []cluster.NodeStatus{{Member: cluster.Member{Address: o.address}, Role: "leader", Up: true, Version: server.Version, Problem: shard.Problem}}
-		s.Shards = append(s.Shards, cluster.ShardStatus{Name: shard.Name, Leader: o.address, Nodes: s.Nodes})
+		s.Nodes = []health.NodeStatus{{Member: noderecord.Member{Address: o.address}, Role: "leader", Up: true, Version: server.Version, Problem: shard.Problem}}
+		s.Shards = append(s.Shards, health.ShardStatus{Name: shard.Name, Leader: o.address, Nodes: s.Nodes})
 	}
 	return s, err
 }

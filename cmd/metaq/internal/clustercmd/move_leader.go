@@ -21,7 +21,7 @@ func newMoveLeader() *cobra.Command {
 	node, dryRun := addOperatorFlags(cmd), cli.DryRunFlag(cmd)
 	cmd.Flags().StringVar(&node.shard, "shard", "", "`NAME` of the shard, if it is not the first")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return node.changeNodes(cmd, []string{strings.Join(args, "")}, func(ctx context.Context, o operator, nodes []string) (string, error) {
+		return node.changeNodes(cmd, []string{strings.Join(args, "")}, func(ctx context.Context, o clusterClient, nodes []string) (string, error) {
 			return o.MoveLeader(ctx, nodes[0], *dryRun)
 		})
 	}

@@ -11,14 +11,15 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/textfile"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
-// operator is the part of [cluster.Operator] that the commands use.
-type operator interface {
-	Status(ctx context.Context) (cluster.Status, error)
+// clusterClient is the part of [operator.Client] that the commands use.
+type clusterClient interface {
+	Status(ctx context.Context) (health.Status, error)
 	Add(ctx context.Context, node string, dryRun bool) (string, error)
 	Switchover(ctx context.Context, region string, dryRun bool) (string, error)
 	Promote(ctx context.Context, node string, dryRun bool) (string, error)
@@ -68,7 +69,7 @@ func readSecret(cmd *cobra.Command, file string) (string, error) {
 }
 
 // run calls fn with the first node that tells the status. It acts as the user of the login, unless the cluster secret is given and no flag names a login.
-func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operator, cluster.Status) error) error {
+func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, clusterClient, health.Status) error) error {
 	secret, err := readSecret(cmd, f.secretFile)
 	if err == nil {
 		err = f.Resolve(cmd)
@@ -87,12 +88,12 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operato
 		for _, address := range f.Addresses() {
 			api.Address = address.URL()
 			byAPI := apiOperator{api: api, address: address.HostPort, shard: f.shard}
-			var o operator = byAPI
+			var o clusterClient = byAPI
 			if !byLogin {
-				o = cluster.Operator{Address: address.HostPort, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.DoneLines(cmd, step) }}
+				o = operator.Client{Address: address.HostPort, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.DoneLines(cmd, step) }}
 			}
 			status, err := o.Status(ctx)
-			if !byLogin && cluster.MayBeSingle(err) {
+			if !byLogin && operator.MayBeSingle(err) {
 				o = byAPI
 				status, err = byAPI.statusIfSingle(ctx, err)
 			}
@@ -106,8 +107,8 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, operato
 }
 
 // change is run for a change, with its outcome on standard error.
-func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, operator) (string, error)) error {
-	return f.run(cmd, func(ctx context.Context, o operator, _ cluster.Status) error {
+func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, clusterClient) (string, error)) error {
+	return f.run(cmd, func(ctx context.Context, o clusterClient, _ health.Status) error {
 		outcome, err := fn(ctx, o)
 		if err == nil {
 			cli.DoneLines(cmd, outcome)
@@ -117,7 +118,7 @@ func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, oper
 }
 
 // changeNodes is change for a command that names nodes. An empty name stays empty.
-func (f *operatorFlags) changeNodes(cmd *cobra.Command, names []string, fn func(context.Context, operator, []string) (string, error)) error {
+func (f *operatorFlags) changeNodes(cmd *cobra.Command, names []string, fn func(context.Context, clusterClient, []string) (string, error)) error {
 	nodes := make([]string, len(names))
 	for i, name := range names {
 		if name == "" {
@@ -128,5 +129,5 @@ func (f *operatorFlags) changeNodes(cmd *cobra.Command, names []string, fn func(
 			return err
 		}
 	}
-	return f.change(cmd, func(ctx context.Context, o operator) (string, error) { return fn(ctx, o, nodes) })
+	return f.change(cmd, func(ctx context.Context, o clusterClient) (string, error) { return fn(ctx, o, nodes) })
 }

@@ -6,7 +6,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 func newRebalance() *cobra.Command {
@@ -25,7 +26,7 @@ func newRebalance() *cobra.Command {
 		if *shards < 0 {
 			return cli.Usagef("--shards is %d: the control shard stays, so at least 1", *shards)
 		}
-		return node.run(cmd, func(ctx context.Context, o operator, status cluster.Status) error {
+		return node.run(cmd, func(ctx context.Context, o clusterClient, status health.Status) error {
 			if err := cli.Confirm(cmd, *yes || *dryRun || *shards <= len(status.Shards), "add shards, which moves order keys to other queues"); err != nil {
 				return err
 			}
@@ -42,10 +43,10 @@ func newRebalance() *cobra.Command {
 	return cmd
 }
 
-// discarding is the operator whose rebalance drops consumed messages.
-func discarding(o operator) operator {
+// discarding is the client whose rebalance drops consumed messages.
+func discarding(o clusterClient) clusterClient {
 	switch o := o.(type) {
-	case cluster.Operator:
+	case operator.Client:
 		o.Discard = true
 		return o
 	case apiOperator:

@@ -32,7 +32,7 @@ func newRecover() *cobra.Command {
 		case node.shard == "":
 			return recoverNode(cmd, args[0], node.secretFile, *yes, *dryRun)
 		}
-		return node.changeNodes(cmd, []string{*from}, func(ctx context.Context, o operator, nodes []string) (string, error) {
+		return node.changeNodes(cmd, []string{*from}, func(ctx context.Context, o clusterClient, nodes []string) (string, error) {
 			if *dryRun || !*yes {
 				statement, err := o.RecoverShard(ctx, nodes[0], true)
 				if err != nil || *dryRun {

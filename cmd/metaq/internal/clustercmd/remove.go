@@ -22,7 +22,7 @@ func newRemove() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
 			return err
 		}
-		return node.changeNodes(cmd, args, func(ctx context.Context, o operator, nodes []string) (string, error) {
+		return node.changeNodes(cmd, args, func(ctx context.Context, o clusterClient, nodes []string) (string, error) {
 			return o.Remove(ctx, nodes[0], *dryRun)
 		})
 	}

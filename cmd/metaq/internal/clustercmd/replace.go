@@ -22,7 +22,7 @@ func newReplace() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes || *dryRun || old == by, "remove node "+old); err != nil {
 			return err
 		}
-		return node.changeNodes(cmd, []string{old, by}, func(ctx context.Context, o operator, nodes []string) (string, error) {
+		return node.changeNodes(cmd, []string{old, by}, func(ctx context.Context, o clusterClient, nodes []string) (string, error) {
 			return o.Replace(ctx, nodes[0], nodes[1], *dryRun)
 		})
 	}

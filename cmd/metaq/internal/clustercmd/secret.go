@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/handshake"
 )
 
 func newSecret() *cobra.Command {
@@ -20,9 +20,9 @@ func newSecret() *cobra.Command {
 	output := cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *output == cli.FormatJSON {
-			return cli.Print(cmd, *output, map[string]string{"secret": cluster.NewSecret()}, cli.Grid{})
+			return cli.Print(cmd, *output, map[string]string{"secret": handshake.NewSecret()}, cli.Grid{})
 		}
-		_, err := fmt.Fprintln(cmd.OutOrStdout(), cluster.NewSecret())
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), handshake.NewSecret())
 		return err
 	}
 	return cmd

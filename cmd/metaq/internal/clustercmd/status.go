@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 func newStatus() *cobra.Command {
@@ -23,7 +23,7 @@ func newStatus() *cobra.Command {
 	}
 	node, output := addOperatorFlags(cmd), cli.OutputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return node.run(cmd, func(_ context.Context, _ operator, status cluster.Status) error {
+		return node.run(cmd, func(_ context.Context, _ clusterClient, status health.Status) error {
 			if err := cli.Print(cmd, *output, status, statusGrid(status)); err != nil {
 				return err
 			}
@@ -54,7 +54,7 @@ func newStatus() *cobra.Command {
 	return cmd
 }
 
-func sayWhereNodesAre(cmd *cobra.Command, status cluster.Status) {
+func sayWhereNodesAre(cmd *cobra.Command, status health.Status) {
 	if status.ActiveRegion != "" {
 		cli.Done(cmd, "the active region is %s", status.ActiveRegion)
 	}
@@ -67,12 +67,12 @@ func sayWhereNodesAre(cmd *cobra.Command, status cluster.Status) {
 }
 
 // statusGrid has a row for each replica.
-func statusGrid(status cluster.Status) cli.Grid {
+func statusGrid(status health.Status) cli.Grid {
 	g := cli.Grid{Header: []any{"NODE", "ROLE", "STATE", "BYTES BEHIND", "VERSION", "LINKS", "PROBLEM"}}
 	row := statusRow
-	if slices.ContainsFunc(status.Nodes, func(n cluster.NodeStatus) bool { return n.Zone != "" || n.Region != "" }) {
+	if slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return n.Zone != "" || n.Region != "" }) {
 		g.Header = slices.Insert(g.Header, 1, "REGION", "ZONE")
-		row = func(n cluster.NodeStatus) []any {
+		row = func(n health.NodeStatus) []any {
 			return slices.Insert(statusRow(n), 1, any(cli.OrDash(n.Region)), any(cli.OrDash(n.Zone)))
 		}
 	}
@@ -100,7 +100,7 @@ func statusGrid(status cluster.Status) cli.Grid {
 	return g
 }
 
-func statusRow(n cluster.NodeStatus) []any {
+func statusRow(n health.NodeStatus) []any {
 	state, behind := "ready", strconv.FormatInt(n.BehindBytes, 10)
 	switch {
 	case n.Failed:

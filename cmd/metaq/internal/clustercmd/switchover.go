@@ -19,7 +19,7 @@ func newSwitchover() *cobra.Command {
 	}
 	node, dryRun := addMoveFlags(cmd), cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return node.change(cmd, func(ctx context.Context, o operator) (string, error) { return o.Switchover(ctx, args[0], *dryRun) })
+		return node.change(cmd, func(ctx context.Context, o clusterClient) (string, error) { return o.Switchover(ctx, args[0], *dryRun) })
 	}
 	return cmd
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
 
@@ -26,7 +26,7 @@ func newTakeover() *cobra.Command {
 	}
 	node, yes, dryRun := addFlags(cmd, 5*time.Minute), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return node.run(cmd, func(ctx context.Context, o operator, before cluster.Status) error {
+		return node.run(cmd, func(ctx context.Context, o clusterClient, before health.Status) error {
 			if *dryRun || !*yes {
 				statement, err := o.Takeover(ctx, "", true)
 				if err != nil {
@@ -51,7 +51,7 @@ func newTakeover() *cobra.Command {
 }
 
 // awaitTakeover returns when the new cluster serves. Its nodes close their ports for a moment before.
-func awaitTakeover(ctx context.Context, cmd *cobra.Command, o operator, before cluster.Status) error {
+func awaitTakeover(ctx context.Context, cmd *cobra.Command, o clusterClient, before health.Status) error {
 	state := "the nodes close their replicas"
 	for period.Sleep(ctx, 200*time.Millisecond) {
 		s, err := o.Status(ctx)
@@ -69,8 +69,8 @@ func awaitTakeover(ctx context.Context, cmd *cobra.Command, o operator, before c
 }
 
 // awaitsLeader says whether a shard that a survivor had has no leader yet.
-func awaitsLeader(forks []takeover.Fork) func(cluster.ShardStatus) bool {
-	return func(s cluster.ShardStatus) bool {
+func awaitsLeader(forks []takeover.Fork) func(health.ShardStatus) bool {
+	return func(s health.ShardStatus) bool {
 		return s.Leader == "" && slices.ContainsFunc(forks, func(f takeover.Fork) bool { return f.Shard == s.Name })
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package diskspace
 
 import (
 	"testing"
@@ -12,17 +12,15 @@ import (
 const mib = 1 << 20
 
 // spaceOf is a cluster with segments of 16 MiB and logs of 100 MiB. Each disk has 1000 MiB, of which the given amount is used.
-func spaceOf(l placement.Layout, used map[string]int64) *spacePlan {
-	p := &spacePlan{nodes: map[string]*state{}, sizes: map[string]int64{}, segment: 16 * mib}
+func spaceOf(l placement.Layout, used map[string]int64) *Survey {
+	p := &Survey{Nodes: map[string]*Node{}, LogBytes: map[string]int64{}, SegmentBytes: 16 * mib}
 	for address, n := range used {
-		p.nodes[address] = &state{
-			Record: Record{Self: Member{ID: 1}}, Replicas: map[string]replicaState{}, Disk: &Disk{Used: n * mib, Free: (1000 - n) * mib, MaxUse: 85, StopUse: 90},
-		}
+		p.Nodes[address] = &Node{Joining: true, Open: map[string]bool{}, Disk: &Disk{Used: n * mib, Free: (1000 - n) * mib, MaxUse: 85, StopUse: 90}}
 	}
 	for _, s := range l.Shards {
-		p.sizes[s.Name] = 100 * mib
+		p.LogBytes[s.Name] = 100 * mib
 		for _, address := range s.Nodes {
-			p.nodes[address].Admitted, p.nodes[address].Replicas[s.Name] = true, replicaState{Voters: []uint64{1}}
+			p.Nodes[address].Joining, p.Nodes[address].Open[s.Name] = false, true
 		}
 	}
 	return p
@@ -38,11 +36,11 @@ func TestNewShardsNeedRoomForASegmentEach(t *testing.T) {
 	p := spaceOf(old, map[string]int64{"a": 300, "b": 848, "c": 849})
 	d := p.demands(old, next)
 	require.Len(t, d, 3)
-	require.NoError(t, d[0].check(p.segment))
+	require.NoError(t, d[0].check(p.SegmentBytes))
 	require.Empty(t, d[0].note())
-	require.NoError(t, d[1].check(p.segment))
+	require.NoError(t, d[1].check(p.SegmentBytes))
 	require.Equal(t, "b needs 52.0 MiB of disk, and has 2.0 MiB left below disk-max-use (85 %): old messages will be deleted early", d[1].note())
-	require.EqualError(t, d[2].check(p.segment), "c has no room for broker-d, broker-e: its disk needs 52.0 MiB, so that each of its shards can fill a segment of "+
+	require.EqualError(t, d[2].check(p.SegmentBytes), "c has no room for broker-d, broker-e: its disk needs 52.0 MiB, so that each of its shards can fill a segment of "+
 		"16.0 MiB (segment-bytes), and has 51.0 MiB left below disk-stop-use (90 %; 849.0 MiB of 1000.0 MiB are used). "+
 		"Free 1.0 MiB there, enlarge that disk, or ask for fewer shards")
 	require.Empty(t, p.demands(next, next), "a repeated command is not refused for what it has begun")
@@ -61,14 +59,14 @@ func TestMovedShardsNeedRoomForTheirLogs(t *testing.T) {
 	}
 	require.Equal(t, 3*one, only(old).bytes)
 	require.Equal(t, 3*one, only(next).bytes, "an emptied node at a known address")
-	p.nodes["d"].Copied = map[string]int64{"broker-a": 40 * mib}
+	p.Nodes["d"].Copied = map[string]int64{"broker-a": 40 * mib}
 	require.Equal(t, 3*one-40*mib, only(old).bytes, "what has arrived is on the disk already")
-	p.nodes["d"].Copied["broker-a"] = 0
+	p.Nodes["d"].Copied["broker-a"] = 0
 	require.Equal(t, 2*one, only(old).bytes)
 
-	delete(p.nodes, "d")
+	delete(p.Nodes, "d")
 	unknown := only(old)
-	require.NoError(t, unknown.check(p.segment))
+	require.NoError(t, unknown.check(p.SegmentBytes))
 	require.Contains(t, unknown.note(), "d needs 330.0 MiB of disk, which is not checked")
 }
 
@@ -76,7 +74,7 @@ func TestAutomaticPlacementMovesOnlyWhatFits(t *testing.T) {
 	old := layoutOf(8, "a", "b", "c")
 	full := old.Balance([]string{"a", "b", "c", "d"})
 	for used, keeps := range map[int64]int{0: 6, 500: 3, 890: 1} {
-		next, refusals := spaceOf(old, map[string]int64{"a": 800, "b": 800, "c": 800, "d": used}).withinSpace(old, full)
+		next, refusals := spaceOf(old, map[string]int64{"a": 800, "b": 800, "c": 800, "d": used}).Fit(old, full)
 		require.Equal(t, used > 0, len(refusals) > 0)
 		on := 0
 		for i, s := range next.Shards {

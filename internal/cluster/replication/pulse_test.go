@@ -1,4 +1,4 @@
-package cluster
+package replication
 
 import (
 	"context"
@@ -28,7 +28,7 @@ func TestAnIdleStreamHasNoPulsesAndIsGivenUpWhenOneIsOwed(t *testing.T) {
 	for _, nodeIsLost := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			ours, theirs := net.Pipe()
-			o, pulses, ended := &outbox{filled: make(chan struct{}, 1)}, &countingWrites{Conn: theirs}, make(chan error, 1)
+			o, pulses, ended := NewOutbox(), &countingWrites{Conn: theirs}, make(chan error, 1)
 			var lost atomic.Bool
 			receiver := &countedConn{Conn: pulses}
 			pulsing, stopPulses := context.WithCancel(t.Context())
@@ -39,7 +39,7 @@ func TestAnIdleStreamHasNoPulsesAndIsGivenUpWhenOneIsOwed(t *testing.T) {
 
 			for range 3 {
 				before := pulses.writes.Load()
-				o.put(appending(t, []byte("frame")))
+				o.Put(appending(t, []byte("frame")))
 				<-time.After(time.Minute + 1300*time.Millisecond)
 				require.Empty(t, ended)
 				require.Equal(t, before+1, pulses.writes.Load())
@@ -48,7 +48,7 @@ func TestAnIdleStreamHasNoPulsesAndIsGivenUpWhenOneIsOwed(t *testing.T) {
 			stopPulses()
 			begun := time.Now()
 			if lost.Store(nodeIsLost); !nodeIsLost {
-				o.put(appending(t, []byte("frame")))
+				o.Put(appending(t, []byte("frame")))
 			}
 			require.ErrorIs(t, <-ended, os.ErrDeadlineExceeded)
 			require.LessOrEqual(t, time.Since(begun), silenceTime)

@@ -1,4 +1,4 @@
-package cluster
+package replication
 
 import (
 	"sync"
@@ -18,8 +18,8 @@ const (
 	farLingerTime = 25 * time.Millisecond
 )
 
-// outbox holds the messages of a route.
-type outbox struct {
+// Outbox holds the messages for one stream to another node.
+type Outbox struct {
 	filled chan struct{}
 	far    atomic.Bool // the receiver is in another region, so all messages linger: large pieces compress better, and wake the writer less often
 
@@ -33,6 +33,9 @@ type outbox struct {
 	direct   direct
 	since    time.Time // the first message after the last pulse; zero: there was none
 }
+
+// NewOutbox makes an empty outbox. [Outbox.Deliver] sends its messages.
+func NewOutbox() *Outbox { return &Outbox{filled: make(chan struct{}, 1)} }
 
 // direct lets who has a few bytes write them while the connection's writer is idle: that is cheaper than waking it.
 type direct struct {
@@ -51,7 +54,8 @@ func (d *direct) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (o *outbox) put(m raftlog.Message) {
+// Put queues a message, or drops it if the queue is full. It does not block.
+func (o *Outbox) Put(m raftlog.Message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.since.IsZero() {
@@ -72,7 +76,7 @@ func (o *outbox) put(m raftlog.Message) {
 	}
 }
 
-func (o *outbox) lingerTime(m *raftlog.Message) time.Duration {
+func (o *Outbox) lingerTime(m *raftlog.Message) time.Duration {
 	if o.far.Load() && m.IsAppend() { // late answers would shrink what can be under way
 		return farLingerTime
 	}
@@ -80,7 +84,7 @@ func (o *outbox) lingerTime(m *raftlog.Message) time.Duration {
 }
 
 // unconfirmedSince is when the first message came that no pulse has followed; zero if there is none. pulsed says that one has just arrived.
-func (o *outbox) unconfirmedSince(pulsed bool) time.Time {
+func (o *Outbox) unconfirmedSince(pulsed bool) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if pulsed {
@@ -89,7 +93,7 @@ func (o *outbox) unconfirmedSince(pulsed bool) time.Time {
 	return o.since
 }
 
-func (o *outbox) endLinger() {
+func (o *Outbox) endLinger() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.lingers = false; len(o.messages) > 0 {
@@ -98,7 +102,7 @@ func (o *outbox) endLinger() {
 }
 
 // wake has what waits written. REQUIRES: mu held.
-func (o *outbox) wake() {
+func (o *Outbox) wake() {
 	if d := &o.direct; d.offer != nil && o.queued <= bufferBytes && d.encoder.write(d, o.messages...) == nil {
 		clear(o.messages)
 		if o.messages, o.queued = o.messages[:0], 0; len(d.rest) == 0 {
@@ -113,7 +117,7 @@ func (o *outbox) wake() {
 }
 
 // lend lets others write to the connection, unless something is due. REQUIRES: all that was taken is written.
-func (o *outbox) lend(offer func([]byte) int) {
+func (o *Outbox) lend(offer func([]byte) int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.due {
@@ -122,7 +126,7 @@ func (o *outbox) lend(offer func([]byte) int) {
 }
 
 // reclaim ends that, and returns the end of what they have begun to write.
-func (o *outbox) reclaim() (rest []byte) {
+func (o *Outbox) reclaim() (rest []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	rest, o.direct.rest, o.direct.offer = o.direct.rest, nil, nil
@@ -130,7 +134,7 @@ func (o *outbox) reclaim() (rest []byte) {
 }
 
 // take returns what is due, or nil. That is valid, and counts against the bound, until the next call.
-func (o *outbox) take() []raftlog.Message {
+func (o *Outbox) take() []raftlog.Message {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	clear(o.writing)

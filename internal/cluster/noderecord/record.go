@@ -1,11 +1,9 @@
-package cluster
+package noderecord
 
 import (
-	"cmp"
-	"fmt"
-	"maps"
-	"reflect"
+	"crypto/rand"
 	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 )
@@ -18,7 +16,7 @@ type Member struct {
 	Learner   bool   `json:"learner,omitempty"`   // it copies every shard, and never votes
 	Format    int    `json:"format,omitempty"`    // the newest data format that its release reads
 	Zone      string `json:"zone,omitempty"`      // as it was last started
-	Region    string `json:"region,omitempty"`    // likewise; see [Node.ActiveRegion]
+	Region    string `json:"region,omitempty"`    // likewise; only the nodes of the active region vote
 }
 
 // Record is what a node keeps on its disk. See docs/formats/README.md.
@@ -53,7 +51,8 @@ type Holding struct {
 	Fork      int    `json:"fork,omitempty"`      // of the shard, to which the replica belongs
 }
 
-func (r *Record) find(id uint64) (Member, bool) {
+// Find returns the node that has an id. For an unknown one, only the id is set.
+func (r *Record) Find(id uint64) (Member, bool) {
 	if id == r.Self.ID {
 		return r.Self, true
 	}
@@ -63,73 +62,31 @@ func (r *Record) find(id uint64) (Member, bool) {
 	return Member{ID: id}, false
 }
 
-// Shared are the settings that all nodes must agree on, by name.
-type Shared map[string]string
-
-// check says how those of another node differ.
-func (s Shared) check(theirs Shared) error {
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if name != neededFormat && s[name] != theirs[name] {
-			return fmt.Errorf("its %s is %s, not %s: start all nodes with the same", name, theirs[name], s[name])
-		}
-	}
-	return nil
+// Without is a copy of ids without the nodes at an address.
+func (r *Record) Without(ids []uint64, address string) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool {
+		m, _ := r.Find(id)
+		return m.Address == address
+	})
 }
 
-// Self is this node.
-func (n *Node) Self() Member { return n.record.Load().Self }
+// StaysLearner reports whether the node is a permanent learner that was not promoted.
+func (r *Record) StaysLearner() bool { return r.Self.Learner && !r.Promoted }
 
-// Member finds a node by its id.
-func (n *Node) Member(id uint64) (Member, bool) { return n.record.Load().find(id) }
-
-// Members are the voters and learners whose addresses are known, in the order of those. There are none before [Node.Attach].
-func (n *Node) Members() (members []Member) {
-	for _, id := range n.control.state().members() {
-		if m, ok := n.Member(id); ok {
-			members = append(members, m)
-		}
+// Secede makes the record that of the sole founder of a new cluster, which has some shards. Their forks are kept for a salvage.
+func (r *Record) Secede(held map[string]bool, forks ...takeover.Fork) {
+	t := takeover.Takeover{From: r.Cluster, Time: time.Now().UTC(), Nodes: []takeover.Node{{ID: r.Self.ID, Address: r.Self.Address}}, Forks: forks, Complete: true}
+	for _, m := range r.Known {
+		t.GivenUp = append(t.GivenUp, m.Address)
 	}
-	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Address, b.Address) })
-	return members
-}
-
-// learn notes what a node says of itself and, if they are new, of others.
-func (n *Node) learn(m Member, others []Member) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	r := *n.record.Load()
-	before := r.Known
-	r.Known = slices.Clone(before)
-	for i, k := range r.Known {
-		if k.ID == m.ID && k.Address == m.Address {
-			r.Known[i] = m
-		}
+	if r.Pending != nil {
+		t.From = r.Pending.From
 	}
-	for _, o := range append([]Member{m}, others...) {
-		if _, ok := r.find(o.ID); !ok {
-			r.Known = append(r.Known, o)
-		}
+	r.Takeovers, r.Pending = append(r.Takeovers, t), nil
+	r.Former, r.Cluster, r.Founders, r.Known = append(r.Former, r.Cluster), rand.Text(), []uint64{r.Self.ID}, nil
+	r.Self.Learner, r.Promoted, r.Fenced = false, false, false
+	for name, h := range r.Shards {
+		h.Held = held[name]
+		r.Shards[name] = h
 	}
-	if !slices.Equal(before, r.Known) {
-		n.record.Store(&r)
-	}
-}
-
-// commit changes the record: on the disk first, so that other nodes hear nothing that a crash takes back.
-func (n *Node) commit(change func(*Record)) error {
-	n.saving.Lock()
-	defer n.saving.Unlock()
-	r := *n.record.Load()
-	change(&r)
-	if !reflect.DeepEqual(r, n.saved) {
-		if err := n.opts.Save(r); err != nil {
-			return err
-		}
-		n.saved = r
-	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	r.Known = n.record.Load().Known // with what was learnt meanwhile
-	n.record.Store(&r)
-	return nil
 }

@@ -1,4 +1,4 @@
-package cluster
+package discovery
 
 import (
 	"context"
@@ -15,42 +15,28 @@ type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// discovers says that Options.Join is one name for all nodes.
-func (n *Node) discovers() bool { return len(n.opts.Join) == 1 }
-
-// named are the addresses that Options.Join stands for, in order.
-func (n *Node) named() []string { return *n.join.Load() }
-
-// discover looks the nodes up, and says why they are not enough to found a cluster. SRV records come first: for a StatefulSet they hold names
-// that outlive a pod, which its IP address does not.
-func (n *Node) discover(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, openTime)
-	defer cancel()
-	name, port, err := net.SplitHostPort(n.opts.Join[0])
+// Lookup returns the addresses that a name:port stands for, in order. SRV records come first: for a StatefulSet they hold names that outlive a pod,
+// which its IP address does not.
+func Lookup(ctx context.Context, r Resolver, address string) ([]string, error) {
+	name, port, err := net.SplitHostPort(address)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	hosts, err := n.lookUp(ctx, name)
+	hosts, err := lookUpHosts(ctx, r, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var addresses []string
 	for _, host := range hosts {
 		addresses = append(addresses, net.JoinHostPort(host, port))
 	}
 	slices.Sort(addresses)
-	addresses = slices.Compact(addresses)
-	n.join.Store(&addresses)
-	if len(addresses) < n.opts.Nodes {
-		return fmt.Errorf("it stands for %d nodes, and a new cluster waits for %d (join-nodes): publish also those that are not ready", len(addresses), n.opts.Nodes)
-	}
-	return nil
+	return slices.Compact(addresses), nil
 }
 
-// lookUp returns the hosts that a name stands for. A node keeps the one that leads to it for the life of its data folder, so IP addresses are used
+// lookUpHosts returns the hosts that a name stands for. A node keeps the one that leads to it for the life of its data folder, so IP addresses are used
 // only after a clear answer that there are no SRV records.
-func (n *Node) lookUp(ctx context.Context, name string) ([]string, error) {
-	r := n.opts.Resolver
+func lookUpHosts(ctx context.Context, r Resolver, name string) ([]string, error) {
 	ips, err := r.LookupHost(ctx, name) // first, or a name that appears between the two would seem to have no SRV records
 	hosts, srvErr := srvTargets(ctx, r, name)
 	if len(hosts) > 0 {

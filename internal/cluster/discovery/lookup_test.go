@@ -1,9 +1,8 @@
-package cluster
+package discovery
 
 import (
 	"context"
 	"net"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,37 +18,6 @@ func (z *zone) LookupSRV(context.Context, string, string, string) (_ string, rec
 		records = append(records, &net.SRV{Target: target + ".", Port: 1}, &net.SRV{Target: target + ".", Port: 2})
 	}
 	return "", records, nil
-}
-
-func TestNodesFindEachOtherByOneName(t *testing.T) {
-	all, z := sites(t, 3), &zone{targets: []string{"pod0", "pod1"}, ips: []string{"127.0.0.9"}}
-	o := Options{Join: []string{"metaq:7"}, Nodes: 3, Resolver: z, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, all[strings.TrimPrefix(address, "pod")[0]-'0'].address)
-	}}
-	for _, s := range all {
-		require.ErrorContains(t, s.start(o).discover(t.Context()), "waits for 3 (join-nodes)")
-	}
-	for _, s := range all {
-		done, err := s.enter(t.Context())
-		require.NoError(t, err)
-		require.False(t, done, "two agree, and the third is not named yet")
-	}
-	z.targets = append(z.targets, "pod2")
-	for _, s := range all {
-		require.NoError(t, s.discover(t.Context()))
-	}
-	for i, s := range all {
-		require.NoError(t, s.form())
-		require.Equal(t, z.targets[i]+":7", s.Self().Address)
-		require.Len(t, s.state().Voters, 3)
-		require.Equal(t, 3, s.state().FirstShards)
-	}
-
-	*z = zone{ips: []string{"127.0.0.3", "::1", "127.0.0.2", "127.0.0.1"}}
-	n := New(o)
-	defer n.Close()
-	require.NoError(t, n.discover(t.Context()))
-	require.Equal(t, []string{"127.0.0.1:7", "127.0.0.2:7", "127.0.0.3:7"}, n.named())
 }
 
 // podResolver has the name metaq only under a search domain. Like Go's resolver, it hides failures there behind "no such host" for the bare name.
@@ -107,14 +75,13 @@ func TestDNSFailureNeverChangesTheAddressOfANode(t *testing.T) {
 		"an address needs no DNS server": {"127.0.0.9:7", podResolver{zone: plain, failBare: true}, []string{"127.0.0.9:7"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := New(Options{Join: []string{c.join}, Nodes: 1, Resolver: &c.resolver})
-			defer n.Close()
-			if err := n.discover(t.Context()); c.want == nil {
+			addresses, err := Lookup(t.Context(), &c.resolver, c.join)
+			if c.want == nil {
 				require.ErrorIs(t, err, errServFail)
 			} else {
 				require.NoError(t, err)
 			}
-			require.Equal(t, c.want, n.named())
+			require.Equal(t, c.want, addresses)
 		})
 	}
 }

@@ -1,56 +1,20 @@
-package cluster
+package replication
 
 import (
 	"encoding/binary"
-	"encoding/json"
-	"fmt"
 	"io"
 	"net"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
-// After the handshake everything travels in chunks: a length (u32, big-endian) and so many bytes. Requests and answers are a chunk of JSON each. A message
-// of raft is a chunk with its header, and one for each frame, as that lies in the log.
-const (
-	maxHeader = 1 << 20
-	maxFrame  = 32 << 20 // twice the largest batch of a shard
-)
+// A message of raft is a chunk with its header, and one for each frame, as that lies in the log.
+const maxFrame = 32 << 20 // twice the largest batch of a shard
 
 // copyBytes is the size up to which a frame is copied behind its header, so that they are written as one piece.
 const copyBytes = 32 << 10
-
-// readChunk reads into the memory that buffer gives. word has room for the length.
-func readChunk(r io.Reader, word []byte, limit uint32, buffer func(size int) []byte) ([]byte, error) {
-	if _, err := io.ReadFull(r, word[:4]); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(word[:4])
-	if size > limit {
-		return nil, fmt.Errorf("a chunk has %d bytes, the limit is %d", size, limit)
-	}
-	b := buffer(int(size))
-	_, err := io.ReadFull(r, b)
-	return b, err
-}
-
-func writeJSON(w io.Writer, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	_, err = w.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
-	return err
-}
-
-func readJSON(r io.Reader, v any) error {
-	b, err := readChunk(r, make([]byte, 4), maxHeader, func(size int) []byte { return make([]byte, size) })
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(b, v)
-}
 
 // encoder writes messages with one system call, and reuses its memory.
 type encoder struct {
@@ -95,12 +59,12 @@ type decoder struct {
 }
 
 func (d *decoder) read(r io.Reader) (m raftlog.Message, err error) {
-	d.header, err = readChunk(r, d.word[:], maxHeader, func(size int) []byte { return slices.Grow(d.header[:0], size)[:size] })
+	d.header, err = wire.ReadChunk(r, d.word[:], wire.MaxChunk, func(size int) []byte { return slices.Grow(d.header[:0], size)[:size] })
 	if err == nil {
 		m, err = raftlog.ParseHeader(d.header)
 	}
 	for i := 0; err == nil && i < len(m.Frames); i++ {
-		m.Frames[i], err = readChunk(r, d.word[:], maxFrame, m.Buffer)
+		m.Frames[i], err = wire.ReadChunk(r, d.word[:], maxFrame, m.Buffer)
 	}
 	return m, err
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,16 +11,15 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/snapshot"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-const (
-	// stallTime ends a copy that gets nowhere. The receiver may have a whole segment to sync.
-	stallTime = 2 * time.Minute
-	// A copy that has failed is resumed after a pause that doubles up to maxCopyPause.
-	maxCopyPause = 5 * time.Second
-)
+// A copy that has failed is resumed after a pause that doubles up to maxCopyPause.
+const maxCopyPause = 5 * time.Second
 
 // Copy returns when the shard can be opened: a node that comes after the founders, or was stranded, first gets a snapshot. It follows [Node.Form].
 func (n *Node) Copy(ctx context.Context, o shard.Options) error {
@@ -88,7 +86,7 @@ func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 		}
 		errs = append(errs, fmt.Errorf("from %s: %w", s.Self.Address, err))
 	}
-	return cmp.Or(errors.Join(errs...), errNoLeader)
+	return cmp.Or(errors.Join(errs...), wire.ErrNoLeader)
 }
 
 func (r *Replica) copyFrom(ctx context.Context, o shard.Options, source *state) (err error) {
@@ -115,7 +113,7 @@ func (r *Replica) copyFrom(ctx context.Context, o shard.Options, source *state) 
 }
 
 func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) error {
-	n, purpose, had := r.node, purposeResume, usable(to.Has, source.LogStart)
+	n, purpose := r.node, purposeResume
 	if n.inOtherRegion(source.Self.ID) {
 		purpose += compressed
 	}
@@ -131,25 +129,15 @@ func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) erro
 		r.noteCopied(bytes)
 		n.opts.Throttled.Info("copying the shard", "shard", r.name, "from", source.Self.Address, "bytes", bytes, "log_bytes", source.Applied-source.LogStart)
 	}
-	return within(ctx, c, func() error {
-		if err := writeJSON(c, to.Has); err != nil {
-			return err
-		}
-		return to.Receive(bufio.NewReaderSize(&transfer{conn: c, read: had, progress: progress}, bufferBytes))
-	})
+	return snapshot.Receive(ctx, c, to, source.LogStart, progress)
 }
 
-// transfer is a connection that must not stall.
-type transfer struct {
-	conn     net.Conn
-	read     int64
-	progress func(read int64)
-}
-
-func (t *transfer) Read(b []byte) (int, error) {
-	t.conn.SetDeadline(time.Now().Add(stallTime))
-	t.progress(t.read)
-	n, err := t.conn.Read(b)
-	t.read += int64(n)
-	return n, err
+// serveResume sends a snapshot to a node that copies the shard.
+func (r *Replica) serveResume(to uint64, c net.Conn) {
+	defer c.Close()
+	n := r.node
+	m, _ := n.Member(to)
+	if err := n.snapshots.Send(r.life, c, r.shard.Load(), health.SnapshotStatus{Shard: r.name, From: n.Self().Address, To: m.Address}); err != nil {
+		n.opts.Throttled.Warn("a node has not got its snapshot", "shard", r.name, "node", m.Address, "error", err)
+	}
 }

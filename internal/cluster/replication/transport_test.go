@@ -1,8 +1,7 @@
-package cluster
+package replication
 
 import (
 	"bytes"
-	"io"
 	"net"
 	"slices"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/storage/raftlog"
+	"github.com/metaqio/metaq/internal/transport/peertls"
 )
 
 // appending is a message with one frame.
@@ -27,12 +27,12 @@ func appending(t testing.TB, frame []byte) raftlog.Message {
 
 func TestANodeThatReadsNothingCostsBoundedMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, m := &outbox{filled: make(chan struct{}, 1)}, appending(t, make([]byte, 1<<20))
+		o, m := NewOutbox(), appending(t, make([]byte, 1<<20))
 		ours, theirs := net.Pipe()
 		ended := make(chan error)
 		go func() { ended <- write(t.Context(), ours, o, func() bool { return true }) }()
 		for range 1000 {
-			o.put(m)
+			o.Put(m)
 			synctest.Wait()
 		}
 		require.Len(t, o.messages, maxQueued>>20-1, "and one is being written")
@@ -41,41 +41,16 @@ func TestANodeThatReadsNothingCostsBoundedMemory(t *testing.T) {
 			require.NoError(t, err)
 		}
 		synctest.Wait()
-		o.put(appending(t, []byte("there is room again")))
+		o.Put(appending(t, []byte("there is room again")))
 		got, err := new(decoder).read(theirs)
 		require.NoError(t, err)
 		require.Equal(t, "there is room again", string(got.Frames[0]))
 
-		o.put(m)
+		o.Put(m)
 		begun := time.Now()
 		require.Error(t, <-ended)
 		require.Equal(t, silenceTime, time.Since(begun), "a silent connection is given up")
 	})
-}
-
-func TestStreamsAreOnlyForNodesOfTheCluster(t *testing.T) {
-	a, b, _ := three(t)
-	b.Handle("who", func(from uint64, c net.Conn) { writeJSON(c, from) })
-	c, err := a.Dial(t.Context(), b.Self().ID, "who")
-	require.NoError(t, err)
-	defer c.Close()
-	var from uint64
-	require.NoError(t, readJSON(c, &from))
-	require.Equal(t, a.Self().ID, from)
-
-	for want, change := range map[string]func(*hello){
-		"another cluster":        func(h *hello) { h.Cluster = "other" },
-		"another data folder":    func(h *hello) { h.To++ },
-		"ring-bytes is 1, not 2": func(h *hello) { h.Shared = Shared{"ring-bytes": "2"} },
-		"serves no streams":      func(h *hello) { h.Purpose = "what" },
-	} {
-		h := hello{Purpose: "who", Cluster: a.state().Cluster, From: a.Self(), To: b.Self().ID, Shared: a.opts.Shared}
-		change(&h)
-		_, err := Operator{Address: b.address}.open(t.Context(), h)
-		require.ErrorContains(t, err, want)
-	}
-	require.NoError(t, b.Close())
-	require.ErrorIs(t, readJSON(c, &from), io.EOF)
 }
 
 func FuzzMessage(f *testing.F) {
@@ -125,16 +100,16 @@ func TestFramesOfAllSizesKeepTheirOrder(t *testing.T) {
 
 func TestNewsOfACommitWaitsForEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o, entries := &outbox{filled: make(chan struct{}, 1)}, appending(t, []byte("frame"))
+		o, entries := NewOutbox(), appending(t, []byte("frame"))
 		news, begun := entries, time.Now()
 		news.Frames = nil
-		o.put(news)
+		o.Put(news)
 		require.Nil(t, o.take())
 		<-o.filled
 		require.Equal(t, lingerTime, time.Since(begun))
 		require.Len(t, o.take(), 1)
-		o.put(news)
-		o.put(entries)
+		o.Put(news)
+		o.Put(entries)
 		require.Equal(t, []raftlog.Message{entries}, o.take())
 	})
 }
@@ -156,7 +131,7 @@ func testOrderOfMessages(t *testing.T, encrypted bool) {
 	if encrypted {
 		ours, theirs = encryptPair(t, ours, theirs)
 	}
-	o, ended := &outbox{filled: make(chan struct{}, 1)}, make(chan error)
+	o, ended := NewOutbox(), make(chan error)
 	go func() { ended <- write(t.Context(), ours, o, func() bool { return true }) }()
 	frame := func(i int) []byte {
 		return bytes.Repeat([]byte{byte(i)}, []int{1, copyBytes, 100, copyBytes + 1, 7}[i%5])
@@ -164,7 +139,7 @@ func testOrderOfMessages(t *testing.T, encrypted bool) {
 	var d decoder
 	for count := range 40 {
 		for i := range count {
-			o.put(appending(t, frame(count+i)))
+			o.Put(appending(t, frame(count+i)))
 		}
 		for i := range count {
 			m, err := d.read(theirs)
@@ -176,13 +151,13 @@ func testOrderOfMessages(t *testing.T, encrypted bool) {
 	}
 	require.NoError(t, theirs.Close())
 	require.Error(t, <-ended)
-	o.put(appending(t, []byte("for the next connection")))
+	o.Put(appending(t, []byte("for the next connection")))
 	require.Empty(t, o.reclaim())
 	require.Len(t, o.take(), 1)
 }
 
 func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
-	o, room := &outbox{filled: make(chan struct{}, 1)}, 100
+	o, room := NewOutbox(), 100
 	var wire bytes.Buffer
 	o.lend(func(b []byte) int {
 		n, _ := wire.Write(b[:min(len(b), room-wire.Len())])
@@ -190,7 +165,7 @@ func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
 	})
 	frames := [][]byte{[]byte("whole"), make([]byte, room), []byte("behind a part")}
 	for i, f := range frames {
-		o.put(appending(t, f))
+		o.Put(appending(t, f))
 		require.Len(t, o.filled, min(i, 1))
 	}
 	wire.Write(o.reclaim())
@@ -200,4 +175,16 @@ func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, f, m.Frames[0])
 	}
+}
+
+// encryptPair runs TLS on both ends of a connection.
+func encryptPair(t *testing.T, a, b net.Conn) (net.Conn, net.Conn) {
+	id, accepted := peertls.NewIdentity("secret"), make(chan net.Conn)
+	go func() {
+		c, _ := id.Server(b) // the client fails too
+		accepted <- c
+	}()
+	c, err := id.Client(a)
+	require.NoError(t, err)
+	return c, <-accepted
 }

@@ -1,4 +1,4 @@
-package cluster
+package replication
 
 import (
 	"context"
@@ -43,7 +43,7 @@ func sendPulses(ctx context.Context, c *countedConn, mayRest func() bool) {
 }
 
 // hearPulses returns when the connection breaks, or a pulse is overdue. heard says that the receiver's process is known to be reachable.
-func hearPulses(c net.Conn, o *outbox, heard func() bool) error {
+func hearPulses(c net.Conn, o *Outbox, heard func() bool) error {
 	deadline := time.Now().Add(silenceTime)
 	for b := make([]byte, 16); ; {
 		c.SetReadDeadline(deadline)
@@ -60,14 +60,5 @@ func hearPulses(c net.Conn, o *outbox, heard func() bool) error {
 		default:
 			return err
 		}
-	}
-}
-
-// hearsSameProcess gives a function that says whether this node still hears the process that runs as another node now.
-func (n *Node) hearsSameProcess(id uint64) func() bool {
-	first := n.view.Load().peers[id].state
-	return func() bool {
-		now := n.view.Load().peers[id].state
-		return first != nil && now != nil && now.Process == first.Process
 	}
 }

@@ -1,8 +1,7 @@
-package cluster
+package diskspace
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,11 +21,33 @@ type Disk struct {
 // below is how many more bytes fit before a percentage of the disk is used.
 func (d *Disk) below(percent int) int64 { return max((d.Used+d.Free)*int64(percent)/100-d.Used, 0) }
 
-// spacePlan holds what is needed to check a change of the layout against the disks.
-type spacePlan struct {
-	nodes   map[string]*state // that have answered, by address
-	sizes   map[string]int64  // of the logs of existing shards
-	segment int64
+// Survey holds what is needed to check a change of the layout against the disks.
+type Survey struct {
+	Nodes        map[string]*Node // that have answered, by address
+	LogBytes     map[string]int64 // of existing shards
+	SegmentBytes int64
+}
+
+// Node is what a node reports about its data.
+type Node struct {
+	Disk    *Disk            // nil if the node does not report it
+	Joining bool             // it has an id, and is not admitted yet
+	HasData bool             // the control shard's folder is not empty
+	Open    map[string]bool  // the shards of which a replica is open
+	Copied  map[string]int64 // bytes that have arrived of each shard's snapshot; 0 once the copy has ended
+}
+
+// Check refuses a change of the layout for which a node has no disk space. Otherwise it returns warnings for the operator.
+func (p *Survey) Check(old, next placement.Layout) (warnings []string, err error) {
+	for _, d := range p.demands(old, next) {
+		if err := d.check(p.SegmentBytes); err != nil {
+			return nil, err
+		}
+		if note := d.note(); note != "" {
+			warnings = append(warnings, note)
+		}
+	}
+	return warnings, nil
 }
 
 // demand is the disk space that a change of the layout takes on one node.
@@ -38,51 +59,30 @@ type demand struct {
 	founds  bool // some of the shards are new
 }
 
-// surveySpace asks the nodes of a layout for their disks and the sizes of their logs.
-func (n *Node) surveySpace(ctx context.Context, next placement.Layout) *spacePlan {
-	p := &spacePlan{nodes: map[string]*state{}, sizes: map[string]int64{}, segment: n.record.Load().SegmentBytes}
-	addresses := slices.Clone(next.Shards[0].Nodes)
-	for _, m := range n.Members() {
-		addresses = append(addresses, m.Address)
-	}
-	slices.Sort(addresses)
-	for _, s := range n.survey(ctx, slices.Compact(addresses)...) {
-		if s.err != nil {
-			continue
-		}
-		p.nodes[s.address] = &s.state
-		for _, name := range next.Names() {
-			r := s.replica(name)
-			p.sizes[name] = max(p.sizes[name], r.Applied-r.LogStart)
-		}
-	}
-	return p
-}
-
 // demands lists the nodes that get a replica with the next layout. Replicas that a node gives up do not count: they stay until they are copied.
-func (p *spacePlan) demands(old, next placement.Layout) (list []demand) {
+func (p *Survey) demands(old, next placement.Layout) (list []demand) {
 	founds := len(next.Shards) > len(old.Shards)
 	for _, address := range next.Shards[0].Nodes {
-		d, node := demand{address: address}, cmp.Or(p.nodes[address], new(state))
-		gains := node.Self.ID != 0 && !node.Admitted // an emptied node takes over the replicas of its address
+		d, node := demand{address: address}, cmp.Or(p.Nodes[address], new(Node))
+		gains := node.Joining // an emptied node takes over the replicas of its address
 		for i, s := range next.Shards {
 			if !slices.Contains(s.Nodes, address) {
 				continue
 			}
 			before, needs := old.Find(s.Name), int64(0)
 			copied, copies := node.Copied[s.Name]
-			switch own := node.replica(s.Name); {
-			case len(own.Voters) > 0, i == 0 && (node.HasData || copies && copied == 0): // the copy is complete
+			switch {
+			case node.Open[s.Name], i == 0 && (node.HasData || copies && copied == 0): // the copy is complete
 			case before == nil:
-				needs, gains, d.founds = shard.Overhead(p.segment), true, true
+				needs, gains, d.founds = shard.Overhead(p.SegmentBytes), true, true
 			default:
-				needs, gains = max(p.sizes[s.Name]-copied, 0)+shard.Overhead(p.segment), gains || !slices.Contains(before.Nodes, address)
+				needs, gains = max(p.LogBytes[s.Name]-copied, 0)+shard.Overhead(p.SegmentBytes), gains || !slices.Contains(before.Nodes, address)
 			}
 			if needs > 0 {
 				d.shards = append(d.shards, s.Name)
 			}
 			if d.bytes += needs; founds { // retention frees only whole segments, so each log must be able to fill one
-				d.bytes += max(p.segment-p.sizes[s.Name], 0)
+				d.bytes += max(p.SegmentBytes-p.LogBytes[s.Name], 0)
 			}
 		}
 		if d.disk = node.Disk; gains {
@@ -130,58 +130,8 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-// gainsReplicas reports whether some node keeps a shard in the next layout that it does not keep in the old one.
-func gainsReplicas(old, next placement.Layout) bool {
-	return slices.ContainsFunc(next.Shards, func(s placement.Shard) bool {
-		before := old.Find(s.Name)
-		return before == nil || slices.ContainsFunc(s.Nodes, func(address string) bool { return !slices.Contains(before.Nodes, address) })
-	})
-}
-
-// explicit is a layout in which the control shard is listed, also if it is the only one.
-func (n *Node) explicit(l placement.Layout) placement.Layout {
-	if len(l.Shards) > 0 {
-		return l
-	}
-	return l.Grow(n.control.name, 1).Balance(n.hosts(l))
-}
-
-// checkSpace refuses a change of the layout for which a node has no disk space. Otherwise it returns the changes and warnings, for a dry run.
-func (n *Node) checkSpace(ctx context.Context, old, next placement.Layout) (lines []string, err error) {
-	if len(next.Shards) == 0 {
-		return nil, nil
-	}
-	if len(next.Shards) > 1 {
-		lines = old.Changes(next)
-	}
-	p := n.surveySpace(ctx, next)
-	for _, d := range p.demands(n.explicit(old), next) {
-		if err := d.check(p.segment); err != nil {
-			return nil, err
-		}
-		if note := d.note(); note != "" {
-			lines = append(lines, note)
-		}
-	}
-	return lines, nil
-}
-
-// planWithinSpace is the layout for the nodes that there are now, without the moves for which a node has no disk space.
-// Refusing the whole layout would keep the nodes from becoming ready.
-func (n *Node) planWithinSpace(ctx context.Context, old placement.Layout) placement.Layout {
-	next := n.plan(old, 0)
-	if !gainsReplicas(old, next) {
-		return next
-	}
-	next, refusals := n.surveySpace(ctx, next).withinSpace(old, next)
-	for _, err := range refusals {
-		n.opts.Log.Warn("a node does not get its share of the shards; once it has room, run `metaq cluster rebalance`", "reason", err)
-	}
-	return next
-}
-
-// withinSpace takes moves back, the last shard first, until each node has room for the rest. It returns one refusal for each node that had none.
-func (p *spacePlan) withinSpace(old, next placement.Layout) (_ placement.Layout, refusals []error) {
+// Fit takes moves back, the last shard first, until each node has room for the rest. It returns one refusal for each node that had none.
+func (p *Survey) Fit(old, next placement.Layout) (_ placement.Layout, refusals []error) {
 	next = next.Clone()
 	hosts := next.Shards[0].Nodes
 	gone := func(address string) bool { return !slices.Contains(hosts, address) }
@@ -189,7 +139,7 @@ func (p *spacePlan) withinSpace(old, next placement.Layout) (_ placement.Layout,
 		check := func() error {
 			for _, d := range p.demands(old, next) {
 				if d.address == address {
-					return d.check(p.segment)
+					return d.check(p.SegmentBytes)
 				}
 			}
 			return nil

@@ -1,10 +1,11 @@
-package cluster
+package health
 
 import (
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
@@ -45,6 +46,11 @@ func (s StandbyStatus) String() string {
 	return fmt.Sprintf("standby region %s: %d of %d nodes are ready, and the lag is %.1f s", s.Region, s.Ready, s.Nodes, s.LagSeconds)
 }
 
+// JudgeSites sets Zones and Standby from Nodes and Shards. lags are those that the leaders report.
+func (s *Status) JudgeSites(l placement.Layout, lags []StandbyLag) {
+	s.Zones, s.Standby = s.zones(l), s.standby(lags)
+}
+
 // zones is empty if no node that may vote has one.
 func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
 	nodes := map[string][]string{}
@@ -71,18 +77,16 @@ func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
 }
 
 // standby lists the standby regions by name, with the lags that the leaders tell.
-func (s *Status) standby(found map[uint64]sighting) (list []StandbyStatus) {
+func (s *Status) standby(lags []StandbyLag) (list []StandbyStatus) {
 	regions := map[string]StandbyStatus{}
 	for _, node := range slices.DeleteFunc(slices.Clone(s.Nodes), func(node NodeStatus) bool { return !node.Standby }) {
-		r, ready := regions[node.Region], func(o NodeStatus) bool { return o.ID == node.ID && o.counts() }
+		r, ready := regions[node.Region], func(o NodeStatus) bool { return o.ID == node.ID && o.Counts() }
 		if r.Region, r.Nodes = node.Region, r.Nodes+1; !slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return !slices.ContainsFunc(s.Nodes, ready) }) {
 			r.Ready++
 		}
-		for _, leader := range found {
-			for _, lag := range leader.Lags {
-				if lag.Node == node.Address {
-					r.LagSeconds = max(r.LagSeconds, lag.Age.Seconds())
-				}
+		for _, lag := range lags {
+			if lag.Node == node.Address {
+				r.LagSeconds = max(r.LagSeconds, lag.Age.Seconds())
 			}
 		}
 		regions[node.Region] = r
@@ -91,4 +95,11 @@ func (s *Status) standby(found map[uint64]sighting) (list []StandbyStatus) {
 		list = append(list, regions[name])
 	}
 	return list
+}
+
+// StandbyLag is what a node of a standby region lacks of a shard.
+type StandbyLag struct {
+	Shard, Node, Region string
+	Bytes               int64
+	Age                 time.Duration // of the oldest entry that it lacks
 }
