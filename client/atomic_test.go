@@ -16,7 +16,7 @@ import (
 func TestAckAndSendStoresItsMessagesOnce(t *testing.T) {
 	t.Parallel()
 	srv := serverWith(t, 1, "a", "b")
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p, r := must(c.Producer()), receiver(t, c, "G", "T", client.Invisible(time.Minute))
 	ds, out := receive(t, r, 2), &client.Message{Topic: "Out", Body: []byte("result")}
 	require.ErrorIs(t, r.AckAndSend(t.Context(), p, nil, out), client.ErrInvalid)
@@ -49,7 +49,7 @@ func TestTransformEndsOnAServerWithoutTransactions(t *testing.T) {
 	t.Parallel()
 	srv := serverWith(t, 1, "a")
 	srv.Inject(metaqtest.Fault{Request: protocol.ReqXaCommit, Code: protocol.RespRequestCodeNotSupported})
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	err := receiver(t, c, "G", "T").Transform(within(t), must(c.Producer()), func(context.Context, *client.Delivery) ([]*client.Message, error) { return nil, nil })
 	require.ErrorIs(t, err, errors.ErrUnsupported)
 }

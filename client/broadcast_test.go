@@ -20,7 +20,7 @@ import (
 func groupWith(t *testing.T, srv *metaqtest.Server, attributes map[string]string) {
 	config := admin.DefaultGroup()
 	config.Attributes, config.RetryMaxTimes = attributes, 1
-	require.NoError(t, must(patient(t, srv.Addr()).Admin(within(t))).PutGroup(within(t), "G", config))
+	require.NoError(t, must(quiet(t, srv.Addr()).Admin(within(t))).PutGroup(within(t), "G", config))
 }
 
 // reportAndFail is a handler that reports each delivery and fails.
@@ -39,10 +39,10 @@ func TestBroadcastRetriesGoToTheMemberThatFailed(t *testing.T) {
 			srv := serverWith(t, 1, "a")
 			groupWith(t, srv, map[string]string{"broadcast.retry": "member", "broadcast.progress": "server"})
 			opts := []client.ConsumerOption{client.Subscribe("T", ""), client.Broadcast(), client.FromFirst()}
-			healthy, seen := consume(t, patient(t, srv.Addr()), "G", opts...)
+			healthy, seen := consume(t, quiet(t, srv.Addr()), "G", opts...)
 			require.Equal(t, "a", string(seen.next(t).Body))
 			got := make(chan *client.Delivery, 8)
-			must(patient(t, srv.Addr()).Consumer("G", reportAndFail(got), append(opts, progress...)...))
+			must(quiet(t, srv.Addr()).Consumer("G", reportAndFail(got), append(opts, progress...)...))
 			require.Eventually(t, func() bool {
 				srv.Advance(time.Second)
 				return len(srv.Messages("%DLQ%G")) == 1
@@ -63,19 +63,19 @@ func TestBroadcastRetriesSurviveARestartOfTheMember(t *testing.T) {
 	srv := serverWith(t, 1, "a")
 	groupWith(t, srv, map[string]string{"broadcast.retry": "member", "broadcast.progress": "server"})
 	opts := []client.ConsumerOption{client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.ProgressOnServer()}
-	first, got := patient(t, srv.Addr(), client.WithName("cache")), make(chan *client.Delivery, 8)
+	first, got := quiet(t, srv.Addr(), client.WithName("cache")), make(chan *client.Delivery, 8)
 	must(first.Consumer("G", func(_ context.Context, d *client.Delivery) error { got <- d; return client.Later(time.Hour) }, opts...))
 	await(t, got)
 	require.NoError(t, first.Close())
 	srv.Advance(2 * time.Hour)
-	_, seen := consume(t, patient(t, srv.Addr(), client.WithName("cache")), "G", opts...)
+	_, seen := consume(t, quiet(t, srv.Addr(), client.WithName("cache")), "G", opts...)
 	require.Equal(t, 2, seen.next(t).Attempt)
 }
 
 func TestBroadcastFailuresAreDroppedWithoutTheAttribute(t *testing.T) {
 	srv := serverWith(t, 1, "a")
 	var sentBack atomic.Bool
-	c := patient(t, srv.Addr(), tapped(func(cmd *protocol.Command) {
+	c := quiet(t, srv.Addr(), tapped(func(cmd *protocol.Command) {
 		sentBack.CompareAndSwap(false, cmd.Code == protocol.ReqConsumerSendMsgBack)
 	}))
 	got := make(chan *client.Delivery, 8)
@@ -92,7 +92,7 @@ func TestFetchedMessagesAreNoProgressAfterARestartOfTheServer(t *testing.T) {
 	srv := serverWith(t, 1, "a")
 	groupWith(t, srv, map[string]string{"broadcast.progress": "server"})
 	option, pulls := fieldOf(protocol.ReqPullMessage, "queueOffset")
-	c := patient(t, srv.Addr(), option)
+	c := quiet(t, srv.Addr(), option)
 	p := puller(t, c, "G", client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.ProgressOnServer(), client.ManualCommit())
 	polled(t, p, 1)
 	srv.Restart()
@@ -102,6 +102,6 @@ func TestFetchedMessagesAreNoProgressAfterARestartOfTheServer(t *testing.T) {
 		}
 	}
 	srv.Restart() // stores the noted pulls
-	offsets := must(must(patient(t, srv.Addr()).Admin(within(t))).Offsets(within(t), admin.MemberOf("G", c.ID()), "T"))
+	offsets := must(must(quiet(t, srv.Addr()).Admin(within(t))).Offsets(within(t), admin.MemberOf("G", c.ID()), "T"))
 	require.Zero(t, offsets[0].Committed)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func seekBack(t *testing.T, addr string) {
-	c, topic, group := patient(t, addr), fresh("tape"), fresh("players")
+	c, topic, group := quiet(t, addr), fresh("tape"), fresh("players")
 	sent := send(t, producer(t, c, client.Pick(func(*client.Message, []client.Queue) int { return 0 })), topic, "a", "b", "c")
 	l := puller(t, c, group, client.Subscribe(topic, ""), client.FromFirst())
 	polled(t, l, 3)
@@ -29,7 +29,7 @@ func seekBack(t *testing.T, addr string) {
 
 func TestASeekIsCommittedAtOnce(t *testing.T) {
 	srv := serverWith(t, 1, "a", "b", "c")
-	k, s := consume(t, patient(t, srv.Addr()), "G", client.Subscribe("T", ""), client.CommitEvery(time.Hour))
+	k, s := consume(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.CommitEvery(time.Hour))
 	q := s.next(t).Queue
 	k.Pause()
 	for _, to := range []int{3, 1} {
@@ -45,7 +45,7 @@ func TestCommitsDoNotOvertakeEachOther(t *testing.T) {
 	const n = 200
 	srv := serverWith(t, 1, slices.Repeat([]string{"x"}, n)...)
 	watch, commits := fieldOf(protocol.ReqUpdateConsumerOffset, "commitOffset")
-	l := puller(t, patient(t, srv.Addr(), watch), "G", client.Subscribe("T", ""), client.CommitEvery(time.Millisecond))
+	l := puller(t, quiet(t, srv.Addr(), watch), "G", client.Subscribe("T", ""), client.CommitEvery(time.Millisecond))
 	var committing sync.WaitGroup
 	for range n {
 		polled(t, l, 1)
@@ -63,12 +63,12 @@ func TestNoStaleCommitOfAQueueThatWasGivenUp(t *testing.T) {
 	srv := serverWith(t, 1, "a", "b", "c")
 	watch, commits := fieldOf(protocol.ReqUpdateConsumerOffset, "topic")
 	began, finish := make(chan bool), make(chan bool)
-	c := patient(t, srv.Addr(), watch, client.WithName("2"))
+	c := quiet(t, srv.Addr(), watch, client.WithName("2"))
 	slow, err := c.Consumer("G", func(context.Context, *client.Delivery) error { close(began); <-finish; return nil },
 		client.Subscribe("T", ""), client.Workers(1), client.CommitEvery(time.Hour))
 	require.NoError(t, err)
 	await(t, began)
-	consume(t, patient(t, srv.Addr(), client.WithName("1")), "G", client.Subscribe("T", ""), client.CommitEvery(5*time.Millisecond))
+	consume(t, quiet(t, srv.Addr(), client.WithName("1")), "G", client.Subscribe("T", ""), client.CommitEvery(5*time.Millisecond))
 	owns(t, slow, 0)
 	srv.WaitLag("G", "T", 0)
 	close(finish)
@@ -79,7 +79,7 @@ func TestNoStaleCommitOfAQueueThatWasGivenUp(t *testing.T) {
 }
 
 func TestCommitTellsOfALostQueue(t *testing.T) {
-	l := puller(t, patient(t, serverWith(t, 2, "a", "b").Addr()), "G", client.ManualCommit())
+	l := puller(t, quiet(t, serverWith(t, 2, "a", "b").Addr()), "G", client.ManualCommit())
 	queues, err := l.Queues(within(t), "T")
 	require.NoError(t, err)
 	require.NoError(t, l.Assign(within(t), queues...))
@@ -99,7 +99,7 @@ func TestCommitWritesTheProgressFile(t *testing.T) {
 	srv := serverWith(t, 1, "a", "b")
 	file := client.ProgressFile(filepath.Join(t.TempDir(), "progress"))
 	for _, want := range []string{"a", "b"} { // the first is not closed, as if it had died
-		l := puller(t, patient(t, srv.Addr()), "G", client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.ManualCommit(), file)
+		l := puller(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.Broadcast(), client.FromFirst(), client.ManualCommit(), file)
 		require.Equal(t, []string{want}, polled(t, l, 1))
 		require.NoError(t, l.Commit(within(t)))
 	}
@@ -108,7 +108,7 @@ func TestCommitWritesTheProgressFile(t *testing.T) {
 // What was polled before a reset is not done by that when it has been fetched again.
 func TestAResetOutlastsWhatWasPolled(t *testing.T) {
 	srv := serverWith(t, 1, "a", "b")
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	l := puller(t, c, "G", client.Subscribe("T", ""), client.ManualCommit())
 	polled(t, l, 2)
 	a, err := c.Admin(within(t))

@@ -18,9 +18,9 @@ func TestPauseHoldsWhatComesLater(t *testing.T) {
 		t.Run(when, func(t *testing.T) {
 			srv := serverWith(t, 2)
 			srv.RefuseConnections(when == "before any queue")
-			c := patient(t, srv.Addr())
+			c := quiet(t, srv.Addr())
 			k, s := consume(t, c, "G", client.Subscribe("T", ""), client.FromFirst())
-			other := patient(t, srv.Addr())
+			other := quiet(t, srv.Addr())
 			switch when {
 			case "while pulls wait":
 				owns(t, k, 2)
@@ -56,7 +56,7 @@ func failing(t *testing.T, c *client.Client, group, topic string, opts ...client
 }
 
 func attemptsAtDeadLetters(t *testing.T, addr string) {
-	c, topic := patient(t, addr), fresh("poison")
+	c, topic := quiet(t, addr), fresh("poison")
 	text := strings.Repeat("compressed ", 1000)
 	p := producer(t, c, client.ProducerGroup(fresh("bank")), always(client.Undecided))
 	_, err := p.SendInTransaction(within(t), &client.Message{Topic: topic, Body: []byte(text)}, func(context.Context, string) error { return nil })
@@ -77,7 +77,7 @@ func attemptsAtDeadLetters(t *testing.T, addr string) {
 func TestADeadLetterTellsTheAttemptsOfItsGroup(t *testing.T) {
 	t.Parallel()
 	srv := serverWith(t, 1, "x")
-	c, topic := patient(t, srv.Addr()), "T"
+	c, topic := quiet(t, srv.Addr()), "T"
 	for i, opts := range [][]client.ConsumerOption{{client.Ordered()}, nil, nil} {
 		n := 3 - i
 		group := fmt.Sprint("G", n)
@@ -95,7 +95,7 @@ func TestADeadLetterTellsTheAttemptsOfItsGroup(t *testing.T) {
 
 func TestFixedQueuesHaveRetries(t *testing.T) {
 	t.Parallel()
-	c := patient(t, serverWith(t, 1).Addr())
+	c := quiet(t, serverWith(t, 1).Addr())
 	q := send(t, producer(t, c), "T", "x")[0].Queue
 	attempts := failing(t, c, "G", "T", client.BalanceBy(client.Fixed(q)), client.MaxAttempts(math.MaxInt))
 	require.Equal(t, "T 1", await(t, attempts))
@@ -104,7 +104,7 @@ func TestFixedQueuesHaveRetries(t *testing.T) {
 
 func TestAReceiverOfDeadLettersHasAttemptsOfItsOwn(t *testing.T) {
 	srv := serverWith(t, 1, "x")
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	failing(t, c, "G", "T", client.Ordered(), client.MaxAttempts(17)) // all that a group has by default
 	r := receiver(t, c, "R", "%DLQ%G")
 	for want := 1; want <= 2; want++ {

@@ -32,7 +32,7 @@ func TestEveryRequestIsSignedWithTheCurrentSecret(t *testing.T) {
 			signed[secret][cmd.Code] = true
 		}
 	})
-	c := patient(t, srv.Addr(), watch, client.WithCredentials("shop", "old"), client.WithTrace(""))
+	c := quiet(t, srv.Addr(), watch, client.WithCredentials("shop", "old"), client.WithTrace(""))
 	p, admin := producer(t, c, always(client.Commit)), must(c.Admin(within(t)))
 	send(t, p, "T", "before")
 	must(admin.Topics(within(t)))
@@ -80,9 +80,9 @@ func TestADeniedGroupDoesNotStopTheOthersAndResumes(t *testing.T) {
 	asRoot(protocol.ReqAuthCreateUser, "username", "shop", `{"password":"shop's secret"}`)
 	allow("Topic:open")
 	allow("Group:*")
-	send(t, producer(t, patient(t, srv.Addr(), client.WithCredentials("root", "root's secret"))), "closed", "secret")
+	send(t, producer(t, quiet(t, srv.Addr(), client.WithCredentials("root", "root's secret"))), "closed", "secret")
 
-	c := patient(t, srv.Addr(), client.WithCredentials("shop", "a wrong secret"))
+	c := quiet(t, srv.Addr(), client.WithCredentials("shop", "a wrong secret"))
 	p := producer(t, c)
 	_, err := p.Send(within(t), &client.Message{Topic: "open", Body: []byte("x")})
 	require.ErrorIs(t, err, client.ErrDenied)

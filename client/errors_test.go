@@ -18,7 +18,7 @@ import (
 func TestEveryFailedSendTellsItsCauseAndWhetherItMayHaveArrived(t *testing.T) {
 	t.Parallel()
 	srv := serverWith(t, 1)
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p := producer(t, c, client.Retries(0), always(client.Commit))
 	lingering := producer(t, c, client.Retries(0), client.ProducerGroup("L"), client.Linger(time.Millisecond, 1<<10))
 	errOf := func(_ any, err error) error { return err }
@@ -59,7 +59,7 @@ func TestAnEarlierAttemptMayHaveArrived(t *testing.T) {
 	srv := serverWith(t, 1)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 1, Reset: true})
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Code: protocol.RespNoPermission})
-	p := producer(t, patient(t, srv.Addr()))
+	p := producer(t, quiet(t, srv.Addr()))
 	_, err := p.Send(within(t), toT("x"))
 	require.ErrorIs(t, err, client.ErrDenied)
 	require.ErrorIs(t, err, client.ErrUncertain)
@@ -69,7 +69,7 @@ func TestAnEarlierAttemptMayHaveArrived(t *testing.T) {
 
 func TestWhatIsTooLargeIsNotRetriedAndCostsNoOtherMessage(t *testing.T) {
 	srv := serverWith(t, 1)
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p := producer(t, c, client.Linger(time.Hour, 1<<20))
 	for _, size := range []int{32_680, 40_000} { // the server refuses the first, for it has to add properties for the delay
 		good := sending(p, toT("good"))
@@ -87,7 +87,7 @@ func TestWhatIsTooLargeIsNotRetriedAndCostsNoOtherMessage(t *testing.T) {
 
 func TestARecallIsTooLate(t *testing.T) {
 	srv := serverWith(t, 1)
-	p := producer(t, patient(t, srv.Addr()))
+	p := producer(t, quiet(t, srv.Addr()))
 	sent := must(p.Send(within(t), &client.Message{Topic: "T", Delay: time.Hour}))
 	srv.Advance(2 * time.Hour)
 	require.ErrorIs(t, p.Recall(within(t), sent.Handle), client.ErrTooLate)
@@ -96,13 +96,13 @@ func TestARecallIsTooLate(t *testing.T) {
 func TestABrokerThatStopsUsesUpNoRetries(t *testing.T) {
 	srv := serverWith(t, 1)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 4, Code: protocol.RespServiceNotAvailable, Remark: "the broker is shutting down"})
-	send(t, producer(t, patient(t, srv.Addr())), "T", "x")
+	send(t, producer(t, quiet(t, srv.Addr())), "T", "x")
 }
 
 func TestPing(t *testing.T) {
 	srv := serverWith(t, 1)
 	t.Setenv("NAMESRV_ADDR", srv.Addr())
-	c := patient(t, "")
+	c := quiet(t, "")
 	require.NoError(t, c.Ping(within(t)))
 	require.NoError(t, must(admin.Connect(within(t), "", admin.Options{})).Close())
 	srv.Inject(metaqtest.Fault{Request: protocol.ReqGetMaxOffset, Reset: true})

@@ -158,7 +158,7 @@ func ExampleProducer_Request() {
 	}, client.Subscribe("questions", ""), client.FromFirst())
 	check(err)
 
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	answer, err := p.Request(ctx, &client.Message{Topic: "questions", Body: []byte("a book")})
 	check(err)

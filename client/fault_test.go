@@ -8,7 +8,9 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -99,26 +101,20 @@ func TestGarbage(t *testing.T) {
 
 // A proxy whose server is gone takes connections and ends them at once. It is not to be overrun by those who try again.
 func TestConnectionsThatEndAtOnce(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	accepted := 0
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
-			accepted++
-			conn.Close()
-		}
-	}()
-	p := producer(t, connect(t, ln.Addr().String(), client.WithLogger(nil)), client.Retries(1<<20))
-	ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-	defer cancel()
-	_, err = p.Send(ctx, &client.Message{Topic: "T"})
-	require.Error(t, err)
-	require.NoError(t, ln.Close())
-	<-done
-	require.LessOrEqual(t, accepted, 5)
-	require.Positive(t, accepted)
+	synctest.Test(t, func(t *testing.T) {
+		var accepted atomic.Int32
+		c := quiet(t, pipedNames, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
+			accepted.Add(1)
+			near, far := net.Pipe()
+			return near, far.Close()
+		}))
+		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+		defer cancel()
+		_, err := producer(t, c, client.Retries(1<<20)).Send(ctx, &client.Message{Topic: "T"})
+		require.Error(t, err)
+		require.LessOrEqual(t, accepted.Load(), int32(5))
+		require.Positive(t, accepted.Load())
+	})
 }
 
 func TestClosed(t *testing.T) {
@@ -220,25 +216,12 @@ func TestATopicIsMadeWithFewerQueues(t *testing.T) {
 }
 
 // Whoever consumes before there is anything finds the topic when somebody else has made it.
-// requireNoQueue waits until a consumer has looked for its topic in vain. Before that, Ready knows no cause.
-func requireNoQueue(t *testing.T, k *client.Consumer) {
-	t.Helper()
-	for all := within(t); ; {
-		ctx, cancel := context.WithTimeout(all, 50*time.Millisecond)
-		err := k.Ready(ctx)
-		if cancel(); err == nil || errors.Is(err, client.ErrNoQueue) || all.Err() != nil {
-			require.ErrorIs(t, err, client.ErrNoQueue)
-			return
-		}
-	}
-}
-
 func TestConsumersAreThereBeforeTheTopic(t *testing.T) {
 	srv := metaqtest.Start(t)
 	s := newSeen()
 	k, err := connect(t, srv.Addr(), client.WithLogger(nil)).Consumer("G", s.handle, client.Subscribe("late", ""), client.FromFirst())
 	require.NoError(t, err)
-	requireNoQueue(t, k)
+	requireCause(t, client.ErrNoQueue, k.Ready)
 	send(t, producer(t, connect(t, srv.Addr())), "late", "x")
 	require.Equal(t, "x", string(s.next(t).Body))
 }

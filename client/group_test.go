@@ -202,9 +202,7 @@ func TestBroadcastRightAfterTheFirstMessage(t *testing.T) {
 	c := connect(t, metaqtest.Start(t).Addr())
 	send(t, producer(t, c), "prices", "one")
 	k, s := consume(t, c, "caches", client.Subscribe("prices", ""), client.Broadcast(), client.FromFirst())
-	ctx, cancel := context.WithTimeout(t.Context(), limit/2)
-	defer cancel()
-	require.NoError(t, k.Ready(ctx))
+	require.NoError(t, k.Ready(within(t)))
 	require.NotEmpty(t, k.Queues())
 	require.Equal(t, "one", string(s.next(t).Body))
 }
@@ -213,12 +211,8 @@ func TestBroadcastRightAfterTheFirstMessage(t *testing.T) {
 func TestConsumerOfATopicToCome(t *testing.T) {
 	addr := metaqtest.Start(t).Addr()
 	k, s := consume(t, connect(t, addr), "early", client.Subscribe("orders", ""), client.FromFirst())
-	soon, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
-	require.ErrorIs(t, k.Ready(soon), client.ErrNoQueue)
+	requireCause(t, client.ErrNoQueue, k.Ready)
 	send(t, producer(t, connect(t, addr)), "orders", "one")
-	ctx, cancel := context.WithTimeout(t.Context(), limit/2)
-	defer cancel()
-	require.NoError(t, k.Ready(ctx))
+	require.NoError(t, k.Ready(within(t)))
 	require.Equal(t, "one", string(s.next(t).Body))
 }

@@ -40,7 +40,7 @@ func TestABatchIsCollectedFromSeveralPulls(t *testing.T) {
 		"a1": {client.BatchSize(3, time.Millisecond)},
 	} {
 		srv := serverWith(t, 1)
-		c := patient(t, srv.Addr())
+		c := quiet(t, srv.Addr())
 		got := batches(c, allDone, opts...)
 		for i := range int64(len(want) / 2) {
 			deal(srv, 1, want[2*i:2*i+1])
@@ -66,7 +66,7 @@ func TestWhatFailsOfABatch(t *testing.T) {
 		for _, opt := range []client.ConsumerOption{client.Workers(2), client.Ordered()} {
 			t.Run(name, func(t *testing.T) {
 				srv := serverWith(t, 1, "a", "b", "c")
-				batches(patient(t, srv.Addr()), tc.result, opt, client.MaxAttempts(1))
+				batches(quiet(t, srv.Addr()), tc.result, opt, client.MaxAttempts(1))
 				srv.WaitLag("G", "T", 0)
 				require.Equal(t, tc.dead, strings.Join(bodiesIn(srv, "%DLQ%G"), ""))
 			})
@@ -76,7 +76,7 @@ func TestWhatFailsOfABatch(t *testing.T) {
 
 func TestNothingPassesAFailureInAnOrderedBatch(t *testing.T) {
 	srv := serverWith(t, 1, "a", "b", "c", "d")
-	got := batches(patient(t, srv.Addr()), func(ds []*client.Delivery) error {
+	got := batches(quiet(t, srv.Addr()), func(ds []*client.Delivery) error {
 		switch {
 		case len(ds) == 3:
 			return client.BatchError{ds[1]: client.Suspend(0)}
@@ -96,7 +96,7 @@ func TestABatchGoesOnBehindALostBody(t *testing.T) {
 		srv := serverWith(t, 1, "a")
 		srv.Send(metaqtest.Message{Topic: "T", Body: []byte("nowhere"), Properties: map[string]string{"METAQ_BODY": "1"}})
 		deal(srv, 1, "b", "c")
-		got := batches(patient(t, srv.Addr()), allDone, opt)
+		got := batches(quiet(t, srv.Addr()), allDone, opt)
 		require.Equal(t, "a1", await(t, got))
 		require.Equal(t, "b1c1", await(t, got))
 		require.Equal(t, []string{"nowhere"}, bodiesIn(srv, "%DLQ%G"))
@@ -105,7 +105,7 @@ func TestABatchGoesOnBehindALostBody(t *testing.T) {
 
 func TestABodyOfAnotherTypeIsADeadLetter(t *testing.T) {
 	srv := serverWith(t, 1, "seven", "7")
-	c, got := patient(t, srv.Addr()), make(chan int, 2)
+	c, got := quiet(t, srv.Addr()), make(chan int, 2)
 	handle := client.Typed(json.Unmarshal, func(_ context.Context, _ *client.Delivery, n *int) error { got <- *n; return nil })
 	for _, bad := range []client.Handler{client.Typed[int](json.Unmarshal, nil), client.Chain(handle, nil)} {
 		_, err := c.Consumer("G", bad, client.Subscribe("T", ""))
@@ -117,7 +117,7 @@ func TestABodyOfAnotherTypeIsADeadLetter(t *testing.T) {
 }
 
 func TestADeliveryPrintsItself(t *testing.T) {
-	c := patient(t, serverWith(t, 1).Addr())
+	c := quiet(t, serverWith(t, 1).Addr())
 	must(producer(t, c).Send(within(t), &client.Message{Topic: "T", ID: "id-7", Tag: "paid", Keys: []string{"k"}, Body: []byte("secret")}))
 	_, s := consume(t, c, "G", client.Subscribe("T", ""))
 	d := s.next(t)
@@ -129,7 +129,7 @@ func TestBufferTotalBoundsAllQueuesTogether(t *testing.T) {
 	const queues, messages, size = 8, 160, 4 << 10
 	srv := serverWith(t, queues, slices.Repeat([]string{strings.Repeat("x", size)}, messages)...)
 	for total, most := range map[int64]int64{40 * size: 40, 1: queues} {
-		c := patient(t, srv.Addr())
+		c := quiet(t, srv.Addr())
 		p := puller(t, c, fmt.Sprint("G", total), client.Subscribe("T", ""), client.BufferTotal(total))
 		require.NoError(t, p.Ready(within(t)))
 		for done := range int64(messages) {
@@ -144,13 +144,13 @@ func TestBufferTotalBoundsAllQueuesTogether(t *testing.T) {
 func TestProgressOnServerNeedsTheAttribute(t *testing.T) {
 	srv := serverWith(t, 1, "a")
 	opts := []client.ConsumerOption{client.Subscribe("T", ""), client.Broadcast(), client.ProgressOnServer(), client.FromFirst()}
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	_, err := c.Puller("G", opts...)
 	require.ErrorIs(t, err, client.ErrInvalid)
 	require.ErrorContains(t, err, "broadcast.progress=server")
 
 	srv.RefuseConnections(true)
-	late := puller(t, patient(t, srv.Addr()), "G", opts...)
+	late := puller(t, quiet(t, srv.Addr()), "G", opts...)
 	srv.RefuseConnections(false)
 	require.Eventually(t, func() bool { return errors.Is(late.Ready(ended()), client.ErrInvalid) }, limit, time.Millisecond)
 
@@ -166,7 +166,7 @@ func TestACopyOfADeadLetterIsWhatWasSent(t *testing.T) {
 	for _, way := range []string{"handled", "ordered", "received"} {
 		t.Run(way, func(t *testing.T) {
 			srv, ctx := metaqtest.Start(t), within(t)
-			c := patient(t, srv.Addr(), client.WithNamespace("shop"))
+			c := quiet(t, srv.Addr(), client.WithNamespace("shop"))
 			a, p, group := must(c.Admin(ctx)), producer(t, c), admin.DefaultGroup()
 			group.RetryMaxTimes = 0
 			require.NoError(t, a.PutGroup(ctx, "G", group))
@@ -202,7 +202,7 @@ func TestACopyOfADeadLetterIsWhatWasSent(t *testing.T) {
 
 func TestADeadLetterGoesBackToItsGroupOnly(t *testing.T) {
 	srv, ctx := metaqtest.Start(t), within(t)
-	c := patient(t, srv.Addr(), client.WithNamespace("shop"))
+	c := quiet(t, srv.Addr(), client.WithNamespace("shop"))
 	p := producer(t, c)
 	send(t, p, "T", "x")
 	attempts := failing(t, c, "G", "T", client.MaxAttempts(1))
@@ -220,7 +220,7 @@ func TestADeadLetterGoesBackToItsGroupOnly(t *testing.T) {
 
 	require.ErrorIs(t, p.Resend(ctx, &client.Delivery{}), client.ErrInvalid)
 	srv.Inject(metaqtest.Fault{Request: protocol.ReqResendDeadLetter, Reset: true})
-	other := producer(t, patient(t, srv.Addr(), client.WithNamespace("shop")))
+	other := producer(t, quiet(t, srv.Addr(), client.WithNamespace("shop")))
 	require.ErrorIs(t, other.Resend(ctx, letter), client.ErrUncertain)
 	p.Close()
 	require.ErrorIs(t, p.Resend(ctx, letter), client.ErrClosed)

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"testing"
@@ -25,10 +26,10 @@ func await[T any](t *testing.T, ch <-chan T) (v T) {
 	return v
 }
 
-// patient connects with requests that outlast a busy machine.
-func patient(t *testing.T, addr string, opts ...client.Option) *client.Client {
+// quiet connects without a log.
+func quiet(t *testing.T, addr string, opts ...client.Option) *client.Client {
 	t.Helper()
-	return connect(t, addr, append(opts, client.WithTimeout(limit), client.WithLogger(nil))...)
+	return connect(t, addr, append(opts, client.WithLogger(nil))...)
 }
 
 // serverWith starts a server with the topic T, and deals bodies out to its queues.
@@ -139,4 +140,30 @@ func sending(p *client.Producer, m *client.Message) <-chan error {
 func must[T any](v T, err error) T {
 	check(err)
 	return v
+}
+
+// fitting is for steps that have to end within a period of a server whose clock a test cannot stop. It doubles the period until the steps take at most
+// half of it, and returns that period.
+func fitting(period time.Duration, steps func(period time.Duration)) time.Duration {
+	for ; ; period *= 2 {
+		began := time.Now()
+		if steps(period); time.Since(began) <= period/2 {
+			return period
+		}
+	}
+}
+
+// requireCause repeats a call that waits until its context ends, until the error also names the cause. Before the client has found the cause, the error has none.
+func requireCause(t *testing.T, cause error, call func(context.Context) error) {
+	t.Helper()
+	for all := within(t); ; {
+		ctx, cancel := context.WithTimeout(all, 50*time.Millisecond)
+		err := call(ctx)
+		cancel()
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		if errors.Is(err, cause) || all.Err() != nil {
+			require.ErrorIs(t, err, cause)
+			return
+		}
+	}
 }

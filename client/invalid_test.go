@@ -13,7 +13,7 @@ import (
 )
 
 func TestOptionsThatMakeNoSense(t *testing.T) {
-	c, dir := patient(t, serverWith(t, 1).Addr()), t.TempDir()
+	c, dir := quiet(t, serverWith(t, 1).Addr()), t.TempDir()
 	file := func(name, text string) client.ConsumerOption {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 		return client.ProgressFile(filepath.Join(dir, name))
@@ -66,7 +66,7 @@ func TestOptionsThatMakeNoSense(t *testing.T) {
 
 func TestSendsThatMakeNoSense(t *testing.T) {
 	srv := serverWith(t, 1)
-	c, ctx := patient(t, srv.Addr()), within(t)
+	c, ctx := quiet(t, srv.Addr()), within(t)
 	p := producer(t, c, client.ProducerGroup("P"), client.Linger(time.Millisecond, 1<<10), always(client.Commit))
 	errOf := func(_ any, err error) error { return err }
 	for want, err := range map[string]error{
@@ -86,7 +86,7 @@ func TestSendsThatMakeNoSense(t *testing.T) {
 
 func TestAssignChecksItsQueues(t *testing.T) {
 	srv := serverWith(t, 1, "a")
-	l := puller(t, patient(t, srv.Addr()), "G")
+	l := puller(t, quiet(t, srv.Addr()), "G")
 	queues, err := l.Queues(within(t), "T")
 	require.NoError(t, err)
 	q := queues[0]

@@ -37,8 +37,8 @@ func TestLargeBodiesNeedTheOption(t *testing.T) {
 }
 
 func largeBodies(t *testing.T, addr string) {
-	c := patient(t, addr)
-	plain := producer(t, c, client.SendLimit(6*limit), client.LargeBodies(0), client.Linger(time.Millisecond, 1<<20))
+	c := quiet(t, addr)
+	plain := producer(t, c, client.SendLimit(2*limit), client.LargeBodies(0), client.Linger(time.Millisecond, 1<<20))
 	bodies := map[string][]byte{"noise": noise(5<<20 + 17), "text": []byte(strings.Repeat("all work and no play ", 500_000)), "small": []byte("x")}
 	topic := fresh("large")
 	var sending sync.WaitGroup

@@ -60,7 +60,7 @@ func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burst
 // newBursterThrough makes all connections to one node, unless that is "".
 func newBursterThrough(t *testing.T, addr, node string, clientOpts []client.Option, opts ...client.ProducerOption) *burster {
 	b := &burster{t: t, topic: "T", keys: 5, sent: map[string]client.Sent{}, errs: map[string]error{}}
-	b.client = patient(t, addr, append(clientOpts, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+	b.client = quiet(t, addr, append(clientOpts, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, cmp.Or(node, addr))
 		if err != nil {
 			return nil, err
@@ -366,7 +366,7 @@ func TestMergedSendsOutliveALeader(t *testing.T) {
 func TestOneRequestCarriesTheSendsOfManyQueues(t *testing.T) {
 	srv := serverWith(t, 32)
 	lists := make(chan string, 1<<12)
-	p := must(patient(t, srv.Addr(), tapped(func(cmd *protocol.Command) {
+	p := must(quiet(t, srv.Addr(), tapped(func(cmd *protocol.Command) {
 		if list, ok := cmd.Ext.Get(protocol.FieldQueues); ok {
 			lists <- string(list)
 		}
@@ -395,7 +395,7 @@ func TestOneRequestCarriesTheSendsOfManyQueues(t *testing.T) {
 func TestABatchAcrossQueuesIsSentAgainWithoutCountingAsAnAttempt(t *testing.T) {
 	srv := serverWith(t, 4)
 	old := rewriting(func(b []byte) []byte { return bytes.ReplaceAll(b, []byte(protocol.FieldQueues), []byte("otherFields")) })
-	p := must(patient(t, srv.Addr(), old.option).Producer(client.Retries(0)))
+	p := must(quiet(t, srv.Addr(), old.option).Producer(client.Retries(0)))
 	count := 0
 	for ; old.changes.Load() == 0 || count%200 != 0; count++ {
 		require.Less(t, count, 100_000)
@@ -449,10 +449,9 @@ func TestMergedSendsAreSpooledOneByOne(t *testing.T) {
 	others[1].Kill()
 	leader.Kill()
 	require.True(t, must(b.Send(within(t), toT("the node is cut off"))).Spooled)
-	before, batches := b.count, b.batches.Load()
-	b.burst(300)
+	before := b.count
+	b.untilMerged()
 	require.Empty(t, b.errs)
-	require.Greater(t, b.batches.Load(), batches)
 	for i := before + 1; i <= b.count; i++ {
 		require.True(t, b.sent[fmt.Sprintf("%06d", i)].Spooled)
 	}

@@ -15,7 +15,7 @@ import (
 
 func TestAdminWorksInTheNamespace(t *testing.T) {
 	srv, ctx := serverWith(t, 2, "of nobody"), within(t)
-	c := patient(t, srv.Addr(), client.WithNamespace("shop"))
+	c := quiet(t, srv.Addr(), client.WithNamespace("shop"))
 	a := must(c.Admin(ctx))
 	require.NoError(t, a.PutTopic(ctx, "T", admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	topics := slices.DeleteFunc(must(a.Topics(ctx)), func(t admin.Topic) bool { return t.System })
@@ -53,7 +53,7 @@ func TestAdminSeesTimersAndTransactionsOfItsNamespace(t *testing.T) {
 	srv, ctx := metaqtest.Start(t), within(t)
 	var a *admin.Client
 	for _, ns := range []string{"", "other", "shop"} {
-		c := patient(t, srv.Addr(), client.WithNamespace(ns))
+		c := quiet(t, srv.Addr(), client.WithNamespace(ns))
 		p := producer(t, c, client.ProducerGroup("P"), always(client.Undecided))
 		must(p.Send(ctx, &client.Message{Topic: "T", Delay: time.Hour}))
 		_, err := p.SendInTransaction(ctx, toT(ns), func(context.Context, string) error { return client.ErrUndecided })

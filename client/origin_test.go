@@ -17,7 +17,7 @@ import (
 var fromNow = map[string]client.ConsumerOption{"last": client.FromLast(), "broadcast": client.Broadcast()}
 
 func laterTopics(t *testing.T, addr string) {
-	c, topic := patient(t, addr), fresh("unborn")
+	c, topic := quiet(t, addr), fresh("unborn")
 	var all []*seen
 	for _, opts := range [][]client.ConsumerOption{nil, {client.FromLast()}, {client.Broadcast()}, {client.FromLast(), client.Ordered()}} {
 		_, s := consume(t, c, fresh("early"), append(opts, client.Subscribe(topic, ""))...)
@@ -25,7 +25,7 @@ func laterTopics(t *testing.T, addr string) {
 	}
 	l := puller(t, c, fresh("early"), client.Subscribe(topic, ""), client.FromLast())
 	want := []string{"a", "b", "c", "d", "e"}
-	send(t, producer(t, patient(t, addr)), topic, want...)
+	send(t, producer(t, quiet(t, addr)), topic, want...)
 	for _, s := range all {
 		require.Equal(t, want, s.take(t, len(want)))
 	}
@@ -40,7 +40,7 @@ func TestFromNowOnWhateverTheBrokersClockSays(t *testing.T) {
 				srv.Advance(ahead)
 				srv.CreateTopic("T", 2)
 				srv.Send(metaqtest.Message{Topic: "T", Queue: 1, Body: []byte("old")})
-				c := patient(t, srv.Addr(), client.WithIntervals(time.Minute, 20*time.Millisecond))
+				c := quiet(t, srv.Addr(), client.WithIntervals(time.Minute, 20*time.Millisecond))
 				_, s := consume(t, c, "G", client.Subscribe("T", ""), from, client.Workers(1))
 				deal(srv, 2, "a", "b")
 				require.Equal(t, []string{"a", "b"}, s.take(t, 2))
@@ -63,7 +63,7 @@ func TestFromNowOnWhileTheServerIsAway(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			srv := serverWith(t, 1, "old")
 			srv.RefuseConnections(true)
-			l := puller(t, patient(t, srv.Addr()), "G", client.Subscribe("T", ""), from)
+			l := puller(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), from)
 			deal(srv, 1, "new")
 			srv.RefuseConnections(false)
 			require.Equal(t, []string{"new"}, polled(t, l, 1))
@@ -76,17 +76,17 @@ func TestAGroupIsNewOnce(t *testing.T) {
 	for _, opts := range [][]client.ConsumerOption{{client.FromLast()}, {client.Broadcast(), client.ProgressFile(filepath.Join(t.TempDir(), "progress"))}} {
 		srv := serverWith(t, 2, "old", "old")
 		opts = append(opts, client.Subscribe("T", ""), client.ManualCommit())
-		require.NoError(t, puller(t, patient(t, srv.Addr()), "G", opts...).Close())
+		require.NoError(t, puller(t, quiet(t, srv.Addr()), "G", opts...).Close())
 		srv.CreateTopic("T", 3)
 		deal(srv, 3, "a", "b", "c")
-		require.ElementsMatch(t, []string{"a", "b", "c"}, polled(t, puller(t, patient(t, srv.Addr()), "G", opts...), 3))
+		require.ElementsMatch(t, []string{"a", "b", "c"}, polled(t, puller(t, quiet(t, srv.Addr()), "G", opts...), 3))
 	}
 }
 
 func TestAYoungerMemberSkipsNothingOfALaterTopic(t *testing.T) {
 	srv, s := metaqtest.Start(t), newSeen()
 	join := func() {
-		_, err := patient(t, srv.Addr()).Consumer("G", s.handle, client.Subscribe("T", ""), client.FromLast())
+		_, err := quiet(t, srv.Addr()).Consumer("G", s.handle, client.Subscribe("T", ""), client.FromLast())
 		require.NoError(t, err)
 	}
 	join()

@@ -25,7 +25,7 @@ func TestTheMessageIsTheCallersAgain(t *testing.T) {
 			srv := serverWith(t, 1)
 			srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 2, Code: int(protocol.RespSystemBusy)})
 			o := &diary{}
-			p := producer(t, patient(t, srv.Addr(), client.WithObserver(o)), append(opts, client.ProducerGroup("P"))...)
+			p := producer(t, quiet(t, srv.Addr(), client.WithObserver(o)), append(opts, client.ProducerGroup("P"))...)
 			m, topics := toT("?"), make(chan string, 2)
 			for _, b := range []byte("ab") {
 				m.Body[0] = b
@@ -42,14 +42,16 @@ func TestTheMessageIsTheCallersAgain(t *testing.T) {
 
 func TestACancelledSendLingersWithItsOwnBody(t *testing.T) {
 	srv := serverWith(t, 1)
-	p := producer(t, patient(t, srv.Addr()), client.Linger(time.Hour, 1<<20))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
-	defer cancel()
-	m := toT("meant")
-	_, err := p.Send(ctx, m)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	clear(m.Body)
-	p.Close()
+	inVirtualTime(t, srv, func(t *testing.T, v *virtual) {
+		p := producer(t, v.connect(t), client.Linger(time.Hour, 1<<20))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		m := toT("meant")
+		_, err := p.Send(ctx, m)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		clear(m.Body)
+		p.Close()
+	})
 	require.Equal(t, []string{"meant"}, bodiesIn(srv, "T"))
 }
 
@@ -57,7 +59,7 @@ func TestACallbackMaySendAndWait(t *testing.T) {
 	for name, opts := range map[string][]client.ProducerOption{"plain": nil, "lingering": {client.Linger(time.Millisecond, 1<<20)}} {
 		t.Run(name, func(t *testing.T) {
 			srv := serverWith(t, 1)
-			p := producer(t, patient(t, srv.Addr()), append(opts, client.MaxInFlight(1<<20, 1))...)
+			p := producer(t, quiet(t, srv.Addr()), append(opts, client.MaxInFlight(1<<20, 1))...)
 			send(t, p, "T", "a")
 			ctx, result := within(t), make(chan error, 1)
 			p.SendAsync(ctx, toT("b"), func(_ client.Sent, first error) {
@@ -76,7 +78,7 @@ func TestACallbackMaySendAndWait(t *testing.T) {
 func TestChainsOfCallbacksInAFullProducer(t *testing.T) {
 	const chains, length = 20, 50
 	srv := serverWith(t, 1)
-	p := producer(t, patient(t, srv.Addr()), client.MaxInFlight(1<<20, chains/2))
+	p := producer(t, quiet(t, srv.Addr()), client.MaxInFlight(1<<20, chains/2))
 	ctx, ends := within(t), make(chan error, chains)
 	var step func(left int)
 	step = func(left int) {
@@ -98,7 +100,7 @@ func TestChainsOfCallbacksInAFullProducer(t *testing.T) {
 }
 
 func TestCallbacksDoNotPileUpWithoutEnd(t *testing.T) {
-	c := patient(t, serverWith(t, 1).Addr())
+	c := quiet(t, serverWith(t, 1).Addr())
 	p := producer(t, c, client.MaxInFlight(1<<20, 512), client.FailWhenFull())
 	stuck := make(chan struct{})
 	defer close(stuck)
@@ -122,7 +124,7 @@ func TestCallbacksDoNotPileUpWithoutEnd(t *testing.T) {
 }
 
 func TestARequestLeavesRoomForItsReply(t *testing.T) {
-	c := patient(t, serverWith(t, 1).Addr())
+	c := quiet(t, serverWith(t, 1).Addr())
 	p := producer(t, c, client.MaxInFlight(1<<20, 1))
 	_, err := c.Consumer("G", func(ctx context.Context, d *client.Delivery) error { return p.Reply(ctx, d, toT("pong")) }, client.Subscribe("T", ""))
 	require.NoError(t, err)
@@ -133,7 +135,7 @@ func TestARequestLeavesRoomForItsReply(t *testing.T) {
 
 func TestHandlersSendWhileTheClientCloses(t *testing.T) {
 	srv := serverWith(t, 1, "in")
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p := producer(t, c)
 	began, closing, closed := make(chan bool), make(chan bool), make(chan error)
 	k, err := c.Consumer("G", func(ctx context.Context, _ *client.Delivery) error {
@@ -159,7 +161,7 @@ func TestHandlersSendWhileTheClientCloses(t *testing.T) {
 
 func TestCloseWritesOneWayMessages(t *testing.T) {
 	srv := serverWith(t, 1)
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p := producer(t, c)
 	for range 100 {
 		require.NoError(t, p.SendOneWay(within(t), toT("x")))
@@ -172,7 +174,7 @@ func TestSendsWaitForAServerThatIsAway(t *testing.T) {
 	t.Parallel()
 	srv := serverWith(t, 1)
 	dials := make(chan bool, 1<<10)
-	c := patient(t, srv.Addr(), client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+	c := quiet(t, srv.Addr(), client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dials <- true
 		return new(net.Dialer).DialContext(ctx, network, addr)
 	}))
@@ -208,7 +210,7 @@ func TestSendsWaitForAServerThatIsAway(t *testing.T) {
 func TestRetriesBoundTheCopiesOfAMessage(t *testing.T) {
 	srv := serverWith(t, 1)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Reset: true})
-	_, err := producer(t, patient(t, srv.Addr())).Send(within(t), toT("x"))
+	_, err := producer(t, quiet(t, srv.Addr())).Send(within(t), toT("x"))
 	require.Error(t, err)
 	require.Len(t, srv.Messages("T"), 3)
 }
@@ -257,7 +259,7 @@ func TestNobodyWaitsWhileAnAdministratorDials(t *testing.T) {
 
 func TestSendsUnderWayOutliveARestart(t *testing.T) {
 	srv := serverWith(t, 1)
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	ctx, p := within(t), producer(t, c)
 	var back atomic.Bool
 	results := make(chan error, 4)

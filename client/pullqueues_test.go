@@ -155,7 +155,7 @@ func TestQueuesArePulledAloneIfTheJointPullIsRefused(t *testing.T) {
 	})
 	producer, consumer, f := newBurster(t, srv.Addr()), &burster{t: t}, newFollower()
 	producer.keys = 50
-	consumer.client = patient(t, srv.Addr(), refusing.option)
+	consumer.client = quiet(t, srv.Addr(), refusing.option)
 	followers["assigned"](consumer, f)
 	for refusing.changes.Load() < 5 {
 		require.Less(t, producer.count, 100_000)
@@ -179,7 +179,7 @@ func TestJointPullsAreSignedWithTheirBodies(t *testing.T) {
 	})
 	producer, consumer, f := newBurster(t, srv.Addr()), &burster{t: t}, newFollower()
 	producer.keys = 50
-	consumer.client = patient(t, srv.Addr(), watch, client.WithCredentials("shop", "secret"))
+	consumer.client = quiet(t, srv.Addr(), watch, client.WithCredentials("shop", "secret"))
 	followers["assigned"](consumer, f)
 	for signed.Load()+unsigned.Load() < 5 {
 		require.Less(t, producer.count, 100_000)

@@ -79,16 +79,20 @@ func receiving(t *testing.T, addr string) {
 		sent = append(sent, fmt.Sprintf("%02d", i))
 	}
 	send(t, p, topic, sent...)
-	r := receiver(t, c, fresh("workers"), topic, client.Invisible(3*time.Second))
-	ds := receive(t, r, 40)
+	var r *client.Receiver
+	var ds []*client.Delivery
+	var err error
+	fitting(3*time.Second, func(invisible time.Duration) {
+		r = receiver(t, c, fresh("workers"), topic, client.Invisible(invisible))
+		ds = receive(t, r, 40)
+		err = errors.Join(r.Ack(within(t), ds[:38]...), r.Ack(within(t), ds[1]), r.Later(within(t), ds[38], 0)) // one is acknowledged twice
+	})
+	require.NoError(t, err)
 	require.Equal(t, sent, bodies(ds))
 	for _, d := range ds {
 		require.Equal(t, 1, d.Attempt)
 		require.Equal(t, topic, d.Topic)
 	}
-	require.NoError(t, r.Ack(within(t), ds[:38]...))
-	require.NoError(t, r.Ack(within(t), ds[1]), "again")
-	require.NoError(t, r.Later(within(t), ds[38], 0))
 	for _, body := range sent[38:] { // the second one comes when the time of the first is nearly over
 		d := receive(t, r, 1)[0]
 		require.Equal(t, body, string(d.Body))
@@ -165,20 +169,25 @@ func TestTheTimeForAMessageIsChanged(t *testing.T) {
 
 // A message is ours for as long as the client renews that, and no longer. An acknowledgement after that is repeated when its answer is lost.
 func TestC122RenewedInTheBackground(t *testing.T) {
-	srv := metaqtest.Start(t)
-	c := connect(t, srv.Addr(), client.WithTimeout(200*time.Millisecond))
-	send(t, producer(t, c), "jobs", "done", "hangs")
-	r := receiver(t, c, "workers", "jobs", client.Invisible(time.Second), client.Renew(3*time.Second))
-	start := time.Now()
-	ds := receive(t, r, 2)
-	nothing(t, r, 2*time.Second)
-	srv.Inject(metaqtest.Fault{Request: protocol.ReqAckMessage, Times: 1, Lose: true})
-	require.NoError(t, r.Ack(within(t), ds[0]))
-	again := receive(t, r, 1)
-	require.GreaterOrEqual(t, time.Since(start), 3*time.Second)
-	require.Equal(t, []string{"hangs"}, bodies(again))
-	require.NoError(t, r.Ack(within(t), again...))
-	nothing(t, r, 1200*time.Millisecond)
+	inVirtualTime(t, metaqtest.Start(t, metaqtest.StoppedClock()), func(t *testing.T, v *virtual) {
+		c := v.connect(t, client.WithTimeout(200*time.Millisecond))
+		send(t, producer(t, c), "jobs", "done", "hangs")
+		r := receiver(t, c, "workers", "jobs", client.Invisible(time.Second), client.Renew(3*time.Second))
+		ds := receive(t, r, 2)
+		v.pass(2 * time.Second)
+		nothing(t, r, 10*roundTrip)
+		v.lose.Store(protocol.ReqAckMessage)
+		require.NoError(t, r.Ack(within(t), ds[0]))
+		require.Zero(t, v.lose.Load())
+		v.pass(600 * time.Millisecond)
+		nothing(t, r, 10*roundTrip)
+		v.pass(500 * time.Millisecond)
+		again := receive(t, r, 1)
+		require.Equal(t, []string{"hangs"}, bodies(again))
+		require.NoError(t, r.Ack(within(t), again...))
+		v.pass(1200 * time.Millisecond)
+		nothing(t, r, 10*roundTrip)
+	})
 }
 
 func TestReceiveGoesOnAfterRestarts(t *testing.T) {
@@ -306,7 +315,7 @@ func TestReceiveFromSeveralTopics(t *testing.T) {
 
 func TestReceiveInOrder(t *testing.T) {
 	srv := metaqtest.Start(t)
-	c := connect(t, srv.Addr(), client.WithLogger(nil), client.WithTimeout(300*time.Millisecond))
+	c := connect(t, srv.Addr(), client.WithLogger(nil))
 	srv.CreateTopic("steps", 1)
 	send(t, producer(t, c), "steps", "0", "1", "2", "3")
 	r := receiver(t, c, "walkers", "steps", client.Ordered())
@@ -321,6 +330,13 @@ func TestReceiveInOrder(t *testing.T) {
 	require.Equal(t, 2, again[0].Attempt)
 	require.NoError(t, r.Ack(within(t), again...))
 	require.Equal(t, []string{"2", "3"}, bodies(receive(t, r, 2)))
+}
+
+func receivingOne(r *client.Receiver) func(context.Context) error {
+	return func(ctx context.Context) error {
+		_, err := r.Receive(ctx, 1)
+		return err
+	}
 }
 
 func TestReceiverSaysWhatIsWrong(t *testing.T) {
@@ -340,12 +356,7 @@ func TestReceiverSaysWhatIsWrong(t *testing.T) {
 	answer, ok := errors.AsType[*client.ServerError](err)
 	require.True(t, ok, "%v", err)
 	require.Equal(t, "SUBSCRIPTION_PARSE_FAILED", answer.Name)
-	r = receiver(t, c, "H", "nowhere")
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	_, err = r.Receive(ctx, 1)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
-	require.ErrorIs(t, err, client.ErrNoQueue)
+	requireCause(t, client.ErrNoQueue, receivingOne(receiver(t, c, "H", "nowhere")))
 }
 
 func TestReceiverHasRoom(t *testing.T) {
@@ -354,29 +365,26 @@ func TestReceiverHasRoom(t *testing.T) {
 	send(t, producer(t, c), "jobs", "a", "b", "c")
 	r := receiver(t, c, "workers", "jobs", client.Buffer(2, 1, 1))
 	ds := receive(t, r, 2)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err := r.Receive(ctx, 1)
-	require.ErrorIs(t, err, client.ErrFull)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
+	requireCause(t, client.ErrFull, receivingOne(r))
 	came := incoming(t, r, 1)
 	require.NoError(t, r.Ack(within(t), ds[0]))
 	require.Len(t, came(), 1)
 }
 
 func TestObserversSeeWhatIsReceived(t *testing.T) {
-	srv := metaqtest.Start(t)
-	o := &diary{}
-	c := connect(t, srv.Addr(), client.WithObserver(o))
-	send(t, producer(t, c), "jobs", "a", "b", "c", "d")
-	r := receiver(t, c, "workers", "jobs", client.Invisible(time.Second))
-	ds := receive(t, r, 4)
-	o.lines = nil
-	require.NoError(t, r.Ack(within(t), ds[0]))
-	require.NoError(t, r.Later(within(t), ds[1], time.Hour))
-	require.Equal(t, []string{"handled a by workers ok", "handled b by workers failed"}, o.lines)
-	require.Eventually(t, func() bool { return c.Stats().Failed == 3 }, limit, time.Millisecond, "nobody has acknowledged the others")
-	require.Equal(t, client.Stats{Sent: 4, Received: 4, Consumed: 1, Failed: 3}, c.Stats())
+	inVirtualTime(t, metaqtest.Start(t, metaqtest.StoppedClock()), func(t *testing.T, v *virtual) {
+		o := &diary{}
+		c := v.connect(t, client.WithObserver(o))
+		send(t, producer(t, c), "jobs", "a", "b", "c", "d")
+		r := receiver(t, c, "workers", "jobs", client.Invisible(time.Second))
+		ds := receive(t, r, 4)
+		o.lines = nil
+		require.NoError(t, r.Ack(within(t), ds[0]))
+		require.NoError(t, r.Later(within(t), ds[1], time.Hour))
+		require.Equal(t, []string{"handled a by workers ok", "handled b by workers failed"}, o.lines)
+		v.pass(1200 * time.Millisecond)
+		require.Equal(t, client.Stats{Sent: 4, Received: 4, Consumed: 1, Failed: 3}, c.Stats(), "nobody has acknowledged the others")
+	})
 }
 
 // Messages of two brokers come together and are acknowledged together. When one broker is away the other's come all the same.
@@ -401,16 +409,23 @@ func TestReceiveFromSeveralBrokers(t *testing.T) {
 		require.Equal(t, []string{"0", "1", "2", "3"}, bodies(ds))
 		require.NoError(t, r.Ack(within(t), ds...))
 	}
-	b.RefuseConnections(true)
-	b.DropConnections()
-	start := time.Now()
-	for i := range 20 {
-		a.Send(metaqtest.Message{Topic: "jobs", Body: fmt.Append(nil, i)})
-		ds := receive(t, r, 1)
-		require.Equal(t, fmt.Sprint(i), string(ds[0].Body))
-		require.NoError(t, r.Ack(within(t), ds...))
-	}
-	require.Less(t, time.Since(start), limit, "nobody waits for the broker that is away")
+	require.NoError(t, r.Close())
+	inVirtualTime(t, a, func(t *testing.T, v *virtual) {
+		r := receiver(t, v.connect(t), "others", "jobs")
+		receive(t, r, 8)
+		v.outside(func() {
+			b.RefuseConnections(true)
+			b.DropConnections()
+		})
+		for i := range 20 {
+			v.outside(func() { a.Send(metaqtest.Message{Topic: "jobs", Body: fmt.Append(nil, i)}) })
+			began := time.Now()
+			ds := receive(t, r, 1)
+			require.LessOrEqual(t, time.Since(began), 10*roundTrip, "nobody waits for the broker that is away")
+			require.Equal(t, fmt.Sprint(i), string(ds[0].Body))
+			require.NoError(t, r.Ack(within(t), ds...))
+		}
+	})
 }
 
 // A body that cannot be read yet comes later, and the application hears of it.

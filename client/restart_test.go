@@ -69,7 +69,9 @@ func TestASendOutlivesARestartByDefault(t *testing.T) {
 	for _, together := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			s := &pipes{together: together}
-			p := producer(t, connect(t, pipedNames, client.WithDialer(s.dial), client.WithLogger(nil)))
+			c := must(client.New(pipedNames, client.WithDialer(s.dial), client.WithLogger(nil)))
+			defer c.Close()
+			p := producer(t, c)
 			send(t, p, "T", "before")
 			s.down.Store(true)
 			time.AfterFunc(12*time.Second, func() { s.down.Store(false) })

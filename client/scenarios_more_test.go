@@ -126,16 +126,15 @@ func delays(t *testing.T, addr string) {
 func recalls(t *testing.T, addr string) {
 	c := connect(t, addr)
 	p := producer(t, c)
-	topic := fresh("recalled")
-	var last client.Sent
-	for _, body := range []string{"stays", "goes"} {
-		var err error
-		last, err = p.Send(within(t), &client.Message{Topic: topic, Body: []byte(body), Delay: 3 * time.Second})
-		require.NoError(t, err)
-	}
-	require.NoError(t, p.Recall(within(t), last.Handle))
-	_, err := p.Send(within(t), &client.Message{Topic: topic, Body: []byte("end"), Delay: 4 * time.Second})
+	var topic string
+	var err error
+	delay := fitting(3*time.Second, func(delay time.Duration) {
+		topic = fresh("recalled")
+		must(p.Send(within(t), &client.Message{Topic: topic, Body: []byte("stays"), Delay: delay}))
+		err = p.Recall(within(t), must(p.Send(within(t), &client.Message{Topic: topic, Body: []byte("goes"), Delay: delay})).Handle)
+	})
 	require.NoError(t, err)
+	must(p.Send(within(t), &client.Message{Topic: topic, Body: []byte("end"), Delay: delay + time.Second}))
 	_, s := consume(t, c, fresh("patient"), client.Subscribe(topic, ""), client.FromFirst())
 	require.Equal(t, []string{"end", "stays"}, s.take(t, 2))
 }
@@ -201,9 +200,9 @@ func shareAll(t *testing.T, addr string, opts ...client.ConsumerOption) {
 	own := func(k *client.Consumer) int {
 		return len(slices.DeleteFunc(k.Queues(), func(q client.Queue) bool { return q.Topic != topic }))
 	}
-	require.Eventually(t, func() bool { return own(a) == queues/2 && own(b) == queues/2 }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return own(a) == queues/2 && own(b) == queues/2 }, limit, 10*time.Millisecond)
 	require.NoError(t, a.Close())
-	require.Eventually(t, func() bool { return own(b) == queues }, 30*time.Second, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return own(b) == queues }, limit, 10*time.Millisecond)
 	send(t, p, topic, sent[10:]...)
 	require.Equal(t, sent[10:], two.take(t, 10))
 }

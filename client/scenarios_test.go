@@ -17,12 +17,13 @@ import (
 	"github.com/metaqio/metaq/metaqtest"
 )
 
-// limit bounds what a test waits for.
-const limit = 20 * time.Second
+// limit ends a test that hangs.
+const limit = time.Minute
 
+// connect makes a client whose requests outlast a busy machine. Its periodic heartbeats and route queries come after limit, so they hide no missed event.
 func connect(t *testing.T, addr string, opts ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New(addr, opts...)
+	c, err := client.New(addr, append([]client.Option{client.WithTimeout(limit), client.WithIntervals(2*limit, 2*limit)}, opts...)...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c

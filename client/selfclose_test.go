@@ -32,7 +32,7 @@ func TestAHandlerEndsItsOwnConsumer(t *testing.T) {
 		for ending, end := range endings {
 			group := fmt.Sprint(kind, "-", ending)
 			t.Run(group, func(t *testing.T) {
-				c, self, ended := patient(t, srv.Addr()), make(chan *client.Consumer, 1), make(chan error, 3)
+				c, self, ended := quiet(t, srv.Addr()), make(chan *client.Consumer, 1), make(chan error, 3)
 				var calls atomic.Int64
 				handle := func(context.Context, *client.Delivery) error {
 					if calls.Add(1) == 1 {
@@ -52,7 +52,7 @@ func TestAHandlerEndsItsOwnConsumer(t *testing.T) {
 				require.NoError(t, k.Close(), "waits for the end")
 				require.EqualValues(t, 1, calls.Load())
 				if kind != "broadcast" {
-					offsets := must(must(patient(t, srv.Addr()).Admin(within(t))).Offsets(within(t), group, "T"))
+					offsets := must(must(quiet(t, srv.Addr()).Admin(within(t))).Offsets(within(t), group, "T"))
 					require.EqualValues(t, 1, offsets[0].Committed, "the handler's message counts")
 				}
 			})
@@ -62,7 +62,7 @@ func TestAHandlerEndsItsOwnConsumer(t *testing.T) {
 
 func TestAHandlerThatClosesAnotherConsumerWaitsForIt(t *testing.T) {
 	srv := serverWith(t, 1, "a")
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	opts := []client.ConsumerOption{client.Subscribe("T", ""), client.FromFirst()}
 	began, closing, waited := make(chan struct{}), make(chan struct{}), make(chan bool, 1)
 	var finished atomic.Bool
@@ -83,7 +83,7 @@ func TestAHandlerThatClosesAnotherConsumerWaitsForIt(t *testing.T) {
 
 // Pullers and receivers have no handler: the loop that holds their messages closes them.
 func TestALoopEndsItsPullerOrReceiver(t *testing.T) {
-	c := patient(t, serverWith(t, 1, "a", "b").Addr())
+	c := quiet(t, serverWith(t, 1, "a", "b").Addr())
 	p := puller(t, c, "pull", client.Subscribe("T", ""), client.FromFirst())
 	polled(t, p, 1)
 	require.NoError(t, p.Close())

@@ -15,7 +15,7 @@ import (
 
 func TestFlushWaitsForEarlierMessagesOnly(t *testing.T) {
 	srv := serverWith(t, 1)
-	p := producer(t, patient(t, srv.Addr()), client.Linger(time.Hour, 1<<20))
+	p := producer(t, quiet(t, srv.Addr()), client.Linger(time.Hour, 1<<20))
 	require.NoError(t, p.Flush(ended()), "there is nothing to wait for")
 	var later <-chan error
 	p.SendAsync(t.Context(), toT("a"), func(client.Sent, error) {
@@ -34,7 +34,7 @@ func TestFlushWaitsForEarlierMessagesOnly(t *testing.T) {
 }
 
 func TestManyFlushAtOnce(t *testing.T) {
-	p := producer(t, patient(t, serverWith(t, 1).Addr()), client.Linger(time.Hour, 1<<20))
+	p := producer(t, quiet(t, serverWith(t, 1).Addr()), client.Linger(time.Hour, 1<<20))
 	ctx, results := within(t), make(chan error)
 	for range 8 {
 		go func() {
@@ -55,7 +55,7 @@ func TestManyFlushAtOnce(t *testing.T) {
 
 func TestFlushWritesOneWayMessages(t *testing.T) {
 	srv := serverWith(t, 1)
-	p := producer(t, patient(t, srv.Addr()))
+	p := producer(t, quiet(t, srv.Addr()))
 	for range 100 {
 		require.NoError(t, p.SendOneWay(within(t), toT("x")))
 	}
@@ -67,7 +67,7 @@ func TestFlushWritesOneWayMessages(t *testing.T) {
 func TestShutdownOfAConsumerCommitsWhatIsDone(t *testing.T) {
 	for _, opt := range []client.ConsumerOption{client.Workers(1), client.Ordered()} {
 		srv := serverWith(t, 1, "quick", "slow")
-		c, slow := patient(t, srv.Addr()), make(chan bool)
+		c, slow := quiet(t, srv.Addr()), make(chan bool)
 		k := must(c.Consumer("G", func(ctx context.Context, d *client.Delivery) error {
 			if d.Offset == 1 {
 				slow <- true
@@ -88,7 +88,7 @@ func TestShutdownOfAConsumerCommitsWhatIsDone(t *testing.T) {
 
 func TestShutdownOfAProducerEndsItsWaiting(t *testing.T) {
 	srv := serverWith(t, 1)
-	c := patient(t, srv.Addr())
+	c := quiet(t, srv.Addr())
 	p, asked := producer(t, c, client.SendLimit(time.Hour)), make(chan error)
 	go func() { _, err := p.Request(t.Context(), toT("anybody?")); asked <- err }()
 	require.Eventually(t, func() bool { return c.Stats().Sent == 1 }, limit, time.Millisecond)

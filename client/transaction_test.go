@@ -19,7 +19,7 @@ func always(d client.Decision) client.ProducerOption {
 
 // A panic says nothing about the database, so the check decides.
 func panicInTransaction(t *testing.T, addr string) {
-	c, topic := patient(t, addr), fresh("booked")
+	c, topic := quiet(t, addr), fresh("booked")
 	p := producer(t, c, client.ProducerGroup(fresh("bank")), always(client.Commit))
 	require.PanicsWithValue(t, "afterwards", func() {
 		_, _ = p.SendInTransaction(within(t), &client.Message{Topic: topic, Body: []byte("x")}, func(context.Context, string) error { panic("afterwards") })
@@ -31,7 +31,7 @@ func panicInTransaction(t *testing.T, addr string) {
 func TestARunningTransactionIsUndecided(t *testing.T) {
 	srv := serverWith(t, 1)
 	watch, decisions := fieldOf(protocol.ReqEndTransaction, "commitOrRollback")
-	p := producer(t, patient(t, srv.Addr(), watch), always(client.Rollback), client.MaxInFlight(1<<20, 1))
+	p := producer(t, quiet(t, srv.Addr(), watch), always(client.Rollback), client.MaxInFlight(1<<20, 1))
 	_, err := p.SendInTransaction(within(t), toT("slow"), func(context.Context, string) error {
 		srv.Advance(time.Minute)
 		require.Equal(t, "0", await(t, decisions))
@@ -45,7 +45,7 @@ func TestARunningTransactionIsUndecided(t *testing.T) {
 func TestARefusedDecisionIsAnError(t *testing.T) {
 	srv := serverWith(t, 1)
 	srv.Inject(metaqtest.Fault{Request: protocol.ReqEndTransaction, Code: int(protocol.RespIllegalOperation), Remark: "decided before"})
-	p := producer(t, patient(t, srv.Addr()), always(client.Undecided))
+	p := producer(t, quiet(t, srv.Addr()), always(client.Undecided))
 	broke := errors.New("no money")
 	for result, want := range map[error]error{nil: client.ErrCommitRefused, broke: broke} {
 		sent, err := p.SendInTransaction(within(t), toT("x"), func(context.Context, string) error { return result })
@@ -57,10 +57,10 @@ func TestARefusedDecisionIsAnError(t *testing.T) {
 
 func TestOthersAnswerForAClosedProducer(t *testing.T) {
 	srv := serverWith(t, 1)
-	other := producer(t, patient(t, srv.Addr()), always(client.Commit))
+	other := producer(t, quiet(t, srv.Addr()), always(client.Commit))
 	_, err := other.SendInTransaction(within(t), toT("a"), func(context.Context, string) error { return nil })
 	require.NoError(t, err)
-	p := producer(t, patient(t, srv.Addr()), always(client.Undecided))
+	p := producer(t, quiet(t, srv.Addr()), always(client.Undecided))
 	_, err = p.SendInTransaction(within(t), toT("b"), func(context.Context, string) error { return client.ErrUndecided })
 	require.ErrorIs(t, err, client.ErrUndecided)
 	p.Close() // its connection stays

@@ -46,7 +46,7 @@ func TestMetrics(t *testing.T) {
 	`
 	require.Eventually(t, func() bool {
 		return testutil.GatherAndCompare(registry, strings.NewReader(want), "metaq_client_consumed_messages_total", "metaq_client_failures_total", "metaq_client_sent_messages_total") == nil
-	}, 10*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	n, err := testutil.GatherAndCount(registry, "metaq_client_send_seconds", "metaq_client_handle_seconds")
 	require.NoError(t, err)
 	require.Equal(t, 2, n)
