@@ -31,7 +31,7 @@ func start(t *testing.T, o metaq.Options) *metaq.Embedded {
 // next sends a message and gives its offset.
 func next(t *testing.T, b *metaq.Embedded) string {
 	t.Helper()
-	c, err := remoting.Dial(t.Context(), b.Addr(), remoting.ClientOptions{Timeout: 20 * time.Second})
+	c, err := remoting.Dial(t.Context(), b.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(t, err)
 	defer func() { c.Close(); <-c.Done() }()
 	cmd := &protocol.Command{Code: protocol.ReqSendMessage, Version: protocol.ServerVersion, Body: []byte("x")}

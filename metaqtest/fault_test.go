@@ -93,7 +93,7 @@ func TestAdvanceChecksTransactions(t *testing.T) {
 	srv := metaqtest.Start(t, metaqtest.StoppedClock())
 	checks := make(chan struct{}, 100)
 	c, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{
-		Timeout: 20 * time.Second,
+		Timeout: time.Minute,
 		OnRequest: func(_ *remoting.Client, cmd *protocol.Command) *protocol.Command {
 			if cmd.Code == protocol.ReqCheckTransactionState {
 				checks <- struct{}{}

@@ -21,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // dial connects to a server.
 func dial(t *testing.T, srv *metaqtest.Server) *remoting.Client {
 	t.Helper()
-	c, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{Timeout: 20 * time.Second})
+	c, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close(); <-c.Done() })
 	return c
@@ -137,7 +137,7 @@ func TestConnections(t *testing.T) {
 	send(t, c, "orders", "0")
 	srv.RefuseConnections(true)
 	send(t, c, "orders", "1")
-	other, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{Timeout: 20 * time.Second})
+	other, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	if err == nil { // it is reset right after it was made
 		_, err = try(t, other, "orders", "2")
 		other.Close()

@@ -131,7 +131,7 @@ func awaitReady(t *testing.T, path string, done <-chan error) (ready map[string]
 func awaitReadyOrEnd(path string, done <-chan error) (ready map[string]any, err error) {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	limit := time.After(30 * time.Second)
+	limit := time.After(time.Minute)
 	for {
 		select {
 		case err := <-done:

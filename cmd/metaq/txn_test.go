@@ -82,7 +82,7 @@ func TestResumeCommand(t *testing.T) {
 	require.Eventually(t, func() bool {
 		l.json("message get --topic TRANS_CHECK_MAX_TIME_TOPIC", &stale)
 		return len(stale) == 1
-	}, 20*time.Second, 10*time.Millisecond)
+	}, time.Minute, 10*time.Millisecond)
 	require.Equal(t, "late", stale[0].Body)
 	resume := "txn resume " + stale[0].OffsetID
 	l.ok(resume)

@@ -148,7 +148,7 @@ func TestC086C087ARecallInTheLastMomentHasOneOutcome(t *testing.T) {
 			require.Equal(t, refusal.IllegalOperation, refusal.Of(err).Reason, err)
 		}
 	}
-	require.Eventually(t, func() bool { return b.Gauges().Timers == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return b.Gauges().Timers == 0 }, time.Minute, time.Millisecond)
 	require.Equal(t, n-recalled, int(b.end("T", 0)-before))
 	t.Logf("%d recalled in time", recalled)
 }

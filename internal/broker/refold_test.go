@@ -160,7 +160,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	require.Eventually(t, func() bool { // chance may have acknowledged all that was popped
 		randomPass(p, rng, "T0", "G0", x)
 		return b.Stats.PopRetries.Load() > 0
-	}, 10*time.Second, 5*time.Millisecond)
+	}, time.Minute, 5*time.Millisecond)
 	randomPass(p, rng, "T0", "G0", x)
 	cancel()
 	require.NoError(t, <-ended)

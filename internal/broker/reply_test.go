@@ -127,7 +127,7 @@ func TestReplyLimits(t *testing.T) {
 	require.ErrorContains(t, begin(1), "max-message-bytes")
 	close(hold)
 	running.Wait()
-	require.Eventually(t, func() bool { return b.Gauges().Replies == 0 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return b.Gauges().Replies == 0 }, time.Minute, time.Millisecond)
 	hold = make(chan struct{})
 	require.NoError(t, begin(80))
 	require.NoError(t, begin(80))

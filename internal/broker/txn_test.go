@@ -78,12 +78,13 @@ func TestC093ABadHalfMessageStopsNobody(t *testing.T) {
 		_, err := shard.FoldBytes(b.txns, shard.At{Position: 1<<40 + message.Position(i)*1000, Time: 1}, bad)
 		require.NoError(t, err)
 	}
+	before := b.store.Now()
 	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Equal(t, []string{"first"}, peer.keys())
 	o, ok := b.txns.Get(1 << 40)
 	require.True(t, ok, "it is kept for an operator")
 	require.Zero(t, o.Checks, "nobody was asked")
-	require.Greater(t, o.Next, b.store.Now()+15*time.Minute.Milliseconds())
+	require.Greater(t, o.Next, before+15*time.Minute.Milliseconds())
 	list := b.transactions.List(first.Half, "P", 10)
 	require.Equal(t, 4, list.Open)
 	require.Len(t, list.Transactions, 3)
@@ -92,7 +93,7 @@ func TestC093ABadHalfMessageStopsNobody(t *testing.T) {
 	require.NoError(t, b.transactions.Tend(t.Context()))
 	require.Len(t, peer.checks, 1, "a minute later again")
 	next, _ := b.txns.Get(first.Half)
-	require.InDelta(t, b.store.Now()+time.Minute.Milliseconds(), next.Next, 10_000)
+	require.WithinRange(t, time.UnixMilli(next.Next).Add(-time.Minute), time.UnixMilli(before), time.UnixMilli(b.store.Now()))
 }
 
 // A group is asked about a bounded number of bytes at a time, about one message at least.

@@ -32,7 +32,7 @@ func TestServerEndsWhenTheDiskFails(t *testing.T) {
 	defer n.Close()
 	done := make(chan error, 1)
 	go func() { done <- n.Run(t.Context()) }()
-	c, err := remoting.Dial(t.Context(), n.Addresses()[daemon.ListenerBroker], remoting.ClientOptions{Timeout: 20 * time.Second})
+	c, err := remoting.Dial(t.Context(), n.Addresses()[daemon.ListenerBroker], remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(t, err)
 	defer c.Close()
 

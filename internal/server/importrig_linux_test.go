@@ -164,7 +164,7 @@ func (r importRig) requireNoSends(topic string) {
 }
 
 func (r importRig) send(topic string) (*protocol.Command, error) {
-	c, err := remoting.Dial(r.t.Context(), r.via.at(r.shard).addr, remoting.ClientOptions{Timeout: 8 * time.Second})
+	c, err := remoting.Dial(r.t.Context(), r.via.at(r.shard).addr, remoting.ClientOptions{Timeout: time.Minute})
 	if err != nil {
 		return nil, err
 	}

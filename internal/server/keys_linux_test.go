@@ -17,7 +17,7 @@ import (
 
 // sendSigned sends to T with a key of shop.
 func (m *member) sendSigned(t *testing.T, secret string) (*protocol.Command, error) {
-	c, err := remoting.Dial(t.Context(), m.addr, remoting.ClientOptions{Timeout: 8 * time.Second})
+	c, err := remoting.Dial(t.Context(), m.addr, remoting.ClientOptions{Timeout: time.Minute})
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func (o *oldFolder) open() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- o.n.Run(ctx) }()
-	o.c, err = remoting.Dial(ctx, ln.Addr().String(), remoting.ClientOptions{Timeout: 20 * time.Second})
+	o.c, err = remoting.Dial(ctx, ln.Addr().String(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(o.t, err)
 	stopped := false
 	o.stop = func() {

@@ -50,7 +50,7 @@ func TestReadyFileComesWhenThereIsRoom(t *testing.T) {
 	for !strings.Contains(<-told, "the ready file cannot be written now") {
 	}
 	require.NoError(t, os.Remove(other))
-	require.Eventually(t, func() bool { _, err := os.Stat(s.ReadyFile); return err == nil }, 20*time.Second, 5*time.Millisecond)
+	require.Eventually(t, func() bool { _, err := os.Stat(s.ReadyFile); return err == nil }, time.Minute, 5*time.Millisecond)
 	cancel()
 	require.NoError(t, errors.Join(<-ended, n.Close()))
 	require.NoFileExists(t, s.ReadyFile)

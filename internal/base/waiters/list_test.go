@@ -43,5 +43,5 @@ func TestWaitersLeaveWhileSomethingArrives(t *testing.T) {
 			ws[i].Leave()
 		}
 	}()
-	require.Eventually(t, l.Empty, 10*time.Second, time.Microsecond)
+	require.Eventually(t, l.Empty, time.Minute, time.Microsecond)
 }

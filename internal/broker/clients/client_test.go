@@ -3,7 +3,6 @@ package clients
 import (
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -27,16 +26,26 @@ func TestSubscriptionsAreFoundWithAndWithoutAnIndex(t *testing.T) {
 	}
 }
 
-// A linear search for each of these subscriptions takes more than a minute.
-func TestARepeatedHeartbeatTakesLinearTime(t *testing.T) {
+// Comparing two heartbeats looks up each subscription, so both need their index.
+func TestARepeatedHeartbeatIsComparedThroughItsIndex(t *testing.T) {
 	table, c := newTable(), &Client{ID: "a"}
-	beat := func() []string {
-		n := consumerOf(200_000)
-		n.Subscriptions = n.Subscriptions[:200_000]
-		return table.beat(c, &Heartbeat{Consumers: []*Consumer{n}})
+	require.Equal(t, []string{"G"}, table.beat(c, heartbeatOf(1000)))
+	require.Len(t, c.consumers["G"].byTopic, 1000)
+	require.Empty(t, table.beat(c, heartbeatOf(1000)))
+	require.Len(t, c.consumers["G"].byTopic, 1000)
+}
+
+func heartbeatOf(topics int) *Heartbeat {
+	n := consumerOf(topics)
+	n.Subscriptions = n.Subscriptions[:topics]
+	return &Heartbeat{Consumers: []*Consumer{n}}
+}
+
+// With a linear search for each subscription, a heartbeat takes more than a minute.
+func BenchmarkRepeatedHeartbeat(b *testing.B) {
+	table, c, h := newTable(), &Client{ID: "a"}, heartbeatOf(200_000)
+	table.beat(c, h)
+	for b.Loop() {
+		table.beat(c, h)
 	}
-	require.Equal(t, []string{"G"}, beat())
-	began := time.Now()
-	require.Empty(t, beat())
-	require.Less(t, time.Since(began), 15*time.Second)
 }

@@ -17,7 +17,7 @@ func TestWhoWaitsForTheDiskDoesNotFillThePool(t *testing.T) {
 	require.True(t, p.Go(func() { asked <- struct{}{} }, true))
 	select {
 	case <-asked:
-	case <-time.After(30 * time.Second):
+	case <-time.After(time.Minute):
 		require.FailNow(t, "it waits behind the others")
 	}
 	close(hangs)

@@ -326,10 +326,9 @@ func TestStoppingEndsRepliesOnTheirWay(t *testing.T) {
 	_, pushed := r.requester(t, "silent", func(*protocol.Command) *protocol.Command { return nil })
 	answer := c.later(protocol.ReqSendReplyMessage, replyFields(forClient("silent"), nil), []byte("x"))
 	wait(t, pushed)
-	begin := time.Now()
 	r.stop()
-	require.Less(t, time.Since(begin), 9*time.Second)
 	if a, ok := <-answer; ok {
+		require.NotContains(t, a.Remark, "has not answered in time")
 		require.Equal(t, int32(protocol.RespSystemError), a.Code)
 	}
 }

@@ -19,7 +19,7 @@ import (
 //   - types of topics that are always checked, which types_test.go covers;
 //   - its own limits and texts for names, properties and filters, which badinput_test.go covers.
 var expressible = strings.Fields(`
-	C117APopped C114Retention C118Nothing C121C125Renewed C124AClientDies C132TheLast C137Wrong C113C139Each C058Long C115ATopic C126Retries
+	C117APopped C114Retention C118Nothing C121C125Renewed C124AClientDies C132TheLast C137Wrong C113C139Each C058Long C115ATopic C126Retries C131
 	ReceiptsOutlive MessagesThatAGroupMayHave WaitingPops NoWaitingPop
 	APopGivesItsGroup ALargeMessageIsPopped WhatCanHaveNoRetryTopic ManySmallMessages PairsWithoutOffsets LateAcknowledgements
 	PoppedMessagesWait LeftOversWait HalfAndDelayedMessagesWait ADamagedMessageHolds C077 C208
@@ -31,7 +31,7 @@ var expressible = strings.Fields(`
 	ATransactionIsRolledBack C100C303 C091 C094 TheNumberOfOpenTransactions WhatIsTooOld ContradictingDecisions OthersDecideForASender
 
 	APullMakesItsGroup AnAnswerHasLimits AScanThatFindsNothing APullIsFilteredByTag C112 AScanBySQL AColdPullBySQL AWaitingPullGoesOn
-	C043NoArrival AllWhoWait AWaitingPullEndsWithItsTime AFilteredPullWaits ThereIsALimitToWaitingPulls AConnectionThatEnds
+	C043AnArrival C043NoArrival AllWhoWait AWaitingPullEndsWithItsTime AFilteredPullWaits ThereIsALimitToWaitingPulls AConnectionThatEnds
 	AWaitingPullIsToldThatItsTopic APullWaitsThough ManyShortConnections ADelayedMessageWakes
 	AnOffsetIsKept C146C213 C156C157C158 AToolTakesAnOffsetBack AGroupStartsAtTheBeginning AGroupIsNotBehindTheEnd
 
@@ -39,14 +39,6 @@ var expressible = strings.Fields(`
 
 // failovers need replicas.
 var failovers = []string{"ATransactionSurvivesItsLeader", "ACommitOfATransactionSurvives", "ASendThatDiedWithItsLeader"}
-
-// These scenarios have time limits, so they do not run in parallel with the other tests.
-func TestScenariosWithTimeLimits(t *testing.T) {
-	for _, name := range []string{"C131", "C043AnArrival"} {
-		t.Run("one node", func(t *testing.T) { conformance.RunOnOneNode(t, scenarioDoor, name) })
-		t.Run("follower", func(t *testing.T) { conformance.RunThroughFollower(t, scenarioDoor, name) })
-	}
-}
 
 func TestScenariosOnOneNode(t *testing.T) {
 	t.Parallel()

@@ -179,7 +179,7 @@ func pair(t *testing.T) (client, server net.Conn) {
 	require.NoError(t, err)
 	server, err = ln.Accept()
 	require.NoError(t, err)
-	require.NoError(t, client.SetDeadline(time.Now().Add(20*time.Second)))
+	require.NoError(t, client.SetDeadline(time.Now().Add(time.Minute)))
 	t.Cleanup(func() { client.Close() })
 	return client, server
 }

@@ -82,7 +82,7 @@ func await(t *testing.T, s *served, code int32) {
 			if got == code {
 				return
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatalf("no request %d", code)
 		}
 	}

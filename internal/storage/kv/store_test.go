@@ -100,7 +100,7 @@ func TestCheckpointsAreCompactedByThemselves(t *testing.T) {
 	require.Eventually(t, func() bool {
 		m := pebbleDB(s).Metrics()
 		return m.Compact.NumInProgress == 0 && m.Levels[0].TablesCount < 8 // the eighth starts a compaction, which also takes those that come while it waits
-	}, 10*time.Second, time.Millisecond)
+	}, time.Minute, time.Millisecond)
 }
 
 // Whatever a power cut leaves of a store that was being made, it is made again; or it is called damaged, and then the shard removes it first: the

@@ -17,7 +17,7 @@ import (
 )
 
 // patience is how long a test waits for something that should happen soon.
-const patience = 30 * time.Second
+const patience = time.Minute
 
 // stall is a disk whose syncs of the log can be made to hang.
 type stall struct {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,6 +23,23 @@ import (
 
 var alone = suite{door: direct, durability: shard.Async}
 
+// C043: no timer stands between an arrival and the answer to a waiting pull.
+func TestC043AnArrivalWakesAPullWithoutDelay(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r, c := alone.start(t, options{queues: 1})
+		r.makeGroup("G", nil)
+		for i := range int64(50) {
+			waits := c.pullLater("G", "T", 0, i)
+			r.untilWaiting(1)
+			began := time.Now()
+			c.mustSend("T", 0, "x", "")
+			require.Len(t, wait(t, waits).records, 1)
+			require.Zero(t, time.Since(began))
+		}
+	})
+}
+
 // steppedClock is the machine's clock, which somebody sets while the server runs.
 type steppedClock struct{ by atomic.Int64 }
 
@@ -31,6 +49,10 @@ func (c *steppedClock) now() int64 { return time.Now().UnixMilli() + c.by.Load()
 // ones, and transactions that nobody decides. What waits for a moment waits until the clock says it.
 func TestTheClockIsSetBackWhileMessagesWait(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, setTheClockBack)
+}
+
+func setTheClockBack(t *testing.T) {
 	const hour = 3600_000
 	clock := new(steppedClock)
 	r, c := alone.start(t, options{shard: func(o *shard.Options) { o.Now = clock.now }, config: func(c *broker.Config) {
@@ -55,7 +77,7 @@ func TestTheClockIsSetBackWhileMessagesWait(t *testing.T) {
 	clock.by.Store(-hour)
 	require.Equal(t, "delayed", string(c.await("T", 0, 0).Body))
 	require.Equal(t, "level", string(c.await("L", 0, 0).Body))
-	require.GreaterOrEqual(t, time.Since(begun), 850*time.Millisecond)
+	require.WithinRange(t, time.Now(), begun.Add(850*time.Millisecond), begun.Add(3*time.Second))
 	require.NoError(t, c.recall("T", far).err)
 	wait(t, c.checks)
 	again := c.pop("G", "P", popWait(15*time.Second))

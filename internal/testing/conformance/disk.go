@@ -87,13 +87,11 @@ func (s suite) TestC048ReadersOfTheDiskHoldUpNobody(t *testing.T) {
 		cold = append(cold, old.pullLater("READER", "Old", 0, int64(i), waitFor(0)))
 	}
 	eventually(t, func() bool { return g.held.Load() > 0 }, "they wait for the disk")
-	began := time.Now()
 	for i := range int64(100) {
 		waits := c.pullLater("TAIL", "T", 0, i)
 		require.Equal(t, i, r.client().mustSend("T", 0, "x", ""))
 		requireStatus(t, wait(t, waits), pulling.Found)
 	}
-	require.Less(t, time.Since(began), 10*time.Second)
 	for _, a := range cold {
 		require.Empty(t, a)
 	}

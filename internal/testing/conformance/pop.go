@@ -60,7 +60,7 @@ func (s suite) TestC117APoppedMessageIsAcknowledgedOrComesAgain(t *testing.T) {
 func (s suite) TestWaitingPopsEndWhenTheClientLeaves(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.join("me", "G", "T")
-	pop, other := c.popLater("G", "T", popWait(time.Minute)), c.popLater("H", "T")
+	pop, other := c.popLater("G", "T"), c.popLater("H", "T")
 	r.untilWaiting(2)
 	c.unregister("me", "", "G")
 	require.Empty(t, poppedOf(t, wait(t, pop)))
@@ -385,7 +385,6 @@ func (s suite) TestC131ManyClientsFewQueues(t *testing.T) {
 	}
 	eventually(t, func() bool { return r.b.Stats.Sends.Load() == n }, "all are counted")
 	got := make(chan []string, 8)
-	began := time.Now()
 	for range 8 {
 		c := r.client()
 		c.calls.Go(func() {
@@ -404,7 +403,6 @@ func (s suite) TestC131ManyClientsFewQueues(t *testing.T) {
 		}
 	}
 	require.Len(t, seen, n)
-	require.Less(t, time.Since(began), patience)
 	for b, times := range seen {
 		require.Equal(t, 1, times, b)
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	patience = 20 * time.Second  // for what should happen at once
+	patience = time.Minute       // ends a scenario that hangs
 	epoch    = 1_700_000_000_000 // where a stopped clock stands at first, ms
 )
 

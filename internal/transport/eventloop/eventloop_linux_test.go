@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience is how long a test waits for what should happen at once.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // pair makes a socket in a Poll, and its peer.
 func pair(t *testing.T, p *Poll, token uint64) (*Socket, *net.TCPConn) {

@@ -33,12 +33,26 @@ func exchange(t *testing.T, conn net.Conn, code int32, body []byte) net.Conn {
 
 func TestOnlyAConnectionThatSignsInOutlastsTheTime(t *testing.T) {
 	overDrivers(t, func(t *testing.T, d driverCase) {
-		t.Parallel()
-		ts := startWithSignIn(t, d, 2*time.Second)
-		member := exchange(t, ts.dial(), codeEcho, nil)
-		closedBy(t, exchange(t, ts.dial(), codeNever, nil))
+		ts := startWithSignIn(t, d, time.Hour)
+		member, stranger := exchange(t, ts.dial(), codeNever, nil), exchange(t, ts.dial(), codeNever, nil)
+		var timers []*time.Timer
+		set := ts.srv.anonymous
+		set.mu.Lock()
+		for e := set.all.Front(); e != nil; e = e.Next() {
+			timers = append(timers, e.Value.(*anonymousSession).timer)
+		}
+		set.mu.Unlock()
+		exchange(t, member, codeEcho, nil)
+		for _, timer := range timers { // the hour is over for both
+			timer.Reset(0)
+		}
+		closedBy(t, stranger)
 		exchange(t, member, codeEcho, nil)
 		require.EqualValues(t, 1, ts.srv.Stats().Closed["not-signed-in"])
+
+		brief := startWithSignIn(t, d, time.Millisecond)
+		_, _ = brief.dial().Write(request(codeNever, 1, nil)) // the connection may be closed already
+		eventually(t, func() bool { return brief.srv.Stats().Closed["not-signed-in"] == 1 }, "the timer follows the option")
 	})
 }
 

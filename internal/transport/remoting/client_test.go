@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -57,34 +58,68 @@ func TestClientLargeFrames(t *testing.T) {
 	})
 }
 
-func TestClientTimeouts(t *testing.T) {
+func TestLateAnswersReachNobody(t *testing.T) {
 	overDrivers(t, func(t *testing.T, d driverCase) {
 		ts := start(t, d, Options{})
-		c := ts.client(func(o *ClientOptions) { o.Timeout = 200 * time.Millisecond })
-		ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
-		defer cancel()
-		_, err := c.Call(ctx, &protocol.Command{Code: codeLater})
-		require.ErrorIs(t, err, context.DeadlineExceeded)
+		c := ts.client()
+		for range 4 {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
+			_, err := c.Call(ctx, &protocol.Command{Code: codeLater})
+			cancel()
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+		}
+		for range 4 { // too late: whoever has the places now must not get them
+			wait(t, ts.later)()
+		}
+		requireOwnAnswers(t, c)
+	})
+}
+
+func requireOwnAnswers(t *testing.T, c *Client) {
+	t.Helper()
+	for range 10 {
+		reply, err := c.Call(context.Background(), &protocol.Command{Code: codeEcho, Body: []byte("mine")})
+		require.NoError(t, err)
+		require.Equal(t, "mine", string(reply.Body))
+	}
+	require.NoError(t, c.Err())
+}
+
+func TestClientTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 200 * time.Millisecond
+		near, far := net.Pipe()
+		go func() { // holds the answers to codeLater until a codeEcho comes
+			var out []byte
+			for r := (frameReader{conn: far}); ; {
+				cmd, err := r.next()
+				if err != nil {
+					return
+				}
+				reply := cmd.Reply(0, "")
+				reply.Body = cmd.Body
+				if out = reply.Append(out); cmd.Code == codeEcho {
+					_, _ = far.Write(out) // a failure ends the next read
+					out = nil
+				}
+			}
+		}()
+		c, err := Dial(t.Context(), "pipe", ClientOptions{Timeout: timeout, Dial: func(context.Context, string, string) (net.Conn, error) { return near, nil }})
+		require.NoError(t, err)
+		defer func() { c.Close(); <-c.Done() }()
+		began := time.Now()
 		_, err = c.Call(context.Background(), &protocol.Command{Code: codeLater})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		failed := make(chan error, 2)
+		require.Equal(t, timeout, time.Since(began))
+		failed, began := make(chan error, 2), time.Now()
 		for range 2 {
 			c.Go(&protocol.Command{Code: codeLater}, func(_ *protocol.Command, err error) { failed <- err })
 		}
 		for range 2 {
 			require.ErrorIs(t, wait(t, failed), context.DeadlineExceeded)
+			require.WithinRange(t, time.Now(), began.Add(timeout), began.Add(2*timeout))
 		}
-		for range 4 { // too late: whoever has the places now must not get them
-			wait(t, ts.later)()
-		}
-		for range 10 {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
-			reply, err := c.Call(ctx, &protocol.Command{Code: codeEcho, Body: []byte("mine")})
-			cancel()
-			require.NoError(t, err)
-			require.Equal(t, "mine", string(reply.Body))
-		}
-		require.NoError(t, c.Err())
+		requireOwnAnswers(t, c)
 	})
 }
 
@@ -156,7 +191,8 @@ func TestClientStuckWrite(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer ln.Close()
-	c, err := Dial(context.Background(), ln.Addr().String(), ClientOptions{Timeout: 50 * time.Millisecond})
+	unbounded := func(_ context.Context, network, addr string) (net.Conn, error) { return net.Dial(network, addr) }
+	c, err := Dial(context.Background(), ln.Addr().String(), ClientOptions{Timeout: 50 * time.Millisecond, Dial: unbounded})
 	require.NoError(t, err)
 	conn, err := ln.Accept()
 	require.NoError(t, err)

@@ -198,6 +198,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 		once := ts.dial()
 		_, err := once.Write(request(codeEcho, 0, nil))
 		require.NoError(t, err)
+		active := time.Now() // the server has seen the busy connection's last activity no earlier
 		busy := ts.client()
 		stop, ended := make(chan struct{}), make(chan error, 1)
 		go func() {
@@ -210,20 +211,24 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 					ended <- nil
 					return
 				}
+				began := time.Now()
 				if _, err := busy.Call(context.Background(), &protocol.Command{Code: codeEcho}); err != nil {
 					ended <- err
 					return
 				}
+				active = began
 			}
 		}()
 		closedBy(t, once)
 		require.ErrorIs(t, wait(t, ts.closed).CloseReason(), ErrIdle)
 		if !d.tls { // a silent connection is in the handshake there
 			closedBy(t, silent)
-			require.EqualValues(t, 2, ts.srv.Stats().Closed["idle"])
+			eventually(t, func() bool { return ts.srv.Stats().Closed["idle"] >= 2 }, "both are counted")
 		}
 		close(stop)
-		require.NoError(t, <-ended)
+		if err := <-ended; err != nil {
+			require.GreaterOrEqual(t, time.Since(active), time.Second, "closed before it was idle: %v", err)
+		}
 	})
 }
 

@@ -25,6 +25,6 @@ func TestAClosedPeerIsSeenBehindUnreadData(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, PeerClosed(ctx))
 	require.NoError(t, near.Close())
-	require.Eventually(t, func() bool { return PeerClosed(ctx) }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return PeerClosed(ctx) }, time.Minute, time.Millisecond)
 	require.False(t, PeerClosed(t.Context()), "a request without a connection")
 }

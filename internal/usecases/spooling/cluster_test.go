@@ -211,7 +211,7 @@ func TestAccessRulesApplyOnBothSides(t *testing.T) {
 		await(t, protocol.ReqName(code), func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
-			conn, err := remoting.Dial(ctx, other.Addr(), remoting.ClientOptions{})
+			conn, err := remoting.Dial(t.Context(), other.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 			require.NoError(t, err)
 			defer conn.Close()
 			request := &protocol.Command{Code: code, Version: protocol.ServerVersion, Body: []byte(body)}

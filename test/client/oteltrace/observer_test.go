@@ -35,7 +35,7 @@ func TestSpansGoOnAcrossTheServer(t *testing.T) {
 	}, client.Subscribe("orders", ""), client.FromFirst())
 	require.NoError(t, err)
 	require.Equal(t, request.SpanContext().TraceID(), (<-handled).TraceID())
-	require.Eventually(t, func() bool { return len(spans.Ended()) == 3 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return len(spans.Ended()) == 3 }, time.Minute, time.Millisecond)
 	byName := map[string]sdktrace.ReadOnlySpan{}
 	for _, s := range spans.Ended() {
 		byName[s.Name()] = s

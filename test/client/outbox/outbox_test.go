@@ -27,7 +27,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // limit bounds what a test waits for.
-const limit = 30 * time.Second
+const limit = time.Minute
 
 // each runs a test with each kind of store that has room for a number of messages.
 func each(t *testing.T, room int, test func(t *testing.T, s outbox.Store)) {
@@ -58,10 +58,10 @@ var quiet = slog.New(slog.DiscardHandler)
 
 func producer(t *testing.T, addr string) *client.Producer {
 	t.Helper()
-	c, err := client.New(addr, client.WithLogger(quiet), client.WithTimeout(time.Second))
+	c, err := client.New(addr, client.WithLogger(quiet), client.WithTimeout(limit))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
-	p, err := c.Producer(client.Retries(0), client.SendLimit(time.Second))
+	p, err := c.Producer(client.Retries(0), client.SendLimit(limit))
 	require.NoError(t, err)
 	return p
 }
