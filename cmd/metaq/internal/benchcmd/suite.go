@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/tools/bench"
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -26,8 +27,8 @@ type suite struct {
 	encoding protocol.Encoding
 	duration time.Duration
 	warmUp   time.Duration
-	prefix   string // of its topics
-	pid      int    // of the server, when its processor time can be looked at
+	prefix   string             // of its topics
+	own      *localcluster.Node // nil with --server
 }
 
 // suiteRow is what one load came to.
@@ -98,16 +99,14 @@ func newSuite() *cobra.Command {
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
-		own, err := startOwnServer(ctx, *durability)
-		if err != nil {
-			return err
-		}
-		s.pid = own.pid()
-		c, err := admin.Connect(ctx, own.address, admin.Options{})
-		if err == nil {
-			err = errors.Join(s.measure(ctx, c, *output), c.Close())
-		}
-		return errors.Join(err, own.stop())
+		return withOwnServer(ctx, *durability, func(own *localcluster.Node) error {
+			s.own = own
+			c, err := admin.Connect(ctx, own.Ready.Addresses["nameserver"], admin.Options{})
+			if err != nil {
+				return err
+			}
+			return errors.Join(s.measure(ctx, c, *output), c.Close())
+		})
 	}
 	return cmd
 }
@@ -170,9 +169,9 @@ func (s *suite) cleanUp() error {
 // row runs a load and fills in what all have.
 func (s *suite) row(name string, run func(show func(bench.Progress)) (suiteRow, loads, error)) (suiteRow, error) {
 	show, clear := showProgress(s.cmd, name)
-	before := cpuTime(s.pid)
+	before := s.serverCPUTime()
 	r, l, err := run(show)
-	used := cpuTime(s.pid) - before
+	used := s.serverCPUTime() - before
 	clear()
 	if err != nil {
 		return r, err
@@ -182,6 +181,14 @@ func (s *suite) row(name string, run func(show func(bench.Progress)) (suiteRow, 
 		r.CPU = float64(used) / float64(time.Microsecond) / float64(r.Messages)
 	}
 	return r, nil
+}
+
+// serverCPUTime is the processor time that the server has used, or 0 if that is unknown.
+func (s *suite) serverCPUTime() time.Duration {
+	if s.own == nil {
+		return 0
+	}
+	return s.own.CPUTime()
 }
 
 // sends gives a load that sends to a topic.
