@@ -62,9 +62,7 @@ func TestAvailableTopicsTakeSendsOnBothSides(t *testing.T) {
 	require.Equal(t, []string{alone.address}, others[0].spools().Unreported)
 	kept := alone.spools().Partitions[0].Kept
 
-	for _, n := range g {
-		n.inside("nft", "flush table ip faults")
-	}
+	g.heal()
 	delivered := func(n *node) int64 {
 		if list := n.spools().Partitions; len(list) > 0 {
 			return list[0].Delivered

@@ -28,9 +28,7 @@ func (n *node) limitMemory(bytes int64) {
 	dir, err := os.MkdirTemp(parent, "metaq-test-")
 	if err == nil {
 		n.t.Cleanup(func() {
-			if n.cmd != nil {
-				n.kill()
-			}
+			n.kill()
 			eventually(n.t, func() error { return os.Remove(dir) })
 		})
 		err = os.WriteFile(filepath.Join(dir, setting), []byte(strconv.FormatInt(bytes, 10)), 0)
@@ -44,7 +42,7 @@ func (n *node) limitMemory(bytes int64) {
 // diskReads is the bytes that the kernel has read from the disk for the nodes.
 func (g group) diskReads() (bytes int64) {
 	for _, n := range g {
-		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", n.cmd.Process.Pid))
+		text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", n.server.PID()))
 		require.NoError(n.t, err)
 		_, value, _ := strings.Cut(string(text), "\nread_bytes:")
 		var read int64

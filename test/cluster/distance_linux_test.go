@@ -4,12 +4,13 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
 // moveAway puts nodes of [bridge] on a bridge of their own, a round trip away from the others and from the clients. This process holds the frames
@@ -17,13 +18,13 @@ import (
 func (g group) moveAway(t *testing.T, roundTrip time.Duration) {
 	run(t, "ip", "link", "add", "name", "far", "up", "arp", "off", "type", "bridge")
 	var ends []*os.File
-	for _, hub := range []string{"hub", "far"} {
+	for _, hub := range []string{localcluster.Bridge, "far"} {
 		run(t, "ip", "link", "add", "name", hub+"-port", "up", "master", hub, "type", "veth", "peer", "name", hub+"-line")
 		run(t, "ip", "link", "set", hub+"-line", "arp", "off", "up")
 		ends = append(ends, openFrames(t, hub+"-line"))
 	}
 	for _, n := range g {
-		run(t, "ip", "link", "set", "node"+strings.Split(n.program[1], "/")[2], "master", "far")
+		run(t, "ip", "link", "set", n.namespace.Link, "master", "far")
 	}
 	go delayFrames(ends[0], ends[1], roundTrip/2)
 	go delayFrames(ends[1], ends[0], roundTrip/2)

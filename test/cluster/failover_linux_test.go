@@ -8,11 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/testing/testenv"
 )
 
 // TestKillingTheLeaderLosesNothing logs the fail-over figures. They count when one of its clusters has the machine to itself.
@@ -83,9 +84,9 @@ func freezeLeader(t *testing.T, shards int) {
 	g := newGroup(t).form(shards)
 	l := startLoad(g)
 	leader := g.awaitWhole()
-	leader.signal(syscall.SIGSTOP)
+	leader.freeze()
 	l.awaitProgress()
-	leader.signal(syscall.SIGCONT)
+	leader.thaw()
 	g.awaitWhole()
 	l.check(g)
 }
@@ -124,7 +125,7 @@ func TestARollingRestartShowsNoError(t *testing.T) {
 		t.Skip("part of the long run: set METAQ_FAILOVERS")
 	}
 	next := filepath.Join(t.TempDir(), "metaq")
-	require.NoError(t, build(next, "next"))
+	require.NoError(t, testenv.Build(next, "next"))
 	withShards(t, func(t *testing.T, shards int) {
 		g := newGroup(t).form(shards)
 		l := startLoad(g)

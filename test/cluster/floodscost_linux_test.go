@@ -123,7 +123,7 @@ func (n *node) turn(args string, limits attributes) (rate, cost float64) {
 
 // processorTime is the sum of the run times of the server's threads.
 func (n *node) processorTime() (sum time.Duration) {
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", n.cmd.Process.Pid))
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", n.server.PID()))
 	require.NoError(n.t, err)
 	for _, thread := range threads {
 		var ran time.Duration

@@ -1,12 +1,9 @@
 package cluster_test
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
-	"os"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -51,19 +48,7 @@ func TestHTTPSendsNeedNoControlLeader(t *testing.T) {
 	t.Log("sends:", percentiles(took))
 
 	for _, n := range g {
-		n.signal(syscall.SIGCONT)
+		n.thaw()
 	}
 	require.Equal(t, want, g.awaitWhole().read(topic))
-}
-
-// freeze returns when the process has stopped.
-func (n *node) freeze() {
-	n.signal(syscall.SIGSTOP)
-	eventually(n.t, func() error {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
-		if err == nil && !bytes.Contains(stat, []byte(") T ")) {
-			return fmt.Errorf("%s still runs: %s", n.address, stat)
-		}
-		return err
-	})
 }

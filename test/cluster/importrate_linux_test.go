@@ -39,12 +39,12 @@ func TestImportRate(t *testing.T) {
 	s.createTopics(16, "backlog")
 	var n *node
 	timed := func(args ...string) time.Duration {
-		source, destination := processorTime(t, s.brokers[0].cmd.Process), processorTime(t, n.cmd.Process)
+		source, destination := processorTime(t, s.brokers[0].cmd.Process), n.server.CPUTime()
 		cmd, begun := command(t.Context(), binary, args...), time.Now()
 		out, err := cmd.CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		took := time.Since(begun)
-		source, destination = processorTime(t, s.brokers[0].cmd.Process)-source, processorTime(t, n.cmd.Process)-destination
+		source, destination = processorTime(t, s.brokers[0].cmd.Process)-source, n.server.CPUTime()-destination
 		t.Logf("%v: %v; processor time for each message: source %v, command %v, destination %v", args[:2], took.Round(time.Millisecond),
 			source/messages, (cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())/messages, destination/messages)
 		return took

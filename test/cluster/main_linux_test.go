@@ -7,7 +7,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -16,7 +15,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -25,6 +23,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/internal/testing/testenv"
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
 // limit is how long anything may take on a slow machine; nothing waits for it to pass.
@@ -34,44 +34,21 @@ const limit = 2 * time.Minute
 const lastLines = 30
 
 var (
-	binary = os.Getenv("METAQ_BIN")
+	binary string
 	secret = handshake.NewSecret()
 	long   = os.Getenv("METAQ_FAILOVERS") != ""
 )
 
+// secretVariable gives nodes and commands the cluster's secret.
+var secretVariable = "METAQ_CLUSTER_SECRET=" + secret
+
+var missing = testenv.Missing
+
 func TestMain(m *testing.M) {
-	os.Setenv("METAQ_LOGIN_FILE", os.DevNull) // not the logins of whoever runs the tests
-	if binary == "" {
-		dir, err := os.MkdirTemp("", "metaq-cluster-")
-		if err != nil {
-			panic(err)
-		}
-		defer os.RemoveAll(dir)
-		binary = filepath.Join(dir, "metaq")
-		if err := build(binary, "first"); err != nil {
-			panic(err)
-		}
-	}
 	flag.Set("test.parallel", strconv.Itoa(min(3*runtime.GOMAXPROCS(0), 12))) // the tests mostly wait; the command line is read later
-	m.Run()
-}
-
-func build(path, version string) error {
-	cmd := exec.Command("go", "build", "-ldflags=-s -w -X main.version="+version, "-o", path, "github.com/metaqio/metaq/cmd/metaq")
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the program: %w\n%s", err, out)
+	if err := testenv.RunWithBinary(m, &binary); err != nil {
+		panic(err)
 	}
-	return nil
-}
-
-// missing leaves a test out that this machine cannot run; where all have to run (METAQ_TEST_SKIP=no) it fails.
-func missing(t testing.TB, what string) {
-	t.Helper()
-	if os.Getenv("METAQ_TEST_SKIP") == "no" {
-		t.Fatal("missing, and METAQ_TEST_SKIP=no: " + what)
-	}
-	t.Skip("missing: " + what)
 }
 
 // withShards runs a test with one shard and with three, side by side.
@@ -99,41 +76,41 @@ func eventually(t testing.TB, f func() error) {
 }
 
 func command(ctx context.Context, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "METAQ_") }), "METAQ_CLUSTER_SECRET="+secret,
-		"METAQ_LOGIN_FILE="+os.DevNull)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd := localcluster.Command(ctx, program, args...)
+	cmd.Env = append(cmd.Env, secretVariable)
 	return cmd
 }
 
-// node is a data folder at an address, and the process that runs there.
+// node is a [localcluster.Node] whose errors fail the test. A change of address or program applies from the next start.
 type node struct {
 	t       testing.TB
 	address string
 	dir     string
 	program []string // the command line before its arguments
-	cmd     *exec.Cmd
-	ended   chan struct{}
-	logFrom int // where the log of this process begins
+	server  localcluster.Node
+
+	// Set by [bridge].
+	network   *localcluster.Network
+	namespace *localcluster.Host
 }
 
-// newNode takes a loopback address of its own, so that nobody gets its port while it is down.
 func newNode(t testing.TB) *node {
 	t.Helper()
-	ln, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(250), rand.N(250), 1+rand.N(250)))
+	addresses, err := localcluster.FreeAddresses(1)
 	require.NoError(t, err)
-	defer ln.Close()
-	n := &node{t: t, address: ln.Addr().String(), dir: t.TempDir(), program: []string{binary}}
+	n := &node{t: t, address: addresses[0], dir: t.TempDir(), program: []string{binary}}
+	n.server = localcluster.Node{Dir: n.dir, LogFile: n.path("log"), Env: []string{secretVariable}, Args: []string{
+		"--nameserver-port=-1", "--grpc-port=-1", "--http-port=-1",
+		"--set=segment-bytes=16MiB", "--set=retention-time=3650d", "--set=disk-max-use=100", "--set=disk-stop-use=100",
+	}}
 	t.Cleanup(func() {
-		if n.cmd != nil {
-			n.kill()
-		}
-		n.logFrom = 0
+		n.kill()
+		log, _ := os.ReadFile(n.server.LogFile) // there is none before the first start
 		if t.Failed() {
-			lines := strings.SplitAfter(n.said(), "\n")
+			lines := strings.SplitAfter(string(log), "\n")
 			t.Logf("%s said last:\n%s", n.address, strings.Join(lines[max(len(lines)-lastLines, 0):], ""))
 		}
-		require.NotContains(t, n.said(), secret)
+		require.NotContains(t, string(log), secret)
 	})
 	return n
 }
@@ -147,66 +124,54 @@ func (n *node) path(name string) string { return filepath.Join(n.dir, name) }
 
 func (n *node) start(more ...string) {
 	n.t.Helper()
-	n.logFrom += len(n.said())
-	log, err := os.OpenFile(n.path("log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	require.NoError(n.t, err)
-	defer log.Close()
-	host, port, _ := net.SplitHostPort(n.address)
-	cmd, ended := command(n.t.Context(), n.program[0], slices.Concat(n.program[1:], []string{
-		"server", "--data", n.path("data"), "--bind", host, "--broker-port", port, "--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1",
-		"--set=segment-bytes=16MiB", "--set=retention-time=3650d", "--set=disk-max-use=100", "--set=disk-stop-use=100",
-	}, more)...), make(chan struct{})
-	cmd.Stderr = log
-	require.NoError(n.t, cmd.Start())
-	go func() { cmd.Wait(); close(ended) }()
-	n.cmd, n.ended = cmd, ended
+	n.server.Program, n.server.Address = n.program, n.address
+	require.NoError(n.t, n.server.Start(more...))
+	context.AfterFunc(n.t.Context(), n.server.Process.Kill) // before the clean-ups, which may wait for clients of a frozen node
 }
 
-func (n *node) said() string {
-	b, _ := os.ReadFile(n.path("log")) // there is none before the first start
-	return string(b[n.logFrom:])
+// said is the log since the latest start.
+func (n *node) said() string { return n.server.Log() }
+
+// requireStep fails the test if a step returns an error or hangs.
+func (n *node) requireStep(step func(context.Context) error) {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(n.t.Context(), limit)
+	defer cancel()
+	require.NoError(n.t, step(ctx), n.address)
 }
 
 func (n *node) awaitLog(text string) {
 	n.t.Helper()
-	eventually(n.t, func() error {
-		select {
-		case <-n.ended:
-			require.Contains(n.t, n.said(), text)
-		default:
-		}
-		if !strings.Contains(n.said(), text) {
-			return fmt.Errorf("%s does not say %q", n.address, text)
-		}
-		return nil
-	})
+	n.requireStep(func(ctx context.Context) error { return n.server.AwaitLog(ctx, text) })
 }
 
 func (n *node) awaitReady() { n.awaitLog(`"msg":"ready"`) }
 
 func (n *node) requireExit(code int, saying string) {
 	n.t.Helper()
-	select {
-	case <-n.ended:
-	case <-time.After(limit):
-		n.t.Fatalf("%s does not end", n.address)
-	}
-	require.Equal(n.t, code, n.cmd.ProcessState.ExitCode())
+	var got int
+	n.requireStep(func(ctx context.Context) (err error) {
+		got, err = n.server.Wait(ctx)
+		return err
+	})
+	require.Equal(n.t, code, got)
 	require.Contains(n.t, n.said(), saying)
 }
 
-func (n *node) signal(s syscall.Signal) { require.NoError(n.t, n.cmd.Process.Signal(s)) }
-
 func (n *node) stop() {
 	n.t.Helper()
-	n.signal(syscall.SIGTERM)
-	n.requireExit(0, "")
+	n.requireStep(n.server.Stop)
 }
 
 func (n *node) kill() {
-	n.cmd.Process.Kill()
-	<-n.ended
+	if n.server.Process != nil {
+		n.server.Kill()
+	}
 }
+
+func (n *node) freeze() { n.requireStep(n.server.Freeze) }
+
+func (n *node) thaw() { require.NoError(n.t, n.server.Thaw()) }
 
 // ask runs a command against the node.
 func (n *node) ask(args ...string) (string, error) {

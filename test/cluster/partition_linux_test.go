@@ -2,11 +2,8 @@ package cluster_test
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
-	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -32,16 +30,16 @@ type partition struct {
 }
 
 var partitions = []partition{
-	{"the leader is cut off", func(g group) { g[0].isolate("drop", g[1:]) }, []int{0}},
-	{"a follower is cut off", func(g group) { g[2].isolate("drop", g[:2]) }, []int{2}},
+	{"the leader is cut off", func(g group) { g[0].isolate(localcluster.Drop, g[1:]) }, []int{0}},
+	{"a follower is cut off", func(g group) { g[2].isolate(localcluster.Drop, g[:2]) }, []int{2}},
 	{"the leader hears nobody", func(g group) { g[0].rule("input ip saddr %s drop", g[1:]) }, []int{0}},
 	{"nobody hears the leader", func(g group) { g[0].rule("output ip daddr %s drop", g[1:]) }, []int{0}},
-	{"the leader's connections are reset", func(g group) { g[0].isolate("tcp dport 10911 reject with tcp reset", g[1:]) }, []int{0}},
+	{"the leader's connections are reset", func(g group) { g[0].isolate(localcluster.Reset, g[1:]) }, []int{0}},
 	{"the leader calls others, and cannot be called", func(g group) { g[0].rule("input ip saddr %s tcp dport 10911 drop", g[1:]) }, nil},
 	{"the leader is called, and cannot call", func(g group) { g[0].rule("output ip daddr %s tcp dport 10911 drop", g[1:]) }, nil},
-	{"only a third node reaches both the leader and a follower", func(g group) { g[0].isolate("drop", g[2:]) }, nil},
-	{"the leader vanishes for clients too", func(g group) { g[0].inside("nft", "add rule ip faults input drop; add rule ip faults output drop") }, nil},
-	{"each node is alone", func(g group) { g[0].isolate("drop", g[1:]); g[1].isolate("drop", g[2:]) }, []int{0, 1, 2}},
+	{"only a third node reaches both the leader and a follower", func(g group) { g[0].isolate(localcluster.Drop, g[2:]) }, nil},
+	{"the leader vanishes for clients too", func(g group) { g[0].isolateFromAll() }, nil},
+	{"each node is alone", func(g group) { g[0].isolate(localcluster.Drop, g[1:]); g[1].isolate(localcluster.Drop, g[2:]) }, []int{0, 1, 2}},
 }
 
 // partitionTime is how long a partition lasts at least: several election timeouts.
@@ -78,9 +76,7 @@ func (p partition) play(g group, l *load) {
 	for served := len(p.minority) == len(g); !served; served = time.Since(begun) > partitionTime {
 		l.awaitProgress()
 	}
-	for _, n := range g {
-		n.inside("nft", "flush table ip faults")
-	}
+	g.heal()
 	g.awaitWhole()
 	l.awaitProgress()
 }
@@ -126,27 +122,13 @@ func bridgedGroup(t *testing.T) group { return bridge(t, newGroup(t)) }
 
 // bridge gives each node a namespace of its own.
 func bridge(t *testing.T, g group) group {
-	addresses, err := net.InterfaceAddrs()
+	network, err := localcluster.NewNetwork()
 	require.NoError(t, err)
-	require.Empty(t, addresses, "this is no new network namespace")
-	run(t, "ip", "link", "set", "lo", "up")
-	run(t, "ip", "link", "add", "name", "hub", "up", "type", "bridge")
-	run(t, "ip", "address", "add", "192.0.2.100/24", "dev", "hub")
-	for i, n := range g {
-		holder := command(t.Context(), "sleep", "infinity") // of the namespace
-		holder.SysProcAttr.Cloneflags = syscall.CLONE_NEWNET
-		require.NoError(t, holder.Start())
-		t.Cleanup(func() { holder.Wait() })
-		pid := strconv.Itoa(holder.Process.Pid)
-		n.address, n.program = fmt.Sprintf("192.0.2.%d:10911", i+1), []string{"nsenter", "--net=/proc/" + pid + "/ns/net", binary}
-		run(t, "ip", "link", "add", "name", "node"+pid, "up", "master", "hub", "type", "veth", "peer", "name", "eth0", "netns", pid)
-		n.inside("ip", "address", "add", n.host()+"/24", "dev", "eth0")
-		n.inside("ip", "link", "set", "eth0", "up")
-		n.inside("ip", "link", "set", "lo", "up")
-		n.inside("nft", "add table ip faults")
-		for _, hook := range []string{"input", "output"} {
-			n.inside("nft", fmt.Sprintf("add chain ip faults %s { type filter hook %[1]s priority 0; }", hook))
-		}
+	t.Cleanup(network.Close)
+	for _, n := range g {
+		host, err := network.AddHost()
+		require.NoError(t, err)
+		n.network, n.namespace, n.address, n.program = network, host, host.Address, host.Inside(binary)
 	}
 	return g
 }
@@ -157,20 +139,22 @@ func run(t testing.TB, line ...string) {
 	require.NoError(t, err, "%q: %s", line, out)
 }
 
-// inside runs a command in the namespace of a node of [bridgedGroup].
-func (n *node) inside(line ...string) { run(n.t, slices.Concat(n.program[:2], line)...) }
-
 // rule adds one for the address of each of the others.
 func (n *node) rule(pattern string, others group) {
 	for _, other := range others {
-		n.inside("nft", "add rule ip faults "+fmt.Sprintf(pattern, other.host()))
+		require.NoError(n.t, n.namespace.AddRules(fmt.Sprintf(pattern, other.host())))
 	}
 }
 
-// isolate gives a verdict on the packets between the node and others, where they arrive.
-func (n *node) isolate(verdict string, others group) {
-	n.rule("input ip saddr %s "+verdict, others)
+// isolate cuts the links between the node and others.
+func (n *node) isolate(verdict localcluster.Verdict, others group) {
 	for _, other := range others {
-		other.rule("input ip saddr %s "+verdict, group{n})
+		require.NoError(n.t, n.namespace.Cut(other.namespace, verdict))
 	}
 }
+
+// isolateFromAll cuts the node off from clients too.
+func (n *node) isolateFromAll() { require.NoError(n.t, n.namespace.CutAll()) }
+
+// heal restores all links of the group's network.
+func (g group) heal() { require.NoError(g[0].t, g[0].network.Heal()) }

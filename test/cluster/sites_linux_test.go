@@ -53,9 +53,7 @@ func TestEachZoneIsCutInTurn(t *testing.T) {
 		t.Logf("zone z%d is cut off: all senders have gone on after %v", i/2, time.Since(cut).Round(time.Millisecond))
 		rest[0].awaitAnswer("must not fail now", "cluster", "status")
 		l.awaitProgress()
-		for _, n := range g {
-			n.inside("nft", "flush table ip faults")
-		}
+		g.heal()
 	}
 	g.awaitBalance()
 	l.check(g)

@@ -186,7 +186,7 @@ func TestARegionIsCutUnderLoadAndTheStandbyTakesOver(t *testing.T) {
 	l.awaitProgress()
 	l.awaitProgress()
 	for _, n := range old {
-		n.inside("nft", "add rule ip faults input drop; add rule ip faults output drop")
+		n.isolateFromAll()
 	}
 	begun := time.Now()
 	eventually(t, func() error { // the survivors count the voters as in reach for two more seconds
@@ -201,9 +201,7 @@ func TestARegionIsCutUnderLoadAndTheStandbyTakesOver(t *testing.T) {
 	t.Log("all senders went on after", time.Since(begun).Round(time.Millisecond))
 
 	begun = time.Now()
-	for _, n := range all {
-		n.inside("nft", "flush table ip faults")
-	}
+	all.heal()
 	for _, n := range old {
 		n.requireExit(1, fencedText)
 	}

@@ -6,43 +6,32 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"strconv"
 	"strings"
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
-// startMetaQ gives each node a loopback address of its own, so that a route shows which node leads a shard.
-func startMetaQ(nodes int, durability string, flags ...string) func(context.Context, *server) error {
+// startMetaQ starts a server or a cluster. Each node has a loopback address of its own, so a route shows which node leads a shard.
+func startMetaQ(size int, durability string, flags ...string) func(context.Context, *server) error {
 	return func(ctx context.Context, s *server) error {
-		s.brokers = nodes
-		names, broker := strconv.Itoa(freePort()), strconv.Itoa(freePort())
-		var hosts, join []string
-		for i := range nodes {
-			host := fmt.Sprintf("127.0.0.%d", i+1)
-			hosts, join, s.addrs = append(hosts, host), append(join, host+":"+broker), append(s.addrs, host+":"+names)
-		}
-		for _, host := range hosts {
-			args := []string{
-				s.program, "server", "--data", host, "--ready-file", host + ".ready", "--durability", durability, "--bind", host,
-				"--nameserver-port", names, "--broker-port", broker, "--vip-port", "-1", "--grpc-port", "0", "--http-port", "0",
-			}
-			if nodes > 1 {
-				args = append(args, "--join", strings.Join(join, ","))
-			}
-			if err := s.launch(append(args, flags...)...); err != nil {
-				return err
-			}
-		}
-		return s.await(ctx, func(context.Context) (err error) {
-			for _, host := range hosts {
-				_, missing := os.Stat(s.dir + "/" + host + ".ready")
-				err = errors.Join(err, missing)
-			}
-			return err
+		nodes, err := localcluster.New(size, localcluster.Node{
+			Program: []string{s.program}, Dir: s.dir, Args: append([]string{"--durability", durability, "--vip-port=-1"}, flags...), Prepare: s.prepare,
 		})
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, startLimit)
+		defer cancel()
+		if err := nodes.Start(ctx); err != nil {
+			return err
+		}
+		s.brokers = size
+		for _, n := range nodes {
+			s.processes, s.addrs = append(s.processes, n.Process), append(s.addrs, n.Ready.Addresses["nameserver"])
+		}
+		return nil
 	}
 }
 

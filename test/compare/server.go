@@ -10,10 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
 // startLimit bounds the wait for a server, and for a new topic.
@@ -25,62 +28,43 @@ type server struct {
 	dir       string
 	addrs     []string // what clients are given
 	brokers   int      // that a topic of RocketMQ's protocol has
-	processes []*process
-}
-
-type process struct {
-	cmd   *exec.Cmd
-	log   string
-	ended chan struct{}
+	processes []*localcluster.Process
 }
 
 // launch starts a process that cannot outlive this one.
 func (s *server) launch(args ...string) error {
-	log, err := os.Create(filepath.Join(s.dir, fmt.Sprintf("%d.log", len(s.processes))))
+	cmd := localcluster.Command(context.Background(), args[0], args[1:]...)
+	s.prepare(cmd)
+	p, err := localcluster.StartProcess(cmd, filepath.Join(s.dir, fmt.Sprintf("%d.log", len(s.processes))))
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	cmd := exec.Command(args[0], args[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
-	cmd.Env = append(cleanEnvironment(), "ROCKETMQ_HOME="+s.dir)
-	// With a session of its own, the kernel schedules it as it would a service.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	p := &process{cmd, log.Name(), make(chan struct{})}
 	s.processes = append(s.processes, p)
-	go func() {
-		_ = cmd.Wait() // await reports an early end, with the log
-		close(p.ended)
-	}()
 	return nil
+}
+
+// prepare gives the processes of all systems the same conditions.
+func (s *server) prepare(cmd *exec.Cmd) {
+	cmd.Dir, cmd.Env = s.dir, append(cleanEnvironment(), "ROCKETMQ_HOME="+s.dir)
+	cmd.SysProcAttr.Setsid = true // with a session of its own, the kernel schedules it as it would a service
 }
 
 // cleanEnvironment keeps the user's settings, servers and logins away from what is measured.
 func cleanEnvironment() []string {
-	env := []string{"METAQ_LOGIN_FILE=" + os.DevNull}
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "METAQ_") && !strings.HasPrefix(v, "NAMESRV_ADDR=") {
-			env = append(env, v)
-		}
-	}
-	return env
+	return slices.DeleteFunc(localcluster.Environment(), func(v string) bool { return strings.HasPrefix(v, "NAMESRV_ADDR=") })
 }
 
 // signal goes by process handle, so it cannot hit a later process with the same number.
 func (s *server) signal(sig syscall.Signal) {
 	for _, p := range s.processes {
-		_ = p.cmd.Process.Signal(sig) // it may have ended
+		_ = p.Signal(sig) // it may have ended
 	}
 }
 
 // stop kills the processes, since nobody needs their data.
 func (s *server) stop() error {
-	s.signal(syscall.SIGKILL)
 	for _, p := range s.processes {
-		<-p.ended
+		p.Kill()
 	}
 	return os.RemoveAll(s.dir)
 }
@@ -97,11 +81,8 @@ func (s *server) await(ctx context.Context, try func(context.Context) error) err
 			return nil
 		}
 		for _, p := range s.processes {
-			select {
-			case <-p.ended:
-				log, _ := os.ReadFile(p.log) // only adds to the error
-				return fmt.Errorf("the server ended: %s", bytes.TrimSpace(log[max(0, len(log)-600):]))
-			default:
+			if ended := p.CheckRunning(); ended != nil {
+				return ended
 			}
 		}
 		select {
@@ -146,8 +127,7 @@ func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 // cpu is the processor time that the server's processes have used.
 func (s *server) cpu() (sum time.Duration) {
 	for _, p := range s.processes {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid)) // the load fails if the process has ended
-		sum += ticks(stat[bytes.LastIndexByte(stat, ')')+1:], 11, 12)
+		sum += p.CPUTime()
 	}
 	return sum
 }

@@ -20,10 +20,10 @@ import (
 func TestStartAndStop(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, dir)
-	require.Equal(t, s.cmd.Process.Pid, s.pid)
+	require.Equal(t, s.node.PID(), s.pid)
 	s.awaitLog(`"msg":"ready"`)
 	var first map[string]any
-	line, _, _ := strings.Cut(s.log.String(), "\n")
+	line, _, _ := strings.Cut(s.node.Log(), "\n")
 	require.NoError(t, json.Unmarshal([]byte(line), &first), "the log is JSON where no terminal is: %s", line)
 	require.Equal(t, "metaq starts", first["msg"])
 	require.NotEmpty(t, first["version"])
@@ -45,7 +45,7 @@ func TestStartAndStop(t *testing.T) {
 	tail := s.metric("metaq_log_tail_position_bytes")
 	require.InDelta(t, 20, s.metric("metaq_sent_messages_total"), 0)
 	s.stop()
-	require.Contains(t, s.log.String(), `"msg":"stopping"`)
+	require.Contains(t, s.node.Log(), `"msg":"stopping"`)
 
 	s = start(t, dir)
 	require.GreaterOrEqual(t, s.metric("metaq_log_checkpointed_position_bytes"), tail, "a checkpoint was written at the stop")
@@ -77,7 +77,7 @@ func TestSecondSignalEndsAtOnce(t *testing.T) {
 	s.signal(syscall.SIGINT)
 	s.signal(syscall.SIGCONT)
 	require.Equal(t, 1, s.wait())
-	require.Contains(t, s.log.String(), "second signal")
+	require.Contains(t, s.node.Log(), "second signal")
 	os.Remove(s.readyFile()) // may be left
 	s = start(t, dir)
 	require.Equal(t, []string{"acknowledged"}, s.dial().read("T", 0))

@@ -5,8 +5,6 @@ package ops_test
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -15,12 +13,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/testing/testenv"
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
 // limit is how long anything may take on a slow machine; nothing waits for it to pass.
@@ -28,232 +28,101 @@ const limit = 60 * time.Second
 
 var binary string
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+var missing = testenv.Missing
 
 // roleEnv says what the test's own binary is when a test starts it again: one of roles.
 const roleEnv = "METAQ_OPS_ROLE"
 
 var roles = map[string]func(args []string) error{"member": runMember, "shop": runShop, "ledger": runLedger}
 
-func run(m *testing.M) int {
-	os.Setenv("METAQ_LOGIN_FILE", os.DevNull) // not the logins of whoever runs the tests
+func TestMain(m *testing.M) {
+	var err error
 	if role := os.Getenv(roleEnv); role != "" {
-		if err := roles[role](os.Args[1:]); err != nil {
-			fmt.Fprintln(os.Stderr, err)
-			return 1
-		}
-		return 0
+		err = roles[role](os.Args[1:])
+	} else {
+		err = testenv.RunWithBinary(m, &binary)
 	}
-	if binary = os.Getenv("METAQ_BIN"); binary != "" {
-		return m.Run()
-	}
-	dir, err := os.MkdirTemp("", "metaq-ops-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
+		os.Exit(1)
 	}
-	defer os.RemoveAll(dir)
-	if err := os.Chmod(dir, 0o755); err != nil { // other users run it too
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	binary = filepath.Join(dir, "metaq")
-	build := exec.Command("go", "build", "-o", binary, "github.com/metaqio/metaq/cmd/metaq")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build the program: %v\n%s", err, out)
-		return 1
-	}
-	return m.Run()
 }
 
-// missing leaves a test out that this machine cannot run; where all have to run (METAQ_TEST_SKIP=no) it fails.
-func missing(t *testing.T, what string) {
-	t.Helper()
-	if os.Getenv("METAQ_TEST_SKIP") == "no" {
-		t.Fatal("missing, and METAQ_TEST_SKIP=no: " + what)
-	}
-	t.Skip("missing: " + what)
-}
-
-// output is what a process has said so far.
-type output struct {
-	mu      sync.Mutex
-	text    bytes.Buffer
-	changed chan struct{} // closed and replaced by each write
-}
-
-func newOutput() *output { return &output{changed: make(chan struct{})} }
-
-func (o *output) Write(p []byte) (int, error) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	close(o.changed)
-	o.changed = make(chan struct{})
-	return o.text.Write(p)
-}
-
-func (o *output) String() string {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return o.text.String()
-}
-
-// server is a running program.
+// server is a started [localcluster.Node] whose errors fail the test.
 type server struct {
 	t     *testing.T
-	dir   string
-	cmd   *exec.Cmd
-	log   *output
-	ended chan struct{}
-	err   error             // of the process; after ended
+	node  *localcluster.Node
 	addrs map[string]string // of the listeners
 	pid   int               // as the ready file says
 }
 
-// arguments are those of a server with its data in dir, on free ports; its segments are small, since tests are many.
-func arguments(dir string, more ...string) []string {
-	return append([]string{
-		"server", "--data", filepath.Join(dir, "data"), "--ready-file", filepath.Join(dir, "ready"), "--set", "segment-bytes=16MiB",
-		"--nameserver-port", "0", "--broker-port", "0", "--grpc-port", "0", "--http-port", "0",
-	}, more...)
+// newNode describes a server with its data in dir, on free ports; its segments are small, since tests are many.
+func newNode(dir string) *localcluster.Node {
+	return &localcluster.Node{Program: []string{binary}, Dir: dir, Args: []string{"--set", "segment-bytes=16MiB"}}
 }
+
+func arguments(dir string, more ...string) []string { return newNode(dir).Arguments(more...) }
 
 // start starts a server and waits until it is ready.
 func start(t *testing.T, dir string, more ...string) *server {
 	t.Helper()
-	s := launch(t, dir, more...)
-	s.awaitReady()
-	return s
+	return startNode(t, newNode(dir), more...)
 }
 
-// launch starts a server.
-func launch(t *testing.T, dir string, more ...string) *server {
+// startNode is start for a node that the test has adjusted.
+func startNode(t *testing.T, n *localcluster.Node, more ...string) *server {
 	t.Helper()
-	return launchBy(t, dir, exec.Command(binary, arguments(dir, more...)...))
-}
-
-// launchBy starts a server by a command that becomes it.
-func launchBy(t *testing.T, dir string, cmd *exec.Cmd) *server {
-	t.Helper()
-	s := &server{t: t, dir: dir, cmd: cmd, log: newOutput(), ended: make(chan struct{})}
-	s.cmd.Stderr = s.log
-	s.cmd.Env = environment()
-	require.NoError(t, s.cmd.Start())
-	go func() { s.err = s.cmd.Wait(); close(s.ended) }()
+	n.LogFile = filepath.Join(t.TempDir(), "log") // the node's folder may be on a full disk
+	require.NoError(t, n.Start(more...))
 	t.Cleanup(func() {
-		s.cmd.Process.Signal(syscall.SIGCONT)
-		s.cmd.Process.Kill() // an error says that it has ended already
-		<-s.ended
+		n.Kill()
 		if t.Failed() {
-			t.Logf("the server in %s said:\n%s", dir, s.log)
+			t.Logf("the server in %s said:\n%s", n.Dir, n.Log())
 		}
 	})
+	s := &server{t: t, node: n}
+	s.requireStep(n.AwaitReady)
+	s.addrs, s.pid = n.Ready.Addresses, n.Ready.PID
 	return s
 }
 
-// environment is ours without what configures a server.
-func environment() (env []string) {
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "METAQ_") {
-			env = append(env, v)
-		}
-	}
-	return env
-}
+var environment = localcluster.Environment
 
-func (s *server) readyFile() string { return filepath.Join(s.dir, "ready") }
-
-// awaitReady waits for the ready file.
-func (s *server) awaitReady() {
+// requireStep fails the test if a step returns an error or hangs.
+func (s *server) requireStep(step func(context.Context) error) {
 	s.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	late := time.After(limit)
-	for {
-		select {
-		case <-s.ended:
-			s.t.Fatalf("the server ended: %v", s.err)
-		case <-late:
-			s.t.Fatal("the server did not become ready")
-		case <-tick.C:
-		}
-		addrs, pid, err := readReady(s.readyFile())
-		if errors.Is(err, os.ErrNotExist) {
-			continue
-		}
-		require.NoError(s.t, err)
-		s.addrs, s.pid = addrs, pid
-		return
-	}
+	ctx, cancel := context.WithTimeout(s.t.Context(), limit)
+	defer cancel()
+	require.NoError(s.t, step(ctx))
 }
 
-// readReady reads a ready file.
-func readReady(path string) (addrs map[string]string, pid int, err error) {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, 0, err
-	}
-	var ready map[string]any
-	if err := json.Unmarshal(b, &ready); err != nil {
-		return nil, 0, err
-	}
-	addrs = map[string]string{}
-	for name, v := range ready {
-		if addr, ok := v.(string); ok {
-			addrs[name] = addr
-		}
-	}
-	number, _ := ready["pid"].(float64)
-	return addrs, int(number), nil
-}
+func (s *server) readyFile() string { return s.node.ReadyFile() }
 
 // awaitLog waits until the log says something.
 func (s *server) awaitLog(text string) {
 	s.t.Helper()
-	late := time.After(limit)
-	for {
-		s.log.mu.Lock()
-		changed, said := s.log.changed, strings.Contains(s.log.text.String(), text)
-		s.log.mu.Unlock()
-		if said {
-			return
-		}
-		select {
-		case <-changed:
-		case <-s.ended:
-			require.Contains(s.t, s.log.String(), text, "the server ended: %v", s.err)
-			return
-		case <-late:
-			s.t.Fatalf("the server did not say %q", text)
-		}
-	}
+	s.requireStep(func(ctx context.Context) error { return s.node.AwaitLog(ctx, text) })
 }
 
 func (s *server) signal(sig syscall.Signal) {
 	s.t.Helper()
-	require.NoError(s.t, s.cmd.Process.Signal(sig))
+	require.NoError(s.t, s.node.Signal(sig))
 }
 
 // wait waits until the process has ended and returns its exit code; -1 when a signal ended it.
-func (s *server) wait() int {
+func (s *server) wait() (code int) {
 	s.t.Helper()
-	select {
-	case <-s.ended:
-		return s.cmd.ProcessState.ExitCode()
-	case <-time.After(limit):
-		s.t.Fatal("the server did not end")
-		return 0
-	}
+	s.requireStep(func(ctx context.Context) (err error) {
+		code, err = s.node.Wait(ctx)
+		return err
+	})
+	return code
 }
 
-// stop ends the server in order, as it has to: within 10 s, with code 0.
+// stop ends the server in order, as it has to: with code 0, and without its ready file.
 func (s *server) stop() {
 	s.t.Helper()
-	begun := time.Now()
-	s.signal(syscall.SIGTERM)
-	require.Equal(s.t, 0, s.wait(), "exit code")
-	require.Less(s.t, time.Since(begun), 10*time.Second)
+	s.requireStep(s.node.Stop)
 	_, err := os.Stat(s.readyFile())
 	require.ErrorIs(s.t, err, os.ErrNotExist, "the ready file is removed")
 }
@@ -261,9 +130,16 @@ func (s *server) stop() {
 // kill ends the server without a chance to do anything.
 func (s *server) kill() {
 	s.t.Helper()
-	s.signal(syscall.SIGKILL)
+	require.NoError(s.t, s.node.CheckRunning())
+	s.node.Kill()
 	require.Equal(s.t, -1, s.wait())
 	require.NoError(s.t, os.Remove(s.readyFile()))
+}
+
+// readReady reads the ready file of a server that may have been restarted.
+func readReady(path string) (addrs map[string]string, pid int, err error) {
+	ready, err := localcluster.ReadReady(path)
+	return ready.Addresses, ready.PID, err
 }
 
 // get asks a listener by HTTP.

@@ -17,20 +17,21 @@ func TestAKernelThatForbidsExecutableMemoryFiles(t *testing.T) {
 	if err != nil {
 		missing(t, "Linux 6.3 or newer, which can forbid executable memory files: "+err.Error())
 	}
-	strictly := func(args ...string) *exec.Cmd {
-		cmd := exec.Command("sh", append([]string{"-c", `test $$ = 1 && echo 2 > "$0" && exec "$@"`, setting}, args...)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
-		return cmd
+	strictly := func(program ...string) []string {
+		return append([]string{"sh", "-c", `test $$ = 1 && echo 2 > "$0" && exec "$@"`, setting}, program...)
 	}
-	out, err := strictly("cat", setting).CombinedOutput()
+	inNamespace := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} }
+	probe := exec.Command("sh", strictly("cat", setting)[1:]...)
+	inNamespace(probe)
+	out, err := probe.CombinedOutput()
 	if err != nil {
 		missing(t, fmt.Sprintf("the right to make a pid namespace and to set %s in it, which root has: %v %s", setting, err, out))
 	}
 	require.Equal(t, "2\n", string(out))
 
-	dir := t.TempDir()
-	s := launchBy(t, dir, strictly(append([]string{binary}, arguments(dir)...)...))
-	s.awaitReady()
+	n := newNode(t.TempDir())
+	n.Program, n.Prepare = strictly(binary), inNamespace
+	s := startNode(t, n)
 	require.Equal(t, 1, s.pid)
 	c := s.dial()
 	c.mustSend("T", 0, []byte("through the ring"))

@@ -61,9 +61,9 @@ func killLeaders(ctx context.Context, c cluster, kills int, ready <-chan struct{
 		i := slices.IndexFunc(byAge, func(s *server) bool { return slices.Contains(leaders, s) })
 		victim := byAge[i]
 		byAge = append(slices.Delete(byAge, i, i+1), victim)
-		victim.kill()
+		victim.Kill()
 		pause(ctx, downtime)
-		if err := victim.start(); err != nil {
+		if err := victim.Start(); err != nil {
 			return err
 		}
 		pause(ctx, killInterval-downtime)

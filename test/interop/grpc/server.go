@@ -2,65 +2,34 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
 // The administrator of the server that requires authentication.
 const adminName, adminSecret = "root", "root-secret-1"
 
-// server is a MetaQ process that keeps its folder and its addresses over restarts.
+// server is a node, with the addresses from its ready file.
 type server struct {
-	Broker, GRPC string // from the ready file
-
-	dir  string
-	args []string
-	cmd  *exec.Cmd
+	*localcluster.Node
+	Broker, GRPC string
 }
 
-func newServer(args ...string) (*server, error) {
-	dir, err := os.MkdirTemp(*state, "server-")
-	return &server{dir: dir, args: append([]string{"server", "--data", filepath.Join(dir, "data"), "--ready-file", filepath.Join(dir, "ready"),
-		"--nameserver-port=-1", "--vip-port=-1", "--http-port=-1", "--grpc-port=0", "--broker-port=0",
-		"--set=segment-bytes=16MiB", "--set=disk-max-use=100", "--set=disk-stop-use=100"}, args...)}, err
-}
-
-func (s *server) start() error {
-	log, err := os.OpenFile(filepath.Join(s.dir, "log"), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	s.cmd = exec.Command(*binary, s.args...)
-	s.cmd.Stderr = log
-	// The caller's METAQ_ variables would be settings.
-	s.cmd.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "METAQ_") }),
-		"METAQ_CLUSTER_SECRET="+strings.Repeat("interop-", 8))
-	return s.cmd.Start()
-}
-
-func (s *server) kill() {
-	if s.cmd != nil && s.cmd.Process != nil {
-		_ = s.cmd.Process.Kill() // it may have ended
-		_ = s.cmd.Wait()
-	}
-}
-
-// crash returns an error if the server's log shows a panic.
+// crash returns an error if the log of any of the server's starts shows a panic.
 func (s *server) crash() error {
-	log, err := os.ReadFile(filepath.Join(s.dir, "log"))
+	log, err := os.ReadFile(filepath.Join(s.Dir, "log"))
 	for _, sign := range []string{"\npanic:", "\nfatal error:", "\nWARNING: DATA RACE"} {
 		if at := bytes.Index(log, []byte(sign)); at >= 0 {
 			return errors.New(string(log[at:min(len(log), at+3000)]))
@@ -98,51 +67,31 @@ type cluster []*server
 
 // startCluster starts a single server, or several nodes with as many shards. It returns what it has started, also with an error.
 func startCluster(ctx context.Context, size int, args ...string) (c cluster, err error) {
-	var addresses []string
-	for range size {
-		// On an address of its own, no outgoing connection takes the port while the node is down.
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(250), rand.N(250), 1+rand.N(250)))
-		if err != nil {
-			return nil, err
-		}
-		addresses = append(addresses, listener.Addr().String())
-		listener.Close()
+	dir, err := os.MkdirTemp(*state, "server-")
+	if err != nil {
+		return nil, err
 	}
-	for _, address := range addresses {
-		own := args
-		if size > 1 {
-			host, port, _ := strings.Cut(address, ":")
-			own = append([]string{"--bind", host, "--broker-port", port, "--grpc-port=-1", "--join", strings.Join(addresses, ",")}, args...)
-		}
-		s, err := newServer(own...)
-		if err != nil {
-			return c, err
-		}
-		c = append(c, s)
-		if err := s.start(); err != nil {
-			return c, err
-		}
+	flags := []string{"--nameserver-port=-1", "--vip-port=-1", "--http-port=-1", "--set=segment-bytes=16MiB", "--set=disk-max-use=100", "--set=disk-stop-use=100"}
+	if size > 1 { // every port serves gRPC, and the broker's stays the same over restarts
+		flags = append(flags, "--grpc-port=-1")
 	}
-	for _, s := range c {
-		if err := poll(ctx, s.readAddresses); err != nil {
-			return c, fmt.Errorf("%w: %s", err, tail(filepath.Join(s.dir, "log")))
-		}
+	nodes, err := localcluster.New(size, localcluster.Node{
+		Program: []string{*binary}, Dir: dir, Args: append(flags, args...), Env: []string{"METAQ_CLUSTER_SECRET=" + strings.Repeat("interop-", 8)},
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := nodes.Start(ctx); err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		broker := n.Ready.Addresses["broker"]
+		c = append(c, &server{Node: n, Broker: broker, GRPC: cmp.Or(n.Ready.Addresses["grpc"], broker)})
 	}
 	if size > 1 {
 		_, err = c.awaitLeaders(ctx)
 	}
 	return c, err
-}
-
-func (s *server) readAddresses() error {
-	text, err := os.ReadFile(filepath.Join(s.dir, "ready"))
-	if err == nil {
-		err = json.Unmarshal(text, s)
-	}
-	if s.GRPC == "" { // every port serves gRPC
-		s.GRPC = s.Broker
-	}
-	return err
 }
 
 // awaitLeaders waits until each shard has a leader and would survive its loss. It returns the leaders.
@@ -182,7 +131,7 @@ func (c cluster) endpoints() (addresses []string) {
 // stop kills the servers, and returns their panics.
 func (c cluster) stop() (err error) {
 	for _, s := range c {
-		s.kill()
+		s.Kill()
 		err = errors.Join(err, s.crash())
 	}
 	return err
