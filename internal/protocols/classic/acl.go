@@ -15,7 +15,7 @@ const subjectPrefix = "User:"
 
 // userOfSubject returns the user whom the subject of a request names.
 func (r *request) userOfSubject() (string, error) {
-	subject := extText(r.Command, "subject")
+	subject := r.Ext.Text("subject")
 	kind, user, _ := strings.Cut(subject, ":")
 	if !strings.EqualFold(kind+":", subjectPrefix) || strings.TrimSpace(user) == "" {
 		return "", refusal.New(refusal.InvalidParameter, "the subject is %.100q, and has to be %sNAME", subject, subjectPrefix)
@@ -52,7 +52,7 @@ func putACL(ctx context.Context, r *request, users *access.Service) *protocol.Co
 func deleteACL(ctx context.Context, r *request, users *access.Service) *protocol.Command {
 	user, err := r.userOfSubject()
 	if err == nil {
-		err = unlessMissing(users.DeleteRules(ctx, r.caller, user, extText(r.Command, "policyType"), extText(r.Command, "resource")))
+		err = unlessMissing(users.DeleteRules(ctx, r.caller, user, r.Ext.Text("policyType"), r.Ext.Text("resource")))
 	}
 	return r.changedAccess(err)
 }
@@ -71,7 +71,7 @@ func listACLs(_ context.Context, r *request, users *access.Service) *protocol.Co
 	if unlessMissing(err) != nil {
 		return r.fail(err)
 	}
-	subjects, resources := strings.ToLower(extText(r.Command, "subjectFilter")), extText(r.Command, "resourceFilter")
+	subjects, resources := strings.ToLower(r.Ext.Text("subjectFilter")), r.Ext.Text("resourceFilter")
 	var list []protocol.AclInfo
 	for _, u := range all {
 		if info := aclOf(u, resources); len(info.Policies) > 0 && strings.Contains(strings.ToLower(info.Subject), subjects) {

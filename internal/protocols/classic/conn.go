@@ -158,21 +158,9 @@ func (c *conn) Room(bytes int) bool {
 
 // task serves a copy of a request away from the pass.
 func (c *conn) task(cmd *protocol.Command, serve func(context.Context, *request) *protocol.Command) broker.Task {
-	r := &request{Command: clone(cmd), d: c.w.d, s: c.Session, caller: c.who}
+	r := &request{Command: cmd.Clone(), d: c.w.d, s: c.Session, caller: c.who}
 	return func(ctx context.Context, to broker.Reply) error {
 		c.write(to, serve(ctx, r))
 		return nil
 	}
-}
-
-// clone copies a command whose memory is about to be used again.
-func clone(c *protocol.Command) *protocol.Command {
-	n := *c
-	n.Ext = protocol.Ext{}
-	for i := range c.Ext.Len() {
-		f := c.Ext.At(i)
-		n.Ext.SetBytes(string(f.Key), c.Ext.Value(f))
-	}
-	n.Body = append([]byte(nil), c.Body...)
-	return &n
 }

@@ -95,8 +95,8 @@ func (c *trio) logged(of *rawClient) (all []message.Record) {
 
 // commit commits the half message of an answer.
 func (r *rawClient) commit(half *protocol.Command) {
-	at := appendPositions(nil, []byte(extText(half, "msgId")))[0]
-	r.ok(protocol.ReqEndTransaction, "", "producerGroup", "P", "commitLogOffset", fmt.Sprint(at), "tranStateTableOffset", extText(half, "queueOffset"),
+	at := appendPositions(nil, []byte(half.Ext.Text("msgId")))[0]
+	r.ok(protocol.ReqEndTransaction, "", "producerGroup", "P", "commitLogOffset", fmt.Sprint(at), "tranStateTableOffset", half.Ext.Text("queueOffset"),
 		"commitOrRollback", "8", "fromTransactionCheck", "false")
 }
 
@@ -105,7 +105,7 @@ func (c *trio) requireTrue(r *rawClient, answers []*protocol.Command) {
 	c.t.Helper()
 	records := c.logged(r)
 	for i, a := range answers {
-		ids := strings.Split(extText(a, "msgId"), ",")
+		ids := strings.Split(a.Ext.Text("msgId"), ",")
 		require.GreaterOrEqual(c.t, len(records), len(ids), "answer %d", i)
 		for k, id := range ids {
 			require.Equal(c.t, string(message.AppendOffsetID(nil, records[k].StoreHost, records[k].Position)), id, "answer %d", i)
@@ -119,8 +119,8 @@ func (c *trio) requireTrue(r *rawClient, answers []*protocol.Command) {
 			key, _ = message.Property(first.Properties, message.PropertyUniqueKey)
 		}
 		require.Equal(c.t, []string{queue, fmt.Sprint(first.QueueOffset), string(key)},
-			[]string{extText(a, "queueId"), extText(a, "queueOffset"), extText(a, "transactionId")}, "answer %d", i)
-		require.Equal(c.t, string(first.Topic) == message.TopicTimer, extText(a, "recallHandle") != "", "answer %d", i)
+			[]string{a.Ext.Text("queueId"), a.Ext.Text("queueOffset"), a.Ext.Text("transactionId")}, "answer %d", i)
+		require.Equal(c.t, string(first.Topic) == message.TopicTimer, a.Ext.Text("recallHandle") != "", "answer %d", i)
 		records = records[len(ids):]
 	}
 	require.Empty(c.t, records, "they are stored twice")
@@ -174,7 +174,7 @@ func TestABatchAcrossQueuesInDoubtIsStoredOnce(t *testing.T) {
 				f.send(acrossQueues("Many", "2,0,2", "same", "same", "same"), acrossQueues("Many", "0,2,3", "same", "same", "same"))
 				then()
 				answers := f.land()
-				require.Equal(t, []string{"0,1,1", "2,2,0"}, []string{extText(answers[0], protocol.FieldOffsets), extText(answers[1], protocol.FieldOffsets)})
+				require.Equal(t, []string{"0,1,1", "2,2,0"}, []string{answers[0].Ext.Text(protocol.FieldOffsets), answers[1].Ext.Text(protocol.FieldOffsets)})
 				var queues []int32
 				for _, r := range c.logged(f.r) {
 					queues = append(queues, r.QueueID)
@@ -285,14 +285,14 @@ func TestDuplicatesInDoubtAreToldTheirOriginals(t *testing.T) {
 		old := c.leader()
 		f := flight{r: c.raw(c.follower())}
 		f.send(sendWith("Once", "a", "id=a;"))
-		original := extText(f.land()[0], "msgId")
+		original := f.land()[0].Ext.Text("msgId")
 		old.taciturn.Store(true)
 		f.send(sendWith("Once", "a", "id=a;"), batchOf("Once", "a:id=a", "free", "a:id=a", "b:id=b"), sendWith("Once", "c", "id=c;"), sendWith("Once", "c", "id=c;"))
 		old.kill()
 		var offsets []string
 		var positions []message.Position
 		for _, a := range f.land() {
-			offsets, positions = append(offsets, extText(a, "queueOffset")), appendPositions(positions, []byte(extText(a, "msgId")))
+			offsets, positions = append(offsets, a.Ext.Text("queueOffset")), appendPositions(positions, []byte(a.Ext.Text("msgId")))
 		}
 		require.Equal(t, []string{"a", "free", "b", "c"}, c.bodies("Once"))
 		require.Equal(t, []string{"0", "0", "3", "3"}, offsets)
@@ -309,7 +309,7 @@ func TestATimerInDoubtCanBeRecalled(t *testing.T) {
 		f.send(sendWith("T", "never", "TIMER_DELAY_SEC=5;"), sendOf("New", "makes its topic"))
 		c.until("the topic is made", func() bool { return len(c.logged(f.r)) == 2 })
 		old.kill()
-		require.NoError(t, c.producer().Recall(t.Context(), extText(f.land()[0], "recallHandle")))
+		require.NoError(t, c.producer().Recall(t.Context(), f.land()[0].Ext.Text("recallHandle")))
 		<-time.After(6 * time.Second)
 		require.Empty(t, c.bodies("T"))
 		require.Len(t, c.bodies("New"), 1)
@@ -386,7 +386,7 @@ func TestAnIdleConnectionHasAFreshBound(t *testing.T) {
 		old.taciturn.Store(true)
 		f.send(sendOf("T", "now"))
 		old.kill()
-		require.Equal(t, "1", extText(f.land()[0], "queueOffset"))
+		require.Equal(t, "1", f.land()[0].Ext.Text("queueOffset"))
 
 		next := c.leader()
 		_, err := next.b.Earlier(t.Context(), next.b.Leader().Term, f.r.Local(), sending.Doubt{})
@@ -404,7 +404,7 @@ func TestAnAcknowledgementInFlightIsRepeated(t *testing.T) {
 		f.land()
 		popped := f.r.ok(protocol.ReqPopMessage, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "maxMsgNums", "1", "invisibleTime", "60000",
 			"pollTime", "0", "bornTime", fmt.Sprint(time.Now().UnixMilli()), "initMode", "0")
-		receipt := fmt.Sprintf("0 %s 60000 %s 0 broker-a 0 0", extText(popped, "popTime"), extText(popped, "reviveQid"))
+		receipt := fmt.Sprintf("0 %s 60000 %s 0 broker-a 0 0", popped.Ext.Text("popTime"), popped.Ext.Text("reviveQid"))
 		old.taciturn.Store(true)
 		f.send(command(protocol.ReqAckMessage, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "offset", "0", "extraInfo", receipt), sendOf("T", "two"))
 		old.kill()

@@ -65,5 +65,5 @@ func refusalOf(request *protocol.Command, why *refusal.Error) *protocol.Command 
 
 // bounces says whether an answer is that of a node that does not lead any more, and has changed nothing.
 func bounces(a *protocol.Command) bool {
-	return a.Code != protocol.RespSuccess && extText(a, protocol.FieldDetail) == protocol.DetailNoLeader
+	return a.Code != protocol.RespSuccess && a.Ext.Text(protocol.FieldDetail) == protocol.DetailNoLeader
 }

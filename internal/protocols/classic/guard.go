@@ -58,20 +58,20 @@ func admitNames[T any](r *request, kind admission.Kind, items []T, name func(T) 
 // changeNames has the name server make a change, and audits it. Settings are audited where they are put into force.
 func changeNames(ctx context.Context, r *request) *protocol.Command {
 	ns, trail := r.d.opts.NameServer, r.d.b.Audit
-	change := audit.Change{Kind: "route", Name: extText(r.Command, "brokerName")}
+	change := audit.Change{Kind: "route", Name: r.Ext.Text("brokerName")}
 	switch r.Code {
 	case protocol.ReqPutKvConfig, protocol.ReqDeleteKvConfig:
 		get := *r.Command
 		get.Code = protocol.ReqGetKvConfig
-		_, done := trail.Watch(ctx, r.caller, "kv", extText(&get, "namespace")+"/"+extText(&get, "key"), func() any {
+		_, done := trail.Watch(ctx, r.caller, "kv", get.Ext.Text("namespace")+"/"+get.Ext.Text("key"), func() any {
 			if a := ns.Serve(r.s, &get); a != nil && a.Code == protocol.RespSuccess {
-				return extText(a, "value")
+				return a.Ext.Text("value")
 			}
 			return nil
 		})
 		defer done()
 	case protocol.ReqDeleteTopicInNamesrv:
-		change.Action, change.Name = "delete", extText(r.Command, "topic")
+		change.Action, change.Name = "delete", r.Ext.Text("topic")
 	case protocol.ReqWipeWritePermOfBroker:
 		change.Action = "forbid writing"
 	case protocol.ReqAddWritePermOfBroker:
@@ -82,9 +82,4 @@ func changeNames(ctx context.Context, r *request) *protocol.Command {
 		trail.Note(ctx, r.caller, change)
 	}
 	return a
-}
-
-func extText(c *protocol.Command, key string) string {
-	value, _ := c.Ext.Get(key)
-	return string(value)
 }

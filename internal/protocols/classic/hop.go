@@ -271,7 +271,7 @@ type hopAnswer struct {
 // verdictOf is that of an answer. Its positions are appended to room.
 func (d *Door) verdictOf(a *protocol.Command, room *[]message.Position) verdict {
 	if a.Code != protocol.RespSuccess {
-		detail := extText(a, protocol.FieldDetail)
+		detail := a.Ext.Text(protocol.FieldDetail)
 		if detail == "" && d.opts.OlderDetail != nil {
 			detail = d.opts.OlderDetail(a)
 		}

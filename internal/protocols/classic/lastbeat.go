@@ -29,7 +29,7 @@ func (p *proxy) note(code int32, frame []byte) {
 		if err != nil || data.ClientID == "" {
 			return
 		}
-		if l.signed = nil; extText(c, protocol.FieldAccessKey) != "" || extText(c, protocol.FieldSecurityToken) != "" {
+		if l.signed = nil; c.Ext.Text(protocol.FieldAccessKey) != "" || c.Ext.Text(protocol.FieldSecurityToken) != "" {
 			l.signed = slices.Clone(frame)
 		}
 		if l.at = time.Now(); !data.WithoutSub || data.HeartbeatFingerprint == 0 {
@@ -85,7 +85,7 @@ func (g *guest) relay(s *remoting.Session) *clients.Relay {
 // revoke applies an unregistration from the leader to the heartbeat that the proxy keeps.
 func (h *hop) revoke(c *protocol.Command) {
 	var r protocol.UnregisterClientRequest
-	if r.Decode(&clone(c).Ext) == nil {
+	if r.Decode(&c.Clone().Ext) == nil {
 		h.tell(func() { h.p.beat.revoke(r.ClientID, r.ProducerGroup, r.ConsumerGroup) })
 	}
 }
@@ -120,7 +120,7 @@ const replayAgeField = "metaqReplayAge"
 
 // replayTime is when the client sent a replayed heartbeat; zero for any other.
 func replayTime(c *protocol.Command) time.Time {
-	age, err := strconv.ParseUint(extText(c, replayAgeField), 10, 40)
+	age, err := strconv.ParseUint(c.Ext.Text(replayAgeField), 10, 40)
 	if err != nil {
 		return time.Time{}
 	}

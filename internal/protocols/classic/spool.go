@@ -96,7 +96,7 @@ func (p *proxy) answerRoute(r *pending) bool {
 		return false
 	}
 	available := false
-	if w.loop.Unlocked(func() { available = w.d.opts.RefreshRoute(extText(c, "topic")) }); !available {
+	if w.loop.Unlocked(func() { available = w.d.opts.RefreshRoute(c.Ext.Text("topic")) }); !available {
 		return false
 	}
 	conn := w.newConn(p.s)

@@ -375,7 +375,7 @@ func (r *rawClient) later(cmd *protocol.Command) <-chan *protocol.Command {
 	answer := make(chan *protocol.Command, 1)
 	r.Go(cmd, func(a *protocol.Command, err error) {
 		if err == nil {
-			answer <- clone(a)
+			answer <- a.Clone()
 		}
 		close(answer)
 	})

@@ -62,7 +62,7 @@ func putUser(ctx context.Context, r *request, users *access.Service) *protocol.C
 	if protocol.ParseJSON(r.Body, &body) != nil { // its error could quote the password
 		return r.fail(&protocol.FieldError{Field: "body", Why: "is not a user in JSON"})
 	}
-	change := access.AccountChange{Name: extText(r.Command, "username"), Create: r.Code == protocol.ReqAuthCreateUser, Secret: body.Password}
+	change := access.AccountChange{Name: r.Ext.Text("username"), Create: r.Code == protocol.ReqAuthCreateUser, Secret: body.Password}
 	if strings.TrimSpace(change.Name) == "" {
 		return r.fail(errNoUsername)
 	}
@@ -91,7 +91,7 @@ func (r *request) repeatsCreation(users *access.Service, change access.AccountCh
 
 // AUTH_DELETE_USER (3003)
 func deleteUser(ctx context.Context, r *request, users *access.Service) *protocol.Command {
-	name := extText(r.Command, "username")
+	name := r.Ext.Text("username")
 	if strings.TrimSpace(name) == "" {
 		return r.fail(errNoUsername)
 	}
@@ -100,7 +100,7 @@ func deleteUser(ctx context.Context, r *request, users *access.Service) *protoco
 
 // AUTH_GET_USER (3004), AUTH_LIST_USER (3005): without passwords; no body if there is no such user
 func listUsers(_ context.Context, r *request, users *access.Service) *protocol.Command {
-	name, one := strings.ToLower(strings.TrimSpace(extText(r.Command, "username"))), r.Code == protocol.ReqAuthGetUser
+	name, one := strings.ToLower(strings.TrimSpace(r.Ext.Text("username"))), r.Code == protocol.ReqAuthGetUser
 	if one && name == "" {
 		return r.fail(errNoUsername)
 	}
@@ -108,7 +108,7 @@ func listUsers(_ context.Context, r *request, users *access.Service) *protocol.C
 	if err != nil {
 		return r.fail(err)
 	}
-	filter := strings.ToLower(extText(r.Command, "filter"))
+	filter := strings.ToLower(r.Ext.Text("filter"))
 	var list []protocol.UserInfo
 	for _, u := range slices.DeleteFunc(all, func(u access.User) bool { return one && u.Name != name || !strings.Contains(u.Name, filter) }) {
 		info := protocol.UserInfo{Username: u.Name, UserType: "Normal", UserStatus: "enable"}

@@ -30,7 +30,7 @@ func xa(w *worker, conn *conn, c *protocol.Command) error {
 }
 
 func serveXA(ctx context.Context, r *request) ([]byte, error) {
-	s, xid := r.d.b.Branches, extText(r.Command, protocol.FieldXID)
+	s, xid := r.d.b.Branches, r.Ext.Text(protocol.FieldXID)
 	switch {
 	case r.Code == protocol.ReqXaRecover:
 		xids, err := s.Recover(ctx, r.caller)
@@ -39,7 +39,7 @@ func serveXA(ctx context.Context, r *request) ([]byte, error) {
 		return nil, s.Forget(ctx, r.caller, xid)
 	case r.Code == protocol.ReqXaRollback:
 		return nil, s.End(ctx, r.caller, xid, entry.Rollback)
-	case r.Code == protocol.ReqXaCommit && extText(r.Command, protocol.FieldOnePhase) != "true":
+	case r.Code == protocol.ReqXaCommit && r.Ext.Text(protocol.FieldOnePhase) != "true":
 		return nil, s.End(ctx, r.caller, xid, entry.Commit)
 	}
 	work, err := workOf(r.Command, xid)

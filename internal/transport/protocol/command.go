@@ -77,6 +77,18 @@ func (c *Command) Reply(code int32, remark string) *Command {
 	}
 }
 
+// Clone returns a copy that stays valid when the memory of the command is used again.
+func (c *Command) Clone() *Command {
+	n := *c
+	n.Ext = Ext{}
+	for i := range c.Ext.Len() {
+		f := c.Ext.At(i)
+		n.Ext.SetBytes(string(f.Key), c.Ext.Value(f))
+	}
+	n.Body = append([]byte(nil), c.Body...)
+	return &n
+}
+
 // A frame begins with two words: the length of what follows the first, and the
 // header's encoding (top byte) and length.
 const (

@@ -73,6 +73,12 @@ func (e *Ext) Get(key string) (value []byte, ok bool) {
 	return nil, false
 }
 
+// Text returns a copy of the value of a field, or "" if the field is missing.
+func (e *Ext) Text(key string) string {
+	value, _ := e.Get(key)
+	return string(value)
+}
+
 // Value gives the meaning of a field of e. An escaped one is unescaped in e's memory,
 // and stays so unless the field is a memo's.
 func (e *Ext) Value(f *Field) []byte {
