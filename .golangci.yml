@@ -49,7 +49,7 @@ linters:
             - {pkg: github.com/knadh/koanf, desc: configuration is read in internal/daemon}
             - {pkg: go.yaml.in/yaml, desc: configuration is read in internal/daemon}
         properties:
-          files: ["!**/internal/daemon/**", "!**/internal/protocols/classic/**"]
+          files: ["!**/internal/daemon/**", "!**/internal/protocols/classic/administration/**"]
           deny:
             - {pkg: github.com/magiconair/properties, desc: configuration is read in internal/daemon; the classic protocol sends changes of it in this form}
         assertions:

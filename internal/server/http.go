@@ -45,7 +45,7 @@ func metricsConfig(s daemon.Settings) monitoring.Config {
 	return monitoring.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
 }
 
-// serveClassicAPI is classic.Options.API. The door is made before the API.
+// serveClassicAPI is classic.Options.Admin.API. The door is made before the API.
 func (n *Server) serveClassicAPI(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error) {
 	return n.api.ServeClassic(ctx, by, request)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
-	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/protocols/classic/administration"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
@@ -32,7 +32,7 @@ func (n *Server) localShard(shard string) nameserver.Local {
 			config.Name = own[i]
 		}
 		config.Perm &= n.broker.Config().SettingsOf(shard).Permission | topic.PermInherit
-		return new(classic.TopicConfig(&config))
+		return new(administration.TopicConfig(&config))
 	}
 	return nameserver.Local{
 		Cluster: n.opts.Settings.Cluster, Name: shard,

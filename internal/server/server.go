@@ -293,12 +293,14 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 
 // doorOptions are those that the doors of all shards have.
 func (n *Server) doorOptions(shard string) classic.Options {
-	o := classic.Options{NameServer: nameDoor{n.names}, Memory: n.memory, SetOnShard: n.setOnShard, OlderDetail: legacy.Detail, Started: n.started, Log: n.log}
+	o := classic.Options{NameServer: nameDoor{n.names}, Log: n.log}
+	o.Admin.SetOnShard, o.Admin.Started = n.setOnShard, n.started
+	o.Proxy.Memory, o.Proxy.OlderDetail = n.memory, legacy.Detail
 	o.Access = func() *access.Service { return n.access } // the door is made first
-	o.Describe = func() []protocol.Setting { return n.describeShard(shard) }
+	o.Admin.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
-		o.Spool, o.Shard = spoolKeeper{n}, shard
-		o.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
+		o.Proxy.Spool, o.Proxy.Shard = spoolKeeper{n}, shard
+		o.Admin.Followers = func(ctx context.Context) []protocol.HAConnectionInfo { return n.followers(ctx, shard) }
 	}
 	return o
 }
@@ -332,10 +334,10 @@ func (n *Server) open(data string) (err error) {
 		return err
 	}
 	door := n.doorOptions(s.Shard)
-	door.Broker, door.Dial, door.Set, door.Settle = b, n.dialer(), n.set, n.Settle
-	door.API, door.RefreshRoute = n.serveClassicAPI, n.refreshRoute
+	door.Broker, door.Proxy.Dial, door.Admin.Set, door.Admin.Settle = b, n.dialer(), n.set, n.Settle
+	door.Admin.API, door.Proxy.RefreshRoute = n.serveClassicAPI, n.refreshRoute
 	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
-	door.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
+	door.Admin.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
 	n.door = classic.New(door)
 	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
 	if err := errors.Join(n.openAlarms(), n.openSpoolFiles(data)); err != nil {

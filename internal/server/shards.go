@@ -31,7 +31,7 @@ func (n *Server) shardDoor(shard string) classic.Options {
 		first := n.addresses.storeHost()
 		return netip.AddrPortFrom(first.Addr(), first.Port()+uint16(own.Port)-n.addresses.bound.Port())
 	}
-	o.Settings = func() map[string]string {
+	o.Admin.Settings = func() map[string]string {
 		s := n.settingsOf(shard)
 		s.Shard, s.BrokerPort = shard, own.Port
 		return s.RocketMQ()

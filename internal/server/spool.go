@@ -48,7 +48,7 @@ func (k spoolKeeper) Keep(shard string, c *broker.Caller, r *sending.Request, do
 	k.n.spool.Keep(shard, c, r, done)
 }
 
-// refreshRoute is classic.Options.RefreshRoute. Only the leader's name server follows the topics by itself.
+// refreshRoute is classic.Options.Proxy.RefreshRoute. Only the leader's name server follows the topics by itself.
 func (n *Server) refreshRoute(topic string) (available bool) {
 	if available = slices.ContainsFunc(n.Shards(), func(shard string) bool { return n.broker.Spooled.Available([]byte(topic), shard) }); available {
 		n.names.LocalTopicChanged(topic)

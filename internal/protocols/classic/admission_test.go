@@ -1,7 +1,6 @@
 package classic
 
 import (
-	"bufio"
 	"maps"
 	"net/netip"
 	"slices"
@@ -24,15 +23,11 @@ func (c *trio) forwarded(id *broker.Identity) func(code int32) string {
 	conn, err := c.streams(c.follower())(c.t.Context(), leader.id)
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() { conn.Close() })
-	_, err = say(conn, greeting{Term: leader.b.Leader().Term, Remote: remoteClient, Local: c.follower().addr, Identity: id})
-	require.NoError(c.t, err)
-	in := bufio.NewReader(conn)
+	greet(c.t, conn, greeting{Term: leader.b.Leader().Term, Remote: remoteClient, Local: c.follower().addr, Identity: id})
 	return func(code int32) string {
 		_, err := conn.Write((&protocol.Command{Code: code}).Append(nil))
 		require.NoError(c.t, err)
-		frame, err := nextFrame(in)
-		require.NoError(c.t, err)
-		return decoded(frame).Remark
+		return readCommand(c.t, conn).Remark
 	}
 }
 
@@ -43,10 +38,10 @@ func TestEveryRequestCodeIsAdmittedByItsRule(t *testing.T) {
 		require.Subset(t, slices.Collect(maps.Keys(leader.door.table)), leader.door.opts.NameServer.Codes())
 		for _, id := range []*broker.Identity{nil, {Protocol: admission.Classic, Addr: remoteClient}} { // older followers send none
 			ask := c.forwarded(id)
-			for code, rule := range leader.door.table {
+			for code, h := range leader.door.table {
 				name, remark := protocol.ReqName(code), ask(code)
-				require.NotZero(t, rule.action, name)
-				require.Equal(t, rule.action.Administrative(), strings.Contains(remark, "only from loopback, not from 192.0.2.7"), "%s: %s", name, remark)
+				require.NotZero(t, h.rule.Action, name)
+				require.Equal(t, h.rule.Action.Administrative(), strings.Contains(remark, "only from loopback, not from 192.0.2.7"), "%s: %s", name, remark)
 			}
 		}
 		require.Contains(t, c.forwarded(nil)(protocol.ReqGetTimerMetrics), "not supported", "a code without a handler")

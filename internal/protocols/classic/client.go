@@ -1,13 +1,9 @@
 package classic
 
 import (
-	"context"
-	"net/netip"
-
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/internal/transport/remoting"
-	"github.com/metaqio/metaq/message"
 )
 
 // HEART_BEAT (34): who is connected, and what the members of consumer groups subscribe to
@@ -15,7 +11,7 @@ import (
 // * takes effect at once; the answer waits for groups and retry topics that have to be made
 // * version 2: subscriptions may be left out when they are the same; IS_SUB_CHANGE asks for all of them
 func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
-	data, err := w.parseHeartbeat(conn.Session, c.Body)
+	data, err := w.ParseHeartbeat(conn.Session, c.Body)
 	if err == nil && data.ClientID == "" {
 		err = &protocol.FieldError{Field: "clientID", Why: "is missing"}
 	}
@@ -24,7 +20,7 @@ func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
 	}
 	h, unknown := beatOf(data, conn)
 	h.ClientID, h.Language, h.Version = data.ClientID, c.Language.String(), c.Version
-	h.Replayed = replayTime(c)
+	h.Replayed = proxy.ReplayTime(c)
 	a := c.Reply(protocol.RespSuccess, "")
 	a.Ext.SetBool("IS_SUPPORT_HEART_BEAT_V2", true)
 	a.Ext.SetBool("IS_SUB_CHANGE", unknown || data.HeartbeatFingerprint == 0)
@@ -65,30 +61,6 @@ func subscriptionOf(d *protocol.SubscriptionData) clients.Subscription {
 	}
 }
 
-// peer is a connection as the broker speaks to it first.
-type peer struct{ s *remoting.Session }
-
-// ConsumersChanged implements broker.Peer: NOTIFY_CONSUMER_IDS_CHANGED (40).
-func (p peer) ConsumersChanged(group string) {
-	n := &protocol.Command{Code: protocol.ReqNotifyConsumerIdsChanged, Version: protocol.ServerVersion}
-	n.Ext.Set("consumerGroup", group)
-	p.s.Notify(n)
-}
-
-// CheckTransaction implements broker.Peer: CHECK_TRANSACTION_STATE (39).
-func (p peer) CheckTransaction(c *clients.TransactionCheck) {
-	n := &protocol.Command{Code: protocol.ReqCheckTransactionState, Version: protocol.ServerVersion, Body: c.Record}
-	h := protocol.CheckTransactionStateRequest{
-		Topic: message.TopicHalf, TranStateTableOffset: int64(c.Offset), CommitLogOffset: int64(c.Half), MsgId: c.Key, TransactionId: c.Key,
-		OffsetMsgId: c.ID, Bname: c.Broker,
-	}
-	h.Encode(&n.Ext)
-	p.s.Notify(n)
-}
-
-// Addr implements broker.Peer.
-func (p peer) Addr() netip.AddrPort { return p.s.Remote() }
-
 // UNREGISTER_CLIENT (35): the client leaves groups, also over a new connection, and gives its queue locks back; its pops that wait for messages of
 // them get none any more
 func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
@@ -99,7 +71,7 @@ func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
 	if err := w.loop.Unregister(conn.who, h.ClientID, h.ProducerGroup, h.ConsumerGroup, conn); err != nil {
 		return err
 	}
-	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
+	conn.Answer(c, c.Reply(protocol.RespSuccess, ""))
 	return nil
 }
 
@@ -114,27 +86,11 @@ func getConsumerList(w *worker, conn *conn, c *protocol.Command) error {
 		return err
 	}
 	if len(ids) == 0 {
-		conn.answer(c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
+		conn.Answer(c, c.Reply(protocol.RespSystemError, "no consumer for this group, "+h.ConsumerGroup))
 		return nil
 	}
 	a := c.Reply(protocol.RespSuccess, "")
 	a.Body = protocol.AppendJSON(nil, &protocol.ConsumerIdList{ConsumerIdList: ids})
-	conn.answer(c, a)
+	conn.Answer(c, a)
 	return nil
-}
-
-// CHECK_CLIENT_CONFIG (46): whether a subscription can be served. Those by tag can, always.
-func checkClientConfig(_ context.Context, r *request) *protocol.Command {
-	var body protocol.CheckClientRequest
-	if err := protocol.ParseJSON(r.Body, &body); err != nil {
-		return r.fail(err)
-	}
-	sub := body.SubscriptionData
-	if sub.IsTag() {
-		return r.ok()
-	}
-	if err := r.d.b.Clients.CheckExpression(sub.ExpressionType, sub.SubString); err != nil {
-		return r.fail(err)
-	}
-	return r.ok()
 }

@@ -4,23 +4,27 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// conn is what the door keeps with a connection. It implements broker.Conn.
+// conn is what the door keeps with a connection. It implements broker.Conn and proxy.Conn.
 type conn struct {
 	*remoting.Session
 	w       *worker
 	caller  broker.Caller
 	who     *broker.Caller // caller, with the credentials of the request at hand
-	token   cachedToken
-	signIn  signIn // on a single node; else the proxy has it
-	hostHex []byte // the address part of offset message ids
+	token   auth.TokenCache
+	signIn  auth.SignIn // on a single node; else the proxy has it
+	hostHex []byte      // the address part of offset message ids
 	// fingerprint is that of the last heartbeat that told all subscriptions.
 	fingerprint int32
-	proxy       *proxy // gets the answers first; nil on a single node
+	link        *proxy.Link // gets the answers first; nil if they go straight to the session
 }
 
 // conn finds that of a session.
@@ -34,9 +38,39 @@ func (w *worker) conn(s *remoting.Session) *conn {
 }
 
 func (w *worker) newConn(s *remoting.Session) *conn {
-	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: identityOf(s), Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
+	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: auth.IdentityOf(s), Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
 	c.who, c.hostHex = &c.caller, appendHostHex(nil, c.caller.Host)
 	return c
+}
+
+// identify sets conn.who by the credentials of a request. Admission judges the result, but for a token that does not count.
+func (w *worker) identify(conn *conn, c *protocol.Command) error {
+	id, err := w.guard.Authenticate(&conn.caller.Identity, &conn.token, c)
+	conn.actAs(&id)
+	if id.Failure == admission.WrongKey && id.Claimed == "" && w.proxies != nil && w.guard.Screens() && !w.loop.Admission().Policy.Secured {
+		return errNoUsersYet
+	}
+	return err
+}
+
+// errNoUsersYet has clients try again, because a key may be valid although a new shard has not copied the users.
+var errNoUsersYet = refusal.New(refusal.Unavailable, "this shard knows no users yet: try again, or make the first user with `metaq access init`")
+
+// actAs makes an identity that of the request at hand.
+func (c *conn) actAs(id *broker.Identity) {
+	switch *id {
+	case c.who.Identity:
+	case c.caller.Identity:
+		c.who = &c.caller
+	default:
+		c.who = c.caller.As(*id)
+	}
+}
+
+// Disconnect makes the broker forget the connection.
+func (c *conn) Disconnect() {
+	c.w.loop.Forget(c)
+	c.w.d.b.Disconnect(&c.caller)
 }
 
 // Bits of broker.Reply.Tag: what an answer has to know of its request.
@@ -86,8 +120,8 @@ func (c *conn) buffer(to broker.Reply) []byte {
 
 func (c *conn) put(to broker.Reply, buffer []byte) {
 	switch {
-	case c.proxy != nil:
-		c.proxy.put(c, to, buffer, verdict{})
+	case c.link != nil:
+		c.link.Put(to, buffer, proxy.Verdict{})
 	case to.Detached:
 		c.Post(buffer)
 	default:
@@ -99,20 +133,20 @@ func (c *conn) put(to broker.Reply, buffer []byte) {
 func (c *conn) write(to broker.Reply, a *protocol.Command) {
 	switch {
 	case a == nil || to.OneWay:
-	case c.proxy != nil:
-		c.proxy.put(c, to, a.Append(c.buffer(to)), verdict{bounce: bounces(a)})
+	case c.link != nil:
+		c.link.Put(to, a.Append(c.buffer(to)), proxy.Verdict{Bounce: codes.Bounces(a)})
 	default:
 		c.put(to, a.Append(c.buffer(to)))
 	}
 }
 
-// answer is write for a request that is served at once.
-func (c *conn) answer(cmd, a *protocol.Command) { c.write(c.reply(cmd, 0), a) }
+// Answer is write for a request that is served at once.
+func (c *conn) Answer(cmd, a *protocol.Command) { c.write(c.reply(cmd, 0), a) }
 
-// answerAfter is answer when the broker has done the rest of the request.
+// answerAfter is Answer when the broker has done the rest of the request.
 func (c *conn) answerAfter(rest broker.Rest, cmd, a *protocol.Command) {
 	if rest == nil {
-		c.answer(cmd, a)
+		c.Answer(cmd, a)
 		return
 	}
 	c.w.loop.Go(c.reply(cmd, 0), func(ctx context.Context, to broker.Reply) error {
@@ -126,12 +160,12 @@ func (c *conn) answerAfter(rest broker.Rest, cmd, a *protocol.Command) {
 
 // refuse answers a request that has not reached the broker.
 func (c *conn) refuse(cmd *protocol.Command, err error) {
-	c.answer(cmd, refusalOf(cmd, outcome(c.w.d.b.Refusal, err)))
+	c.Answer(cmd, codes.Failure(c.w.d.b, cmd, err))
 }
 
 // Refused implements broker.Conn.
 func (c *conn) Refused(to broker.Reply, why *refusal.Error) {
-	a := refusalOf(&protocol.Command{Opaque: to.ID, Encoding: encodingOf(to)}, why)
+	a := codes.Refusal(&protocol.Command{Opaque: to.ID, Encoding: encodingOf(to)}, why)
 	if conf := c.w.d.b.Config(); to.Tag&tagSend != 0 {
 		a.Ext.Set("MSG_REGION", conf.Region)
 		a.Ext.SetBool("TRACE_ON", conf.TraceOn)
@@ -147,20 +181,11 @@ func (c *conn) Done(to broker.Reply) { c.put(to, appendOK(c.buffer(to), to.ID, e
 
 // HalfClosed implements broker.Flow.
 func (c *conn) HalfClosed() bool {
-	return c.Session.HalfClosed() || c.proxy != nil && c.proxy.local != c
+	return c.Session.HalfClosed() || c.link != nil && c.link.Closed()
 }
 
 // Room implements broker.Flow.
 func (c *conn) Room(bytes int) bool {
 	c.Touched()
 	return c.Session.Room(bytes)
-}
-
-// task serves a copy of a request away from the pass.
-func (c *conn) task(cmd *protocol.Command, serve func(context.Context, *request) *protocol.Command) broker.Task {
-	r := &request{Command: cmd.Clone(), d: c.w.d, s: c.Session, caller: c.who}
-	return func(ctx context.Context, to broker.Reply) error {
-		c.write(to, serve(ctx, r))
-		return nil
-	}
 }

@@ -1,8 +1,18 @@
 // Package classic serves RocketMQ's classic protocol: it decodes a request, calls the broker or the name server, and encodes the answer.
 // What a request does is for those two to decide.
 //
-// Each driver of connections has a worker with a [broker.Loop], which answers through conn. Administration may block, so it runs on the
-// broker's pool with a copy of the request. table.go names the handler of each request code; errors.go turns reasons into codes.
+// A [Door] serves the port of one shard. Each event loop has a worker with a [broker.Loop], and each connection has a conn, through which the
+// broker answers. This package holds the handlers of producers' and consumers' requests, which run on the event loop and never block. The
+// answers to sends, pulls and pops are encoded by hand, because there are millions of them a second. table.go names the handler of each code.
 //
-// In a cluster it also passes requests on to the leader, and holds them during an election (proxy.go); doubt.go has the next leader settle sends in flight.
+// The other jobs have a package each, and none of them imports this one:
+//
+//   - [codes] says what each request code does, and which response code each refusal has.
+//   - [auth] finds out who has sent a request, and asks admission for it.
+//   - [administration] serves the administrative requests and look-ups, which may block, outside the event loop.
+//   - [proxy] brings the requests of a cluster's clients to the leader, also across a change of leader.
+//   - [popreceipt] is the text of a pop's receipt.
+//
+// Messages do not pass through the gateway, as those of the other protocols do: classic clients choose the shard themselves, and this
+// protocol carries the most load.
 package classic

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -93,9 +92,19 @@ func (c *trio) logged(of *rawClient) (all []message.Record) {
 	return all
 }
 
+// positionsOf returns the positions in the answer to a send.
+func positionsOf(t *testing.T, a *protocol.Command) (positions []message.Position) {
+	for id := range strings.SplitSeq(a.Ext.Text("msgId"), ",") {
+		_, at, err := message.ParseOffsetID(id)
+		require.NoError(t, err)
+		positions = append(positions, at)
+	}
+	return positions
+}
+
 // commit commits the half message of an answer.
 func (r *rawClient) commit(half *protocol.Command) {
-	at := appendPositions(nil, []byte(half.Ext.Text("msgId")))[0]
+	at := positionsOf(r.t, half)[0]
 	r.ok(protocol.ReqEndTransaction, "", "producerGroup", "P", "commitLogOffset", fmt.Sprint(at), "tranStateTableOffset", half.Ext.Text("queueOffset"),
 		"commitOrRollback", "8", "fromTransactionCheck", "false")
 }
@@ -207,12 +216,15 @@ func TestSendsInDoubtAreStoredOnceAndInOrder(t *testing.T) {
 					c.requireTrue(f.r, append(answers, f.land()...))
 					c.requireTrue(idle.r, idle.land())
 					synctest.Wait()
-					require.Zero(t, via.door.replica.memory.Stats().Held)
+					require.Zero(t, via.door.opts.Proxy.Memory.Stats().Held)
 				})
 			})
 		}
 	}
 }
+
+// manySends is three times the number of answers after which a proxy first drops positions.
+const manySends = 3 * 64
 
 func times(n int, cmd *protocol.Command) []*protocol.Command {
 	return slices.Repeat([]*protocol.Command{cmd}, n)
@@ -223,14 +235,14 @@ func TestEqualSendsOutlastTwoChangesOfLeaders(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		first, second := c.leader(), c.follower()
 		f, same := flight{r: c.raw(c.outsider())}, sendOf("T", "same")
-		f.send(times(3*minTold, same)...)
+		f.send(times(manySends, same)...)
 		answers := f.land()
 		first.taciturn.Store(true)
 		second.taciturn.Store(true)
 		f.send(times(5, same)...)
 		c.moveTo(second)
 		f.send(times(4, same)...)
-		c.until("the second has them", func() bool { return len(c.bodies("T")) == 3*minTold+9 })
+		c.until("the second has them", func() bool { return len(c.bodies("T")) == manySends+9 })
 		first.taciturn.Store(false)
 		second.mute.Store(true)
 		f.send(times(3, same)...)
@@ -250,7 +262,7 @@ func TestAnsweredSendsAreNotTakenForThoseInDoubt(t *testing.T) {
 		old.taciturn.Store(true)
 		lost.send(same)
 		old.taciturn.Store(false)
-		f.send(times(3*minTold, same)...)
+		f.send(times(manySends, same)...)
 		overtaking := f.land()
 		old.mute.Store(true)
 		lost.send(same, same)
@@ -285,18 +297,18 @@ func TestDuplicatesInDoubtAreToldTheirOriginals(t *testing.T) {
 		old := c.leader()
 		f := flight{r: c.raw(c.follower())}
 		f.send(sendWith("Once", "a", "id=a;"))
-		original := f.land()[0].Ext.Text("msgId")
+		original := f.land()[0]
 		old.taciturn.Store(true)
 		f.send(sendWith("Once", "a", "id=a;"), batchOf("Once", "a:id=a", "free", "a:id=a", "b:id=b"), sendWith("Once", "c", "id=c;"), sendWith("Once", "c", "id=c;"))
 		old.kill()
 		var offsets []string
 		var positions []message.Position
 		for _, a := range f.land() {
-			offsets, positions = append(offsets, a.Ext.Text("queueOffset")), appendPositions(positions, []byte(a.Ext.Text("msgId")))
+			offsets, positions = append(offsets, a.Ext.Text("queueOffset")), append(positions, positionsOf(t, a)...)
 		}
 		require.Equal(t, []string{"a", "free", "b", "c"}, c.bodies("Once"))
 		require.Equal(t, []string{"0", "0", "3", "3"}, offsets)
-		r, a := c.records("Once"), appendPositions(nil, []byte(original))[0]
+		r, a := c.records("Once"), positionsOf(t, original)[0]
 		require.Equal(t, []message.Position{a, a, r[1].Position, a, r[2].Position, r[3].Position, r[3].Position}, positions)
 	})
 }
@@ -358,7 +370,7 @@ func TestConnectionsInDoubtAreToldApart(t *testing.T) {
 		for i := range flights {
 			flights[i].r = c.raw(via)
 			flights[i].send(sendOf("T", "same"))
-			<-time.After(markPeriod / 4) // their bounds differ
+			<-time.After(25 * time.Millisecond) // their bounds differ: there is a new mark every 100 ms
 		}
 		old.kill()
 		for _, f := range flights {
@@ -459,36 +471,10 @@ func TestOlderReleasesShareHops(t *testing.T) {
 		conn, err := c.streams(c.outsider())(t.Context(), leader.id)
 		require.NoError(t, err)
 		defer conn.Close()
-		answer, err := say(conn, json.RawMessage(fmt.Sprintf(`{"term":%d,"remote":"127.0.0.9:999","local":"127.0.0.4:10911"}`, leader.b.Leader().Term)))
-		require.NoError(t, err)
-		require.EqualValues(t, 1, answer)
+		greet(t, conn, json.RawMessage(fmt.Sprintf(`{"term":%d,"remote":"127.0.0.9:999","local":"127.0.0.4:10911"}`, leader.b.Leader().Term)))
 		conn.Write(sendOf("T", "three").AppendRequest(nil, 1, 0))
 		_, err = io.ReadFull(conn, make([]byte, 8))
 		require.NoError(t, err)
 		require.Equal(t, []string{"one", "two", "three"}, c.bodies("T"))
-	})
-}
-
-func TestToldPositionsAreBounded(t *testing.T) {
-	var told told
-	for at := range message.Position(3 * maxTold) {
-		if told.add([]message.Position{at + 1}); len(told.positions) > told.limit {
-			told.forget(0, 1)
-		}
-		require.LessOrEqual(t, len(told.positions), 2*maxTold)
-	}
-	_, ok := told.doubt(bound{})
-	require.False(t, ok)
-	d, ok := told.doubt(bound{after: 3*maxTold - 1})
-	require.True(t, ok)
-	require.Equal(t, []message.Position{3 * maxTold}, d.Told)
-}
-
-func FuzzPositionsOfAnAnswer(f *testing.F) {
-	f.Add([]byte("7F00000100002A9F00000000000000FF,x,"), int64(7))
-	f.Fuzz(func(t *testing.T, ids []byte, at int64) {
-		ids = message.AppendOffsetID(append(ids, ','), netip.MustParseAddrPort("[::1]:1"), message.Position(at))
-		got := appendPositions(nil, ids)
-		require.EqualValues(t, at, got[len(got)-1])
 	})
 }

@@ -276,7 +276,7 @@ func TestSendsInFlightAreStoredOnceAndInOrder(t *testing.T) {
 				require.Len(t, c.bodies("New"), 1)
 				synctest.Wait()
 				for _, n := range c.nodes {
-					require.Zero(t, n.door.replica.memory.Stats().Held)
+					require.Zero(t, n.door.opts.Proxy.Memory.Stats().Held)
 				}
 			})
 		})
@@ -315,8 +315,8 @@ func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		n := c.follower()
-		maxAllKept := n.door.replica.memory.RoomForCopies()
-		n.door.replica.memory.CountCopies(maxAllKept)
+		maxAllKept := n.door.opts.Proxy.Memory.RoomForCopies()
+		n.door.opts.Proxy.Memory.CountCopies(maxAllKept)
 		r := c.raw(n)
 		n.cut(true)
 		var answers []<-chan *protocol.Command
@@ -324,7 +324,8 @@ func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 			answers = append(answers, r.later(sendOf("T", strings.Repeat("x", 2000))))
 		}
 		synctest.Wait()
-		require.InDelta(t, maxAllKept+minKept, n.door.replica.memory.Stats().Held, 10_000)
+		const minKept = 64 << 10 // a connection may always keep this much
+		require.InDelta(t, maxAllKept+minKept, n.door.opts.Proxy.Memory.Stats().Held, 10_000)
 		n.cut(false)
 		for _, a := range answers {
 			r.succeeds(a)

@@ -3,12 +3,14 @@ package classic
 import (
 	"bytes"
 
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // largeBeatBytes is the size above which parsing a heartbeat would delay the other connections of its event loop by more than a millisecond.
-const largeBeatBytes = 128 << 10
+// Where authentication is required, an anonymous client cannot send a larger one.
+const largeBeatBytes = auth.MaxAnonymousBody
 
 // parsedBeat is a large heartbeat that is parsed outside the event loop.
 type parsedBeat struct {
@@ -18,13 +20,13 @@ type parsedBeat struct {
 	err  error
 }
 
-// serveLargeBeat holds a session while a goroutine parses its heartbeat, and calls serve when the request is served again afterwards. The session's
+// serveLargeBeat holds a session while a goroutine parses its heartbeat, and serves the request when it comes again afterwards. The session's
 // later requests wait, so their order is kept.
-func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command, serve func(*remoting.Session, *protocol.Command)) {
+func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command) {
 	beat := w.largeBeats[s]
 	if beat != nil && beat.done {
 		defer delete(w.largeBeats, s)
-		serve(s, c)
+		w.serve(s, c)
 		return
 	}
 	if s.Hold(); beat != nil {
@@ -50,8 +52,8 @@ func isLargeBeat(c *protocol.Command) bool {
 	return c.Code == protocol.ReqHeartBeat && len(c.Body) > largeBeatBytes
 }
 
-// parseHeartbeat parses the body of a heartbeat, unless it is the one that serveLargeBeat is serving.
-func (w *worker) parseHeartbeat(s *remoting.Session, body []byte) (*protocol.HeartbeatData, error) {
+// ParseHeartbeat parses the body of a heartbeat, unless it is the one that serveLargeBeat is serving.
+func (w *worker) ParseHeartbeat(s *remoting.Session, body []byte) (*protocol.HeartbeatData, error) {
 	if beat := w.largeBeats[s]; beat != nil && beat.done && bytes.Equal(beat.body, body) {
 		return beat.data, beat.err
 	}

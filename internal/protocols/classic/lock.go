@@ -40,7 +40,7 @@ func unlockQueues(w *worker, conn *conn, c *protocol.Command) error {
 	if err := w.loop.Unlock(conn.who, body.ConsumerGroup, body.ClientId, queues); err != nil {
 		return err
 	}
-	conn.answer(c, c.Reply(protocol.RespSuccess, ""))
+	conn.Answer(c, c.Reply(protocol.RespSuccess, ""))
 	return nil
 }
 

@@ -1,9 +1,6 @@
 package classic
 
 import (
-	"context"
-	"strings"
-
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -73,35 +70,4 @@ func getMinOffset(w *worker, conn *conn, c *protocol.Command) error {
 	}
 	w.loop.Bound(conn.who, h.Topic, h.QueueId, false, conn.reply(c, 0))
 	return nil
-}
-
-// SEARCH_OFFSET_BY_TIMESTAMP (29): LOWER: the first offset stored at or after a time; UPPER: the last one at or before it.
-func searchOffset(ctx context.Context, r *request) *protocol.Command {
-	var h protocol.SearchOffsetRequest
-	if err := h.Decode(&r.Ext); err != nil {
-		return r.fail(err)
-	}
-	upper := strings.EqualFold(string(h.BoundaryType), "UPPER")
-	at, err := r.admin().SearchOffset(ctx, string(h.Topic), h.QueueId, h.Timestamp, upper)
-	if err != nil {
-		return r.fail(err)
-	}
-	a := r.ok()
-	a.Ext.SetInt("offset", int64(at))
-	return a
-}
-
-// GET_EARLIEST_MSG_STORETIME (32): when the queue's oldest message was stored, -1 without one.
-func earliestStoreTime(ctx context.Context, r *request) *protocol.Command {
-	var h protocol.GetEarliestMsgStoretimeRequest
-	if err := h.Decode(&r.Ext); err != nil {
-		return r.fail(err)
-	}
-	t, err := r.admin().EarliestTime(ctx, string(h.Topic), h.QueueId)
-	if err != nil {
-		return r.fail(err)
-	}
-	a := r.ok()
-	a.Ext.SetInt("timestamp", t)
-	return a
 }

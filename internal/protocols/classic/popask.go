@@ -1,11 +1,8 @@
 package classic
 
 import (
-	"context"
-
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -54,19 +51,4 @@ func appendPeeked(dst []byte, to broker.Reply, got *popping.Popped) (_ []byte, e
 	}
 	protocol.EndFrame(dst, at)
 	return dst, nil
-}
-
-// POLLING_INFO (200055): how many pops of a group wait for a queue, or for any (-1)
-func pollingInfo(_ context.Context, r *request) *protocol.Command {
-	var h protocol.PollingInfoRequest
-	if err := h.Decode(&r.Ext); err != nil {
-		return r.fail(err)
-	}
-	if _, ok := r.d.b.Topic(h.Topic); !ok {
-		return r.fail(&refusal.Error{Reason: refusal.TopicNotFound, Text: "topic[" + h.Topic + "] not exist, apply first please!"})
-	}
-	a := r.ok()
-	info := protocol.PollingInfoResponse{PollingNum: r.admin().PopsWaiting(h.ConsumerGroup, h.Topic, h.QueueId)}
-	info.Encode(&a.Ext)
-	return a
 }

@@ -17,6 +17,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocols/classic"
+	"github.com/metaqio/metaq/internal/protocols/classic/administration"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/conformance"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -134,8 +136,9 @@ func (r *rig) serve() (stop func()) {
 		dial = func(context.Context, uint64) (net.Conn, error) { return nil, net.ErrClosed }
 	}
 	r.door = classic.New(classic.Options{
-		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost }, Started: time.Now(),
-		Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set, Dial: dial,
+		Broker: r.b, StoreHost: func(*remoting.Session) netip.AddrPort { return storeHost },
+		Admin: administration.Options{Started: time.Now(), Settings: func() map[string]string { return r.opts.settings }, Set: r.opts.set},
+		Proxy: proxy.Options{Dial: dial},
 	})
 	r.server, err = remoting.New(remoting.Options{NewWorker: r.door.NewWorker, Loops: 2, NoLoop: r.opts.noLoop})
 	require.NoError(r.t, err)

@@ -6,6 +6,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -33,7 +35,7 @@ func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command)
 		err = w.decodeMerge(r, c)
 	}
 	if err != nil {
-		conn.Refused(conn.reply(c, tagSend), outcome(w.d.b.SendRefusal, err))
+		conn.Refused(conn.reply(c, tagSend), codes.Outcome(w.d.b.SendRefusal, err))
 		return false
 	}
 	if h.Properties != nil {
@@ -90,8 +92,8 @@ func (c *conn) Sent(to broker.Reply, sent *sending.Sent) {
 		c.replied(to, sent)
 		return
 	}
-	if buffer := c.appendSent(c.buffer(to), to, sent); c.proxy != nil {
-		c.proxy.put(c, to, buffer, verdict{stored: sent.Positions})
+	if buffer := c.appendSent(c.buffer(to), to, sent); c.link != nil {
+		c.link.Put(to, buffer, proxy.Verdict{Stored: sent.Positions})
 	} else {
 		c.put(to, buffer)
 	}

@@ -1,8 +1,6 @@
 package classic
 
 import (
-	"context"
-
 	"github.com/metaqio/metaq/internal/broker/retries"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -20,17 +18,4 @@ func sendMessageBack(w *worker, conn *conn, c *protocol.Command) error {
 	}
 	w.loop.SendBack(conn.who, r, conn.reply(c, 0))
 	return nil
-}
-
-// VIEW_MESSAGE_BY_ID (33): the record at a position.
-func viewMessage(_ context.Context, r *request) *protocol.Command {
-	var h protocol.ViewMessageRequest
-	if err := h.Decode(&r.Ext); err != nil {
-		return r.fail(err)
-	}
-	raw, err := r.admin().Record(message.Position(h.Offset))
-	if err != nil {
-		return r.fail(err)
-	}
-	return r.json(r.forTools(raw))
 }

@@ -2,56 +2,119 @@ package classic
 
 import (
 	"context"
-	"maps"
 
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-func hot(serve func(*worker, *conn, *protocol.Command) error) handler { return handler{hot: serve} }
+// serveFunc serves a request on the event loop. The caller answers an error.
+type serveFunc func(w *worker, conn *conn, c *protocol.Command) error
 
-func cold(serve func(context.Context, *request) *protocol.Command) handler {
-	return handler{cold: serve}
+// handler is how a door admits and serves one request code.
+type handler struct {
+	rule  codes.Rule
+	serve serveFunc
 }
 
-// reading is cold for a handler that may wait for the budget of reads.
-func reading(serve func(context.Context, *request) *protocol.Command) handler {
-	return handler{cold: serve, reads: true}
+// messaging has the requests of producers and consumers.
+var messaging = map[int32]serveFunc{
+	// Producers.
+	protocol.ReqSendMessage:        sendMessage,
+	protocol.ReqSendMessageV2:      sendMessage,
+	protocol.ReqSendBatchMessage:   sendMessage,
+	protocol.ReqSendReplyMessage:   replyMessage,
+	protocol.ReqSendReplyMessageV2: replyMessage,
+	protocol.ReqRecallMessage:      recallMessage,
+	protocol.ReqEndTransaction:     endTransaction,
+	protocol.ReqXaPrepare:          xa,
+	protocol.ReqXaCommit:           xa,
+	protocol.ReqXaRollback:         xa,
+	protocol.ReqXaRecover:          xa,
+	protocol.ReqXaForget:           xa,
+
+	// Consumers.
+	protocol.ReqPullMessage:                pullMessage,
+	protocol.ReqLitePullMessage:            pullMessage,
+	protocol.ReqPullQueues:                 pullQueues,
+	protocol.ReqPopMessage:                 popMessage,
+	protocol.ReqAckMessage:                 ackMessage,
+	protocol.ReqBatchAckMessage:            batchAck,
+	protocol.ReqChangeMessageInvisibletime: changeInvisible,
+	protocol.ReqNotification:               notification,
+	protocol.ReqPeekMessage:                peekMessage,
+	protocol.ReqQueryConsumerOffset:        queryConsumerOffset,
+	protocol.ReqUpdateConsumerOffset:       updateConsumerOffset,
+	protocol.ReqConsumerSendMsgBack:        sendMessageBack,
+	protocol.ReqGetConsumerListByGroup:     getConsumerList,
+	protocol.ReqLockBatchMq:                lockQueues,
+	protocol.ReqUnlockBatchMq:              unlockQueues,
+	protocol.ReqHeartBeat:                  heartBeat,
+	protocol.ReqUnregisterClient:           unregisterClient,
+
+	// What client libraries look up.
+	protocol.ReqGetMaxOffset: getMaxOffset,
+	protocol.ReqGetMinOffset: getMinOffset,
 }
 
-// handlers returns the rules of the request codes that this door serves.
-func (d *Door) handlers() map[int32]*codeRule {
-	t := make(map[int32]*codeRule, len(codeRules))
-	for code, rule := range codeRules {
-		t[code] = &rule
+// handlers returns the handlers of the request codes that this door serves.
+func (d *Door) handlers() map[int32]*handler {
+	table := map[int32]*handler{}
+	add := func(code int32, serve serveFunc) { table[code] = &handler{codes.RuleOf(code), serve} }
+	for code, serve := range messaging {
+		add(code, serve)
 	}
-	d.addNameServer(t)
-	d.share(t)
-	maps.DeleteFunc(t, func(_ int32, rule *codeRule) bool { return rule.hot == nil && rule.cold == nil })
-	return t
+	for code := range d.admin.Codes() {
+		add(code, administer)
+	}
+	if ns := d.opts.NameServer; ns != nil && d.opts.Admin.Control == nil { // the leader of another shard may know old routes
+		for _, code := range ns.Codes() {
+			if !ns.Blocks(code) {
+				add(code, askNameServer)
+			}
+		}
+	}
+	return table
 }
 
-// ruleOf is nil for a code that the door does not serve.
-func (d *Door) ruleOf(code int32) *codeRule {
+// handlerOf is nil for a code that the door does not serve.
+func (d *Door) handlerOf(code int32) *handler {
 	if uint32(code) < uint32(len(d.lowCodes)) {
 		return d.lowCodes[code]
 	}
 	return d.table[code]
 }
 
-// addNameServer adds the codes of the name server in the same process.
-func (d *Door) addNameServer(t map[int32]*codeRule) {
-	ns := d.opts.NameServer
-	if ns == nil || d.opts.Control != nil { // the leader of another shard may know old routes
-		return
+// askNameServer serves a request that the name server answers from memory.
+func askNameServer(w *worker, conn *conn, c *protocol.Command) error {
+	conn.Answer(c, w.d.opts.NameServer.Serve(conn.Session, c))
+	return nil
+}
+
+// administer gives a copy of a request to package administration, outside the event loop.
+func administer(w *worker, conn *conn, c *protocol.Command) error {
+	request, by := c.Clone(), conn.who
+	task := func(ctx context.Context, to broker.Reply) error {
+		conn.write(to, w.d.admin.Serve(ctx, conn.Session, by, request))
+		return nil
 	}
-	for _, code := range ns.Codes() {
-		if ns.Blocks(code) {
-			t[code].cold = changeNames
-			continue
-		}
-		t[code].hot = func(_ *worker, conn *conn, c *protocol.Command) error {
-			conn.answer(c, ns.Serve(conn.Session, c))
-			return nil
-		}
+	switch to := conn.reply(c, 0); {
+	case codes.Has(c.Code, codes.AsksClient):
+		w.loop.GoAsk(to, size(c), task)
+	case codes.Has(c.Code, codes.ReadsLog):
+		w.loop.GoRead(to, task)
+	default:
+		w.loop.Go(to, task)
 	}
+	return nil
+}
+
+// size is how much of a command is kept while it is served away from the pass.
+func size(c *protocol.Command) int {
+	n := len(c.Body)
+	for i := range c.Ext.Len() {
+		f := c.Ext.At(i)
+		n += len(f.Key) + len(f.Value)
+	}
+	return n
 }

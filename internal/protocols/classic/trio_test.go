@@ -23,8 +23,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/protocols/classic/administration"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -95,7 +98,7 @@ func (c *trio) names(n *testNode) testNames {
 		Topics: func() (shown []protocol.TopicConfig, _ protocol.DataVersion) {
 			list, _, _ := n.b.Registry.Topics()
 			for i := range list {
-				shown = append(shown, TopicConfig(&list[i]))
+				shown = append(shown, administration.TopicConfig(&list[i]))
 			}
 			return shown, protocol.DataVersion{}
 		},
@@ -118,8 +121,9 @@ func (c *trio) start(n *testNode) {
 	require.NoError(c.t, err)
 	require.Zero(c.t, n.b.Shard().Log().Tail(), "nothing is written before somebody leads")
 	n.door = New(Options{
-		Broker: n.b, NameServer: c.names(n), StoreHost: (*remoting.Session).Local, Settings: func() map[string]string { return nil },
-		Dial: c.streams(n),
+		Broker: n.b, NameServer: c.names(n), StoreHost: (*remoting.Session).Local,
+		Admin: administration.Options{Settings: func() map[string]string { return nil }},
+		Proxy: proxy.Options{Dial: c.streams(n), Memory: memory.New(memory.DefaultLimit)},
 	})
 	n.srv, err = remoting.New(remoting.Options{NewWorker: n.door.NewWorker, NoLoop: true})
 	require.NoError(c.t, err)
@@ -153,7 +157,7 @@ func (n *testNode) hears(m raftlog.Message) bool {
 	return !n.unconfirmed.Load() && (!n.behind.Load() || strings.Contains(m.String(), "MsgHeartbeat "))
 }
 
-// streams is Options.Dial of a node.
+// streams is proxy.Options.Dial of a node.
 func (c *trio) streams(n *testNode) func(context.Context, uint64) (net.Conn, error) {
 	return func(_ context.Context, id uint64) (net.Conn, error) {
 		to := c.nodes[id-1]
@@ -207,7 +211,10 @@ func (c *trio) outsider() *testNode {
 		time.AfterFunc(50*time.Millisecond, func() { close(changed) })
 		return broker.Leader{ID: newest.ID, Term: newest.Term, Changed: changed}
 	}
-	n.door = New(Options{Broker: n.b, StoreHost: (*remoting.Session).Local, Dial: c.streams(n), Leader: leader})
+	n.door = New(Options{
+		Broker: n.b, StoreHost: (*remoting.Session).Local,
+		Proxy: proxy.Options{Dial: c.streams(n), Leader: leader, Memory: memory.New(memory.DefaultLimit)},
+	})
 	n.srv, err = remoting.New(remoting.Options{NewWorker: n.door.NewWorker, NoLoop: true})
 	require.NoError(c.t, err)
 	c.t.Cleanup(func() {

@@ -1,8 +1,6 @@
 package classic
 
 import (
-	"context"
-
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -46,21 +44,4 @@ func endRequest(c *protocol.Command) (r transactions.EndRequest, err error) {
 		return r, &protocol.FieldError{Field: "commitOrRollback", Why: "is neither 8 (commit) nor 12 (rollback) nor 0 (unknown)", Value: itoa(int64(h.CommitOrRollback))}
 	}
 	return r, nil
-}
-
-// RESUME_CHECK_HALF_MESSAGE (323): a message that was given up is a half message again, and its producer is asked
-func resumeTransaction(ctx context.Context, r *request) *protocol.Command {
-	var h protocol.ResumeCheckHalfMessageRequest
-	err := h.Decode(&r.Ext)
-	if err == nil {
-		var at message.Position
-		if at, err = r.admin().Locate(ctx, message.TopicTransactionStale, h.MsgId); err != nil {
-			return r.fail(err)
-		}
-		err = r.admin().ResumeTransaction(ctx, at)
-	}
-	if err != nil {
-		return r.fail(err)
-	}
-	return r.ok()
 }

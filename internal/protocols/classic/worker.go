@@ -4,20 +4,22 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
+	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 // worker serves one driver of connections, to which it belongs.
 type worker struct {
-	d      *Door
-	driver remoting.Driver
-	loop   *broker.Loop
+	d       *Door
+	driver  remoting.Driver
+	loop    *broker.Loop
+	guard   *auth.Guard
+	proxies *proxy.Worker // nil on a single node
 
 	largeBeats map[*remoting.Session]*parsedBeat
-
-	signer  protocol.Signer
-	lastKey int // the index of the key that last matched
 
 	// Memory for the request or the answer at hand.
 	send    protocol.SendMessageRequest
@@ -36,8 +38,9 @@ type worker struct {
 func (d *Door) NewWorker(driver remoting.Driver) remoting.Worker {
 	w := &worker{d: d, driver: driver, loop: d.b.NewLoop(d.ctx, broker.Driver{Wake: driver.Wake, Stuck: driver.Replace})}
 	driver.Store(w.loop.Submit)
-	if d.replica != nil {
-		return &replicaWorker{worker: w}
+	w.guard = auth.NewGuard(w.loop, d.opts.Access, &d.failures)
+	if d.node != nil {
+		w.proxies = d.node.NewWorker(w.loop, w.guard, w)
 	}
 	return w
 }
@@ -47,19 +50,43 @@ func (w *worker) Begin() { w.loop.Begin() }
 
 // Serve implements remoting.Worker.
 func (w *worker) Serve(s *remoting.Session, c *protocol.Command) {
-	if w.screens() && !w.screen(s, c, &w.conn(s).signIn) {
+	if w.guard.Screens() && !w.screen(s, c) {
 		return
 	}
 	if isLargeBeat(c) {
-		w.serveLargeBeat(s, c, func(s *remoting.Session, c *protocol.Command) { w.dispatch(w.conn(s), c) })
+		w.serveLargeBeat(s, c)
 	} else if !w.loop.Crowded(true) || !w.pauses(s, c) {
+		w.serve(s, c)
+	}
+}
+
+// screen reports whether to serve a request now, at a node that requires authentication.
+func (w *worker) screen(s *remoting.Session, c *protocol.Command) bool {
+	var in *auth.SignIn
+	if w.proxies == nil {
+		in = &w.conn(s).signIn
+	} else if in = w.proxies.SignIn(s); in == nil {
+		return true
+	}
+	serve, err := w.guard.Screen(s, c, in)
+	if err != nil {
+		w.newConn(s).refuse(c, err)
+	}
+	return serve
+}
+
+// serve gives a request to the session's proxy, or on a single node to its handler.
+func (w *worker) serve(s *remoting.Session, c *protocol.Command) {
+	if w.proxies != nil {
+		w.proxies.Serve(s, c)
+	} else {
 		w.dispatch(w.conn(s), c)
 	}
 }
 
 // pauses has a session wait for the disk, which is behind, if its request would add to that.
 func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
-	waits := hasFlag(c.Code, storesMessages) || w.loop.Crowded(false) && hasFlag(c.Code, storesState)
+	waits := codes.Has(c.Code, codes.StoresMessages) || w.loop.Crowded(false) && codes.Has(c.Code, codes.StoresState)
 	if waits && s.Pause() {
 		w.loop.Relieved(w.driver.Resume)
 	}
@@ -68,7 +95,7 @@ func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
 
 // dispatch authenticates a request and gives it to its handler.
 func (w *worker) dispatch(conn *conn, c *protocol.Command) {
-	if w.readsCredentials() || conn.who != &conn.caller {
+	if w.guard.ReadsCredentials() || conn.who != &conn.caller {
 		if err := w.identify(conn, c); err != nil {
 			conn.refuse(c, err)
 			return
@@ -79,27 +106,26 @@ func (w *worker) dispatch(conn *conn, c *protocol.Command) {
 
 // handle gives a request of conn.who to its handler.
 func (w *worker) handle(conn *conn, c *protocol.Command) {
-	h := w.d.ruleOf(c.Code)
+	h := w.d.handlerOf(c.Code)
 	if h == nil {
 		conn.refuse(c, &refusal.Error{Reason: refusal.Unsupported, Text: " request type " + itoa(int64(c.Code)) + " not supported"})
 		return
 	}
-	switch err := w.admit(conn, c, h); {
-	case err != nil:
+	err := w.guard.Admit(conn.who, c, h.rule)
+	if err == nil {
+		err = h.serve(w, conn, c)
+	}
+	if err != nil {
 		conn.refuse(c, err)
-	case h.hot != nil:
-		if err := h.hot(w, conn, c); err != nil {
-			conn.refuse(c, err)
-		}
-	case h.reads:
-		w.loop.GoRead(conn.reply(c, 0), conn.task(c, h.cold))
-	default:
-		w.loop.Go(conn.reply(c, 0), conn.task(c, h.cold))
 	}
 }
 
 // Flush implements remoting.Worker.
 func (w *worker) Flush() {
+	if w.proxies != nil {
+		w.proxies.BeforeFlush()
+		defer w.proxies.AfterFlush()
+	}
 	if w.loop.Flush() {
 		w.driver.StoreAgain()
 	}
@@ -111,8 +137,9 @@ func (w *worker) Closed(s *remoting.Session) {
 	if w.d.opts.NameServer != nil {
 		w.d.opts.NameServer.Closed(s)
 	}
-	if c, ok := s.Attachment.(*conn); ok {
-		w.loop.Forget(c)
-		w.d.b.Disconnect(&c.caller)
+	if w.proxies != nil {
+		w.proxies.Closed(s)
+	} else if c, ok := s.Attachment.(*conn); ok {
+		c.Disconnect()
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/protocols/classic/popreceipt"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -15,43 +17,51 @@ import (
 
 // XA_PREPARE to XA_FORGET (30005 to 30009): see docs/transactions.md.
 func xa(w *worker, conn *conn, c *protocol.Command) error {
-	w.loop.GoBranch(conn.reply(c, 0), conn.task(c, func(ctx context.Context, r *request) *protocol.Command {
-		body, err := serveXA(ctx, r)
-		if err == nil {
-			return r.json(body)
-		}
-		a := r.fail(err)
-		if e, ok := errors.AsType[*branches.Error](err); ok {
-			a.Ext.SetInt(protocol.FieldXACode, int64(e.Code))
-		}
-		return a
-	}))
+	request, by := c.Clone(), conn.who
+	w.loop.GoBranch(conn.reply(c, 0), func(ctx context.Context, to broker.Reply) error {
+		conn.write(to, answerXA(ctx, w.d.b, by, request))
+		return nil
+	})
 	return nil
 }
 
-func serveXA(ctx context.Context, r *request) ([]byte, error) {
-	s, xid := r.d.b.Branches, r.Ext.Text(protocol.FieldXID)
-	switch {
-	case r.Code == protocol.ReqXaRecover:
-		xids, err := s.Recover(ctx, r.caller)
-		return protocol.AppendStandardJSON(nil, map[string][]string{"xids": xids}), err
-	case r.Code == protocol.ReqXaForget:
-		return nil, s.Forget(ctx, r.caller, xid)
-	case r.Code == protocol.ReqXaRollback:
-		return nil, s.End(ctx, r.caller, xid, entry.Rollback)
-	case r.Code == protocol.ReqXaCommit && r.Ext.Text(protocol.FieldOnePhase) != "true":
-		return nil, s.End(ctx, r.caller, xid, entry.Commit)
+func answerXA(ctx context.Context, b *broker.Broker, by *broker.Caller, c *protocol.Command) *protocol.Command {
+	body, err := serveXA(ctx, b.Branches, by, c)
+	if err == nil {
+		a := c.Reply(protocol.RespSuccess, "")
+		a.Body = body
+		return a
 	}
-	work, err := workOf(r.Command, xid)
+	a := codes.Failure(b, c, err)
+	if e, ok := errors.AsType[*branches.Error](err); ok {
+		a.Ext.SetInt(protocol.FieldXACode, int64(e.Code))
+	}
+	return a
+}
+
+func serveXA(ctx context.Context, s *branches.Service, by *broker.Caller, c *protocol.Command) ([]byte, error) {
+	xid := c.Ext.Text(protocol.FieldXID)
+	switch {
+	case c.Code == protocol.ReqXaRecover:
+		xids, err := s.Recover(ctx, by)
+		return protocol.AppendStandardJSON(nil, map[string][]string{"xids": xids}), err
+	case c.Code == protocol.ReqXaForget:
+		return nil, s.Forget(ctx, by, xid)
+	case c.Code == protocol.ReqXaRollback:
+		return nil, s.End(ctx, by, xid, entry.Rollback)
+	case c.Code == protocol.ReqXaCommit && c.Ext.Text(protocol.FieldOnePhase) != "true":
+		return nil, s.End(ctx, by, xid, entry.Commit)
+	}
+	work, err := workOf(c, xid)
 	switch {
 	case errors.Is(err, protocol.ErrXAItems):
 		return nil, branches.Refuse(branches.RolledBackOther, refusal.MessageIllegal, "%v", err)
 	case err != nil:
 		return nil, branches.Refuse(branches.Invalid, refusal.InvalidParameter, "%v", err)
-	case r.Code == protocol.ReqXaPrepare:
-		return nil, s.Prepare(ctx, r.caller, work)
+	case c.Code == protocol.ReqXaPrepare:
+		return nil, s.Prepare(ctx, by, work)
 	}
-	return nil, s.CommitOnePhase(ctx, r.caller, work)
+	return nil, s.CommitOnePhase(ctx, by, work)
 }
 
 func workOf(c *protocol.Command, xid string) (*branches.Work, error) {

@@ -75,7 +75,7 @@ func (h *Host) fence(ctx context.Context) (message.Position, error) {
 	return callControl(ctx, h, fenceOp, broker.Identity{}, struct{}{})
 }
 
-// askControl is classic.Options.Control.
+// askControl is classic.Options.Admin.Control.
 func (h *Host) askControl(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	return callControl(ctx, h, adminOp, by.Identity, frame)
 }

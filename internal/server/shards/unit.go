@@ -138,10 +138,10 @@ func (u *unit) discard() error {
 // serve serves the port until ctx ends. Without a broker, all requests go to other nodes.
 func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 	node, purpose, o := u.opts.Node, "client/"+u.name, u.opts.DoorOptions(u.name)
-	o.Broker, o.Control, o.Log = b, u.askControl, u.log
-	o.Dial = func(ctx context.Context, id uint64) (net.Conn, error) { return node.Dial(ctx, id, purpose) }
+	o.Broker, o.Admin.Control, o.Log = b, u.askControl, u.log
+	o.Proxy.Dial = func(ctx context.Context, id uint64) (net.Conn, error) { return node.Dial(ctx, id, purpose) }
 	if b == nil {
-		o.Broker, o.Leader = u.opts.Control, u.distantLeader
+		o.Broker, o.Proxy.Leader = u.opts.Control, u.distantLeader
 	}
 	door := classic.New(o)
 	defer door.Close()

@@ -1,0 +1,93 @@
+package administration
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// share has the control shard serve the shared requests, whichever shard is asked.
+func (s *Service) share() {
+	for code, serve := range s.handlers {
+		switch rule := codes.RuleOf(code); {
+		case rule.Flags&codes.Shared == 0:
+		case s.opts.Control != nil:
+			s.handlers[code] = askControl
+		case s.opts.Settle != nil && code != protocol.ReqCallApi: // the API's changes wait by themselves
+			s.handlers[code] = func(ctx context.Context, r *request) *protocol.Command {
+				defer s.opts.Settle(ctx)
+				a := serve(ctx, r)
+				if a.Code == protocol.RespSuccess && rule.Resource == admission.Group && r.namedShard() != "" {
+					addNote(a, "the configuration of a group applies to all shards; its offsets belong to each shard")
+				}
+				return a
+			}
+		}
+	}
+}
+
+// namedShard is the shard that a shared request is for. It is empty for all shards, and if there is only one.
+func (r *request) namedShard() string {
+	switch name, ok := r.Ext.Get(protocol.FieldShard); {
+	case len(r.b.Registry.Shards()) < 2 || string(name) == protocol.AllShards:
+		return ""
+	case ok && len(name) > 0:
+		return string(name)
+	}
+	return r.b.Config().Name
+}
+
+// noted answers a change with its error, or with success and a note if there is one.
+func (r *request) noted(note string, err error) *protocol.Command {
+	if err != nil {
+		return r.fail(err)
+	}
+	a := r.ok()
+	if note != "" {
+		addNote(a, note)
+	}
+	return a
+}
+
+func addNote(a *protocol.Command, note string) {
+	a.Remark = note
+	a.Ext.Set(protocol.FieldNote, note)
+}
+
+func askControl(ctx context.Context, r *request) *protocol.Command {
+	if name, _ := r.Ext.Get(protocol.FieldShard); len(name) == 0 {
+		r.Ext.Set(protocol.FieldShard, r.b.Config().Name)
+	}
+	frame, err := r.opts.Control(ctx, r.caller, r.Append(nil))
+	if err != nil {
+		return r.fail(err)
+	}
+	return decoded(frame)
+}
+
+// ServeShared answers the frame that Options.Control of another shard's door was given. After [refusal.ErrFollower] the next leader may be asked.
+func (s *Service) ServeShared(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
+	c := decoded(frame)
+	if !codes.Has(c.Code, codes.Shared) {
+		return nil, refusal.New(refusal.Unsupported, "request type %d is not for the control shard: run the same release of metaq everywhere", c.Code)
+	}
+	if _, ok := c.Ext.Get(protocol.FieldShard); !ok { // an older release does not say which shard was asked
+		c.Ext.Set(protocol.FieldShard, protocol.AllShards)
+	}
+	a := s.Serve(ctx, nil, by, c)
+	if codes.Bounces(a) {
+		return nil, refusal.ErrFollower
+	}
+	return a.Append(nil), nil
+}
+
+// decoded is the command in a frame that another shard has encoded.
+func decoded(frame []byte) *protocol.Command {
+	c := new(protocol.Command)
+	_ = c.Decode(frame) // Command.Append has made the frame
+	return c
+}

@@ -1,0 +1,26 @@
+package administration
+
+import (
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// forTools returns looked-up records with the current leader as their store host, if the caller is Java and the shard is replicated. RocketMQ's
+// tools take a message for consumed only if its store host is the broker's address. The offset ID that they derive holds the same position, and an
+// address that works even when the node that stored the message is gone.
+func (r *request) forTools(records []byte) []byte {
+	if r.Language != protocol.LanguageJava || r.b.Config().Shards == nil {
+		return records
+	}
+	out := make([]byte, 0, len(records))
+	for rest := records; len(rest) > 0; {
+		var rec message.Record
+		n, err := rec.Parse(rest)
+		if err != nil || rec.Check() != nil { // the caller gets what is stored
+			return records
+		}
+		rec.StoreHost = r.caller.Host
+		out, rest = message.AppendRecord(out, &rec), rest[n:]
+	}
+	return out
+}

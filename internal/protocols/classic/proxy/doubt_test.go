@@ -1,0 +1,34 @@
+package proxy
+
+import (
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/message"
+)
+
+func TestToldPositionsAreBounded(t *testing.T) {
+	var told told
+	for at := range message.Position(3 * maxTold) {
+		if told.add([]message.Position{at + 1}); len(told.positions) > told.limit {
+			told.forget(0, 1)
+		}
+		require.LessOrEqual(t, len(told.positions), 2*maxTold)
+	}
+	_, ok := told.doubt(bound{})
+	require.False(t, ok)
+	d, ok := told.doubt(bound{after: 3*maxTold - 1})
+	require.True(t, ok)
+	require.Equal(t, []message.Position{3 * maxTold}, d.Told)
+}
+
+func FuzzPositionsOfAnAnswer(f *testing.F) {
+	f.Add([]byte("7F00000100002A9F00000000000000FF,x,"), int64(7))
+	f.Fuzz(func(t *testing.T, ids []byte, at int64) {
+		ids = message.AppendOffsetID(append(ids, ','), netip.MustParseAddrPort("[::1]:1"), message.Position(at))
+		got := appendPositions(nil, ids)
+		require.EqualValues(t, at, got[len(got)-1])
+	})
+}

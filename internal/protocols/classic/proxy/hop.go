@@ -1,0 +1,367 @@
+package proxy
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"math"
+	"net"
+	"net/netip"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/message"
+)
+
+// A hop is the stream over which a follower passes the frames of one client's connection to the leader, and back. It begins with a greeting in JSON, which
+// the leader answers with one byte as soon as it serves. If sends are in doubt, a [sending.Doubt] in JSON follows, and another byte once the leader has
+// searched its log.
+type hop struct {
+	p      *proxy
+	cancel context.CancelFunc
+
+	// These belong to the driver of the proxy.
+	open bool // the leader has answered the greeting, and the stream is not broken
+	owed int  // bytes that the proxy counts until they are written
+
+	more     chan struct{}
+	finished chan struct{} // closed: the client is gone
+
+	mu     sync.Mutex // guards the following
+	frames [][]byte   // to be written
+	free   int        // their part of owed
+}
+
+type greeting struct {
+	Term   uint64         `json:"term"`
+	Remote netip.AddrPort `json:"remote"` // the client
+	Local  netip.AddrPort `json:"local"`  // by which it has reached the follower
+
+	// Older releases ignore these, and answer helloReady.
+	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
+	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
+	Revokes bool `json:"revokes,omitempty"` // the follower takes unregistrations: see hop.revoke
+	Replica bool `json:"replica,omitempty"` // with Marks: the follower's own log tells it when a mark is overdue
+
+	// Identity is the client's. Older releases neither send nor read it; the leader then knows the client by Remote alone.
+	Identity *broker.Identity `json:"identity,omitempty"`
+	// Beat is the identity of the first request, a replayed heartbeat, which has no signature. The follower has verified the original.
+	Beat *broker.Identity `json:"beat,omitempty"`
+}
+
+// The leader's answers.
+const (
+	helloReady      = 1 // frames may come
+	helloUnderstood = 2 // InDoubt or Marks
+)
+
+var errOlder = errors.New("the leader's release does not settle sends in doubt")
+
+const (
+	maxGreeting = 1 << 10
+	maxDoubt    = maxGreeting + 2*(maxTold+message.MaxBatch)*len("9223372036854775807,")
+	hopBuffer   = 16 << 10
+)
+
+// Accept serves a stream that Options.Dial of another node has opened, by a server whose workers are the door's. It closes conn in the end.
+func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
+	ctx, cancel := context.WithTimeout(n.ctx, n.hold)
+	defer cancel()
+	keep := context.AfterFunc(ctx, func() { conn.Close() })
+	var g greeting
+	if json.NewDecoder(io.LimitReader(conn, maxGreeting)).Decode(&g) != nil || !n.serves(ctx, g.Term) {
+		return
+	}
+	if g.Marks {
+		if _, err := conn.Write([]byte{helloUnderstood}); err == nil && keep() {
+			n.tellMarks(conn, &g)
+		}
+		return
+	}
+	earlier, err := n.settle(ctx, conn, &g)
+	if err != nil {
+		n.log.Debug("the fate of a client's sends is not known", "client", g.Remote, "error", err)
+		return
+	}
+	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
+		return
+	}
+	client := &guest{term: g.Term, identity: g.Identity, beat: g.Beat, entry: g.Local, revokes: g.Revokes, inDoubt: g.InDoubt, earlier: earlier}
+	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
+	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
+		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
+	}
+	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: client})
+}
+
+// settle searches the log if a greeting has sends in doubt.
+func (n *Node) settle(ctx context.Context, conn net.Conn, g *greeting) (*sending.Earlier, error) {
+	if g.InDoubt <= 0 {
+		return nil, nil
+	}
+	if _, err := conn.Write([]byte{helloUnderstood}); err != nil {
+		return nil, err
+	}
+	var doubt sending.Doubt
+	if err := json.NewDecoder(io.LimitReader(conn, int64(maxDoubt))).Decode(&doubt); err != nil {
+		return nil, err
+	}
+	return n.b.Earlier(ctx, g.Term, g.Remote, doubt)
+}
+
+// greet opens a stream to a node, which ends with ctx.
+func (n *Node) greet(ctx context.Context, node uint64, g greeting) (net.Conn, error) {
+	conn, err := n.opts.Dial(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	answer, err := say(conn, g)
+	if err == nil && (g.Marks || g.InDoubt > 0) && answer != helloUnderstood {
+		err = errOlder
+	}
+	return conn, err
+}
+
+// say writes JSON, and reads the byte that answers it.
+func say(conn net.Conn, v any) (byte, error) {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return 0, err
+	}
+	if _, err = conn.Write(b); err == nil {
+		_, err = io.ReadFull(conn, b[:1])
+	}
+	return b[0], err
+}
+
+// serves waits until it is known whether this node serves in a term.
+func (n *Node) serves(ctx context.Context, term uint64) bool {
+	for {
+		leader := n.b.Leader()
+		if leader.ID != 0 && leader.Term >= term {
+			return leader.Here && leader.Term == term
+		}
+		select {
+		case <-leader.Changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// dial makes a hop to the leader, which opens in the background. in and beat may be nil.
+func (p *proxy) dial(in *inquiry, beat *broker.Identity) *hop {
+	n, to := p.w.node, p.to
+	ctx, cancel := context.WithCancel(n.ctx)
+	h := &hop{p: p, cancel: cancel, more: make(chan struct{}, 1), finished: make(chan struct{})}
+	n.running.Go(func() {
+		defer cancel()
+		err := h.run(ctx, to, in, beat)
+		n.log.Debug("a client's stream to the leader has ended", "client", p.s.Remote(), "error", err)
+		h.tell(func() {
+			h.open = false
+			if p.spend(); errors.Is(err, errOlder) {
+				p.giveUp(errFateUnknown)
+				return
+			}
+			p.advance()
+		})
+	})
+	return h
+}
+
+// tell calls f on the proxy's driver, if the hop is still the proxy's then.
+func (h *hop) tell(f func()) {
+	h.p.s.Run(func() {
+		if h.p.hop == h {
+			f()
+		}
+	})
+}
+
+func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry, beat *broker.Identity) error {
+	n, s := h.p.w.node, h.p.s
+	slow := time.AfterFunc(n.hold, h.cancel)
+	defer slow.Stop()
+	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true, Identity: new(auth.IdentityOf(s)), Beat: beat}
+	if in != nil {
+		g.InDoubt = in.sends
+	}
+	conn, err := n.greet(ctx, to.ID, g)
+	if err == nil && in != nil {
+		_, err = say(conn, in.doubt)
+	}
+	if err != nil || !slow.Stop() {
+		return err
+	}
+	h.tell(func() {
+		h.open = true
+		h.p.advance()
+	})
+	n.running.Go(func() { h.write(ctx, conn) })
+	return h.read(ctx, bufio.NewReaderSize(conn, hopBuffer))
+}
+
+// send has a frame written, which must not change any more. After that the proxy keeps so many bytes fewer. With none, any goroutine may call it.
+func (h *hop) send(frame []byte, free int) {
+	if free > 0 {
+		h.owed += free
+	}
+	h.mu.Lock()
+	h.frames, h.free = append(h.frames, frame), h.free+free
+	h.mu.Unlock()
+	select {
+	case h.more <- struct{}{}:
+	default:
+	}
+}
+
+// finish ends the hop when the leader has read all that was sent.
+func (h *hop) finish() {
+	close(h.finished)
+	time.AfterFunc(h.p.w.node.hold, h.cancel)
+}
+
+func (h *hop) write(ctx context.Context, conn net.Conn) {
+	out := bufio.NewWriterSize(conn, hopBuffer)
+	for last := false; !last; {
+		select {
+		case <-h.more:
+		case <-h.finished:
+			last = true
+		case <-ctx.Done():
+			return
+		}
+		h.mu.Lock()
+		frames, free := h.frames, h.free
+		h.frames, h.free = nil, 0
+		h.mu.Unlock()
+		for _, frame := range frames {
+			_, _ = out.Write(frame) // Flush tells
+		}
+		if out.Flush() != nil { // the reader comes to the end too, behind the last answers
+			return
+		}
+		if free > 0 {
+			h.tell(func() {
+				h.owed -= free
+				h.p.account(-free)
+			})
+		}
+	}
+	if half, ok := conn.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
+		h.cancel()
+	}
+}
+
+// hopAnswer is an answer of the leader.
+type hopAnswer struct {
+	frame  []byte
+	opaque int32
+	Verdict
+}
+
+// verdictOf is that of an answer. Its positions are appended to room.
+func (n *Node) verdictOf(a *protocol.Command, room *[]message.Position) Verdict {
+	if a.Code != protocol.RespSuccess {
+		detail := a.Ext.Text(protocol.FieldDetail)
+		if detail == "" && n.opts.OlderDetail != nil {
+			detail = n.opts.OlderDetail(a)
+		}
+		return Verdict{Bounce: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
+	}
+	ids, _ := a.Ext.Get("msgId")
+	first := len(*room)
+	*room = appendPositions(*room, ids)
+	return Verdict{Stored: (*room)[first:]}
+}
+
+// read passes on what the leader sends, as fast as the client takes it.
+func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
+	var c protocol.Command
+	var answers []hopAnswer
+	var positions []message.Position
+	for bytes := 0; ; {
+		frame, err := nextFrame(in)
+		if err == nil {
+			err = c.Decode(frame)
+		}
+		switch {
+		case err != nil:
+		case c.IsResponse():
+			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, h.p.w.node.verdictOf(&c, &positions)}), bytes+len(frame)
+		case c.Code == protocol.ReqUnregisterClient:
+			h.revoke(&c)
+		case c.IsOneway():
+			h.p.s.Notify(&c)
+		default:
+			h.p.w.node.running.Go(func() { h.ask(ctx, decoded(frame)) })
+		}
+		if len(answers) > 0 && (err != nil || in.Buffered() == 0 || bytes >= hopBuffer) {
+			h.deliver(ctx, answers, bytes)
+			answers, positions, bytes = nil, positions[len(positions):], 0
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func nextFrame(in *bufio.Reader) ([]byte, error) {
+	head, err := in.Peek(8)
+	if err != nil {
+		return nil, err
+	}
+	size, err := protocol.FrameSize(head, math.MaxInt32)
+	if err != nil {
+		return nil, err
+	}
+	frame := make([]byte, size)
+	_, err = io.ReadFull(in, frame)
+	return frame, err
+}
+
+// deliver returns when the client's session has had room for some answers.
+func (h *hop) deliver(ctx context.Context, answers []hopAnswer, bytes int) {
+	p, done := h.p, make(chan struct{})
+	var give func()
+	give = func() {
+		if p.hop == h && !p.s.Room(bytes) {
+			p.s.Later(give)
+			return
+		}
+		for _, a := range answers {
+			if p.hop == h && p.answered(a.opaque, a.Verdict) {
+				p.s.Out = append(p.s.Out, a.frame...)
+			}
+		}
+		close(done)
+	}
+	p.s.Run(give)
+	select {
+	case <-done:
+	case <-h.finished:
+	case <-ctx.Done():
+	}
+}
+
+// clientTime is longer than the leader waits for a client's answer.
+const clientTime = 15 * time.Second
+
+// ask passes a request of the leader to the client, and the answer back.
+func (h *hop) ask(ctx context.Context, c *protocol.Command) {
+	ctx, cancel := context.WithTimeout(ctx, clientTime)
+	defer cancel()
+	if a, err := h.p.s.Request(ctx, c); err == nil {
+		a.Opaque = c.Opaque
+		h.send(a.Append(nil), 0)
+	}
+}

@@ -1,0 +1,129 @@
+package proxy
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+)
+
+// lastBeat is what a client has said of itself over a connection. A new leader is told at once, and need not wait 30 s for the next heartbeat.
+type lastBeat struct {
+	data     *protocol.HeartbeatData // of the last one with subscriptions, without the groups that it has left since
+	language protocol.Language
+	version  int32
+	at       time.Time
+	signed   []byte // the frame of the last one, if that has credentials
+}
+
+// note looks at a request on its way to the leader.
+func (p *proxy) note(code int32, frame []byte) {
+	switch l := &p.beat; code {
+	case protocol.ReqHeartBeat:
+		c := decoded(frame)
+		data, err := p.w.handler.ParseHeartbeat(p.s, c.Body)
+		if err != nil || data.ClientID == "" {
+			return
+		}
+		if l.signed = nil; c.Ext.Text(protocol.FieldAccessKey) != "" || c.Ext.Text(protocol.FieldSecurityToken) != "" {
+			l.signed = slices.Clone(frame)
+		}
+		if l.at = time.Now(); !data.WithoutSub || data.HeartbeatFingerprint == 0 {
+			l.data, l.language, l.version = data, c.Language, c.Version
+		}
+	case protocol.ReqUnregisterClient:
+		var h protocol.UnregisterClientRequest
+		if h.Decode(&decoded(frame).Ext) == nil {
+			l.unregister(h.ClientID, h.ProducerGroup, h.ConsumerGroup)
+		}
+	}
+}
+
+// unregister removes groups from the heartbeat.
+func (l *lastBeat) unregister(clientID, producer, consumer string) {
+	if d := l.data; d != nil && clientID == d.ClientID {
+		d.ProducerDataSet = slices.DeleteFunc(d.ProducerDataSet, func(p protocol.ProducerData) bool { return p.GroupName == producer })
+		d.ConsumerDataSet = slices.DeleteFunc(d.ConsumerDataSet, func(c protocol.ConsumerData) bool { return c.GroupName == consumer })
+	}
+}
+
+// revoke is [clients.Relay.Unregister] at the node that has the client's connection.
+func (l *lastBeat) revoke(clientID, producer, consumer string) {
+	if producer == "" && consumer == "" {
+		l.data = nil
+	}
+	l.unregister(clientID, producer, consumer)
+}
+
+// localRelay is the relay of a connection that this node's broker serves.
+func (p *proxy) localRelay(l *Link) *clients.Relay {
+	return &clients.Relay{Entry: p.s.Local(), Unregister: func(clientID, producer, consumer string) {
+		p.s.Run(func() {
+			if p.local == l {
+				p.beat.revoke(clientID, producer, consumer)
+			}
+		})
+	}}
+}
+
+// relay is that of a connection that another node forwards. Unregistrations travel back as one-way requests, which [hop.revoke] takes.
+func (g *guest) relay(s *remoting.Session) *clients.Relay {
+	return &clients.Relay{Entry: g.entry, Forwarded: true, Unregister: func(clientID, producer, consumer string) {
+		if g.revokes {
+			n := &protocol.Command{Code: protocol.ReqUnregisterClient, Version: protocol.ServerVersion}
+			h := protocol.UnregisterClientRequest{ClientID: clientID, ProducerGroup: producer, ConsumerGroup: consumer}
+			h.Encode(&n.Ext)
+			s.Notify(n)
+		}
+	}}
+}
+
+// revoke applies an unregistration from the leader to the heartbeat that the proxy keeps.
+func (h *hop) revoke(c *protocol.Command) {
+	var r protocol.UnregisterClientRequest
+	if r.Decode(&c.Clone().Ext) == nil {
+		h.tell(func() { h.p.beat.revoke(r.ClientID, r.ProducerGroup, r.ConsumerGroup) })
+	}
+}
+
+// counts says whether the client still sends heartbeats over the connection, and has not turned to another node: it has missed at most one.
+func (l *lastBeat) counts(b *broker.Broker) bool {
+	return l.data != nil && time.Since(l.at) < b.Config().ClientExpiry/2
+}
+
+// again is the heartbeat as a one-way request; nil if it does not count.
+func (l *lastBeat) again(b *broker.Broker) *protocol.Command {
+	if !l.counts(b) {
+		return nil
+	}
+	c := &protocol.Command{Code: protocol.ReqHeartBeat, Language: l.language, Version: l.version, Flag: protocol.FlagOneway, Body: protocol.AppendJSON(nil, l.data)}
+	c.Ext.SetInt(replayAgeField, time.Since(l.at).Microseconds())
+	return c
+}
+
+// replay returns the heartbeat for a new leader, or nil, and its user if the credentials of the client's last heartbeat are valid.
+func (p *proxy) replay() (beat *protocol.Command, user *broker.Identity) {
+	if beat = p.beat.again(p.w.node.b); beat != nil && p.beat.signed != nil {
+		if id, _ := p.w.guard.Authenticate(new(auth.IdentityOf(p.s)), &p.signIn.Token, decoded(p.beat.signed)); id.User != "" {
+			user = &id
+		}
+	}
+	return beat, user
+}
+
+// replayAgeField has the age of a replayed heartbeat in microseconds. Older releases ignore it.
+const replayAgeField = "metaqReplayAge"
+
+// ReplayTime is when the client sent a replayed heartbeat; zero for any other.
+func ReplayTime(c *protocol.Command) time.Time {
+	age, err := strconv.ParseUint(c.Ext.Text(replayAgeField), 10, 40)
+	if err != nil {
+		return time.Time{}
+	}
+	return time.Now().Add(-time.Duration(age) * time.Microsecond)
+}

@@ -1,0 +1,434 @@
+package proxy
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/protocols/classic/auth"
+	"github.com/metaqio/metaq/internal/protocols/classic/codes"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/message"
+)
+
+// A proxy gives the requests of one client's connection to whoever leads: to the broker of this node, or over a hop. It keeps each until it is answered.
+//
+// When the lead moves, new requests wait until the old leader has answered all that it got. Those that it has refused go to the new one first, so the order
+// is kept. So do the sends that it leaves in doubt. If it does not answer another request that may have changed something, or nobody settles those
+// sends, the connection is closed: every client takes that for an unknown outcome.
+//
+// A proxy belongs to the driver of its session.
+type proxy struct {
+	w *Worker
+	s *remoting.Session
+
+	to      broker.Leader // who gets the requests, or did last
+	local   *Link         // it is this node
+	hop     *hop          // it is another one
+	leaving time.Time     // since when it gets no more; zero: it does
+	spent   bool          // it has refused a request, or the hop is broken
+	rest    time.Time     // it is not tried again before
+
+	copies copies
+	sent   unanswered
+	queue  []*pending // still to be passed on
+	count  uint64     // requests so far
+	bytes  int        // that it keeps
+	held   bool       // they are too many, and the session is not read
+
+	spooling int // sends that wait for the node's spool
+
+	doubts
+	beat   lastBeat
+	signIn auth.SignIn
+	timed  bool // advance is to come
+	closed bool
+}
+
+// pending is a request that is not answered yet.
+type pending struct {
+	frame        []byte
+	code, opaque int32
+	oneWay       bool
+	direct       bool  // it was served as it came, and nobody refers to its frame
+	inDoubt      bool  // it is a send that a leader may have stored
+	needsLeader  bool  // serveAlone has passed over it
+	bound        bound // of its records
+	bounced      int
+	number       uint64
+	since        time.Time // it is in the queue
+	next         *pending  // in a pendingList
+	slab         *slab     // in which it lies; may be nil
+}
+
+func (r *pending) size() int { return cap(r.frame) + 128 }
+
+const (
+	// A connection is not read while it has more than maxKept bytes of requests, or minKept when those of the whole node have no room.
+	maxKept, minKept = 32 << 20, 64 << 10
+	// pipelineBytes of requests show that a client does not wait for each answer.
+	pipelineBytes = 16 << 10
+	// maxBounces is how often a request is passed on again.
+	maxBounces = 8
+	// lookAgain is the period in which a proxy looks after what waits.
+	lookAgain = 50 * time.Millisecond
+)
+
+var errFateUnknown = fmt.Errorf("%w: the leader was lost before it answered", remoting.ErrClosed)
+
+func (w *Worker) newProxy(s *remoting.Session) *proxy {
+	p, n := &proxy{w: w, s: s}, w.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.proxies[p] = struct{}{}
+	return p
+}
+
+// serve takes a request of the client.
+func (p *proxy) serve(c *protocol.Command) {
+	w := p.w
+	switch {
+	case p.full():
+		p.held = true
+		p.s.Hold()
+		return
+	case codes.Has(c.Code, codes.Registers):
+		p.direct().Serve(c)
+		return
+	case abandoned(p.s, c.Code, c.IsOneway()):
+		p.fail(c, refusal.ErrAbandoned)
+		return
+	case codes.Has(c.Code, codes.EditsRoutes) && w.loop.Term() == 0:
+		silent := *c
+		silent.Flag |= protocol.FlagOneway
+		p.direct().Serve(&silent)
+	}
+	if p.local == nil || !p.leaving.IsZero() || w.loop.Term() != p.to.Term {
+		if p.enqueue(p.keep(c, false)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
+			p.advance()
+		} else {
+			p.serveCutOff()
+		}
+		return
+	}
+	if !c.IsOneway() {
+		r := p.keep(c, true)
+		r.bound = p.bound()
+		p.sent.add(r)
+	}
+	p.note(c.Code, p.s.Frame())
+	p.local.conn.Serve(c)
+}
+
+// abandoned says whether a request must be dropped because its client no longer waits for the answer. A node that was frozen finds such requests in
+// its socket buffers; meanwhile the client may have repeated them at another node, and made later changes that they would undo.
+func abandoned(s *remoting.Session, code int32, oneWay bool) bool {
+	return !oneWay && codes.Has(code, codes.NeedsClient) && s.PeerClosed()
+}
+
+func (p *proxy) full() bool {
+	return p.bytes > minKept && (p.bytes > maxKept || p.s.Anonymous() || int64(p.w.kept) > p.w.node.memory.RoomForCopies())
+}
+
+// keep copies the request that is being served.
+func (p *proxy) keep(c *protocol.Command, direct bool) *pending {
+	r := p.copies.make(p.s.Frame(), direct && p.bytes >= pipelineBytes && codes.Has(c.Code, codes.PlainSend))
+	p.count++
+	r.code, r.opaque, r.oneWay, r.number, r.direct = c.Code, c.Opaque, c.IsOneway(), p.count, direct
+	p.account(r.size())
+	return r
+}
+
+// account counts bytes that are kept, or not any more.
+func (p *proxy) account(bytes int) {
+	if p.closed {
+		return
+	}
+	p.bytes += bytes
+	p.w.kept += bytes
+	if p.held && !p.full() {
+		p.held = false
+		p.s.Release()
+	}
+}
+
+func (p *proxy) enqueue(r *pending) {
+	r.since, r.direct = time.Now(), false
+	p.queue = append(p.queue, r)
+}
+
+// Verdict is what an answer means to the proxy.
+type Verdict struct {
+	Bounce   bool               // see [codes.Bounces]
+	stopping bool               // another node has stopped before it knew the outcome
+	Stored   []message.Position // of a send's messages
+}
+
+// answered takes an answer of the leader, and says whether it is for the client.
+func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
+	switch r := p.sent.take(opaque); {
+	case r == nil:
+		return false
+	case v.Bounce && r.bounced < maxBounces:
+		r.bounced++
+		p.enqueue(r)
+		p.spend()
+	case v.Bounce && r.inDoubt, v.stopping && r.isSend():
+		p.takeBack(r)
+		p.spend()
+	default:
+		if final = true; r.isSend() {
+			p.stored(v.Stored)
+		}
+		if p.account(-r.size()); r.direct {
+			p.copies.free(r)
+		}
+	}
+	if p.sent.empty() && !p.leaving.IsZero() {
+		p.soon()
+	}
+	return final
+}
+
+// spend says that the way to the leader is of no more use.
+func (p *proxy) spend() {
+	if p.spent = true; p.leaving.IsZero() {
+		p.leaving = time.Now()
+		p.soon()
+	}
+}
+
+// soon has advance called in the next pass. Any goroutine may call it.
+func (p *proxy) soon() { p.s.Run(p.advance) }
+
+func (p *proxy) attached() bool { return p.local != nil || p.hop != nil }
+
+// advance does what can be done now. REQUIRES: a pass that has not been submitted.
+func (p *proxy) advance() {
+	leader := p.w.node.opts.Leader()
+	if leader.Here && leader.Term != p.w.loop.Term() { // it has changed since the pass began
+		leader = broker.Leader{}
+		p.later()
+	}
+	same := leader.ID == p.to.ID && leader.Term == p.to.Term
+	switch {
+	case !p.attached():
+	case same && !p.spent:
+		p.leaving = time.Time{}
+	default:
+		p.leave(leader)
+	}
+	if p.closed {
+		return
+	}
+	p.expire()
+	if !p.attached() && !p.closed && leader.ID != 0 && (len(p.queue) > 0 || p.beat.counts(p.w.node.b)) {
+		if same && time.Now().Before(p.rest) {
+			p.serveCutOff()
+			p.later()
+			return
+		}
+		p.approach(leader)
+	}
+	for len(p.queue) > 0 && p.leaving.IsZero() && (p.local != nil || p.hop != nil && p.hop.open) {
+		p.pass(p.dequeue())
+	}
+	if p.attached() {
+		p.asked, p.earlier = 0, nil
+	}
+	if len(p.queue) > 0 {
+		p.serveCutOff()
+	}
+	if len(p.queue) > 0 || !p.leaving.IsZero() {
+		p.later()
+	}
+}
+
+func (p *proxy) dequeue() *pending {
+	r := p.queue[0]
+	p.queue[0], p.queue = nil, p.queue[1:]
+	return r
+}
+
+// later has advance called after a while.
+func (p *proxy) later() {
+	if !p.timed && !p.closed {
+		p.timed = true
+		time.AfterFunc(lookAgain, func() {
+			p.s.Run(func() {
+				p.timed = false
+				p.advance()
+			})
+		})
+	}
+}
+
+// attach begins to give requests to a leader, and first tells it who the client is.
+func (p *proxy) attach(leader broker.Leader, in *inquiry) {
+	p.to = leader
+	beat, user := p.replay()
+	if !leader.Here {
+		if p.hop = p.dial(in, user); beat != nil {
+			p.hop.send(beat.Append(nil), 0)
+		}
+		return
+	}
+	p.local = &Link{p: p}
+	p.local.conn = p.w.handler.NewConn(p.s, p.local)
+	caller := p.local.conn.Caller()
+	if caller.Relay = p.localRelay(p.local); beat != nil {
+		p.local.conn.ServeAs(cmp.Or(user, &caller.Identity), beat)
+	}
+}
+
+// pass gives a request of the queue to the leader.
+func (p *proxy) pass(r *pending) {
+	if abandoned(p.s, r.code, r.oneWay) {
+		p.refuse(r, refusal.ErrAbandoned)
+		return
+	}
+	p.note(r.code, r.frame)
+	free := r.size()
+	if !r.inDoubt {
+		r.bound = p.bound()
+	}
+	if !r.oneWay {
+		p.sent.add(r)
+		free = 0
+	}
+	switch {
+	case p.hop != nil:
+		p.hop.send(r.frame, free)
+	case r.inDoubt:
+		sendAgain(p.s, p.local.conn, decoded(r.frame), p.earlier)
+	default:
+		p.local.conn.Serve(decoded(r.frame))
+		p.account(-free)
+	}
+}
+
+// decoded is the command in a frame that a session has served.
+func decoded(frame []byte) *protocol.Command {
+	c := new(protocol.Command)
+	_ = c.Decode(frame) // it was decoded before
+	return c
+}
+
+// leave parts with the leader as soon as no answer is worth waiting for.
+func (p *proxy) leave(next broker.Leader) {
+	if p.leaving.IsZero() {
+		p.leaving = time.Now()
+	}
+	unsafe, sending := p.risks()
+	var wait time.Duration
+	switch n := p.w.node; {
+	case p.hop != nil && !p.hop.open:
+	case sending && n.settles.Load() <= p.to.Term: // nobody else can tell their fate
+		wait, unsafe = n.hold, true
+	case unsafe, p.hop != nil && next.ID == 0 && !p.spent: // it may only have been silent for a moment
+		wait = n.hold
+	case !p.sent.empty(): // messages that a pop has taken would be invisible
+		wait = 4 * lookAgain
+	}
+	if time.Since(p.leaving) < wait {
+		return
+	}
+	if p.detach(); unsafe {
+		p.giveUp(errFateUnknown)
+		return
+	}
+	for r := range p.sent.all {
+		p.takeBack(r)
+	}
+	p.sent = unanswered{}
+	slices.SortFunc(p.queue, func(a, b *pending) int { return cmp.Compare(a.number, b.number) })
+}
+
+// risks says whether the leader has requests that must not be served twice: others than sends, and sends.
+func (p *proxy) risks() (unsafe, sending bool) {
+	for r := range p.sent.all {
+		if r.isSend() {
+			sending = true
+		} else if !codes.Has(r.code, codes.Repeatable) {
+			return true, sending
+		}
+	}
+	return false, sending
+}
+
+func (p *proxy) detach() {
+	if p.local != nil {
+		p.w.left = append(p.w.left, p.local.conn)
+	}
+	if p.hop != nil {
+		p.hop.cancel()
+		p.account(-p.hop.owed)
+	}
+	p.local, p.hop, p.leaving, p.spent, p.rest = nil, nil, time.Time{}, false, time.Now().Add(lookAgain)
+}
+
+// expire refuses the requests that have waited for a leader in vain.
+func (p *proxy) expire() {
+	lost := false
+	for len(p.queue) > 0 && time.Since(p.queue[0].since) >= p.w.node.hold {
+		if p.queue[0].inDoubt {
+			p.giveUp(errFateUnknown)
+			return
+		}
+		if r := p.dequeue(); !p.serveAlone(r) {
+			p.refuse(r, refusal.ErrNoLeader)
+			lost = lost || r.code == protocol.ReqGetRouteinfoByTopic
+		}
+	}
+	if lost && p.sent.empty() && p.spooling == 0 { // official clients keep to a name server as long as its connection lasts
+		p.giveUp(remoting.ErrClosed)
+	}
+}
+
+// direct returns a new connection whose answers bypass the proxy.
+func (p *proxy) direct() Conn { return p.w.handler.NewConn(p.s, nil) }
+
+// fail refuses a request that no leader has.
+func (p *proxy) fail(c *protocol.Command, why error) {
+	p.direct().Answer(c, codes.Failure(p.w.node.b, c, why))
+}
+
+func (p *proxy) refuse(r *pending, why error) {
+	p.fail(decoded(r.frame), why)
+	p.account(-r.size())
+}
+
+// giveUp refuses what no leader has got, and closes the connection.
+func (p *proxy) giveUp(why error) {
+	for len(p.queue) > 0 {
+		if r := p.dequeue(); !r.inDoubt {
+			p.refuse(r, refusal.ErrNoLeader)
+		}
+	}
+	p.s.Close(why)
+	p.close()
+}
+
+// close ends the proxy. What the client sent last, without waiting for an answer, still reaches the leader.
+func (p *proxy) close() {
+	if h := p.hop; h != nil && p.leaving.IsZero() {
+		for _, r := range p.queue {
+			if r.oneWay || !codes.Has(r.code, codes.NeedsClient) {
+				h.send(r.frame, 0)
+			}
+		}
+		h.finish()
+		p.hop = nil
+	}
+	p.detach()
+	p.account(-p.bytes)
+	p.closed, p.queue = true, nil
+	n := p.w.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	delete(n.proxies, p)
+}
