@@ -100,7 +100,7 @@ func (l Layout) Grow(first string, n int) Layout {
 }
 
 // With is the layout with a shard of that name. If one of the name was dropped, the new shard is a fork of it: a node that has missed the drop
-// sets its old replica aside.
+// deletes its old replica.
 func (l Layout) With(name string) Layout {
 	if l = l.Clone(); l.Find(name) == nil {
 		s := Shard{Name: name, Epoch: l.Dropped[name]}

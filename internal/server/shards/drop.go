@@ -58,7 +58,7 @@ func (h *Host) drop(name string) error {
 func (h *Host) removeUnit(name string) *unit {
 	h.adding.Lock()
 	defer h.adding.Unlock()
-	all, i := h.all(), slices.Index(h.Names(), name)
+	all, i := h.all(), slices.Index(h.unitNames(), name)
 	if i < 0 {
 		return nil
 	}

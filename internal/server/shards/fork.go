@@ -6,7 +6,7 @@ import (
 )
 
 // enterFork brings the shard's folder into a recovery that the layout has and this node has not followed yet. The source becomes the only voter; any
-// other replica is set aside. It can be repeated after a crash. REQUIRES: the replica is closed.
+// other replica is set aside, or deleted if its shard was dropped. It can be repeated after a crash. REQUIRES: the replica is closed.
 func (u *unit) enterFork(place *placement.Shard) error {
 	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
 	held := node.Holding(u.name)
@@ -20,6 +20,11 @@ func (u *unit) enterFork(place *placement.Shard) error {
 		held.Epoch = place.Fork
 		u.log.Warn("the shard is recovered from this replica")
 		return node.Hold(u.name, held)
+	}
+	if last, ok := Layout(u.opts.Control).Dropped[u.name]; ok && held.Epoch <= last { // the shard was dropped and added again
+		if err := shard.Erase(o); err != nil {
+			return err
+		}
 	}
 	folder, err := shard.Abandon(o, place.Fork)
 	if err != nil {

@@ -48,6 +48,7 @@ type Host struct {
 	opts   Options
 	adding sync.Mutex              // held by who adds units
 	units  atomic.Pointer[[]*unit] // in the order of the layout
+	layout LayoutCache
 }
 
 // New makes a host, before the control shard serves.
@@ -76,7 +77,7 @@ func (h *Host) addUnits() bool {
 	defer h.adding.Unlock()
 	names := Layout(h.opts.Control).Names()
 	for i := 1; i < len(names); i++ {
-		if slices.Contains(h.Names(), names[i]) {
+		if slices.Contains(h.unitNames(), names[i]) {
 			continue
 		}
 		p, err := h.openPort(names[i], i)
@@ -140,8 +141,18 @@ func (h *Host) Close() (err error) {
 	return err
 }
 
-// Names lists the shards.
-func (h *Host) Names() (names []string) {
+// Names lists the shards. A dropped shard leaves the list at once, although closing its replica may take a while.
+func (h *Host) Names() []string {
+	names := h.unitNames()
+	if len(names) == 0 {
+		return nil
+	}
+	layout := h.layout.shared(h.opts.Control)
+	return slices.DeleteFunc(names, func(name string) bool { return layout.Find(name) == nil })
+}
+
+// unitNames lists the shards that have a port on this node.
+func (h *Host) unitNames() (names []string) {
 	for _, u := range h.all() {
 		names = append(names, u.name)
 	}

@@ -36,13 +36,16 @@ type cachedLayout struct {
 }
 
 // Get is [Layout].
-func (c *LayoutCache) Get(control *broker.Broker) placement.Layout {
+func (c *LayoutCache) Get(control *broker.Broker) placement.Layout { return c.shared(control).Clone() }
+
+// shared returns the cached layout itself, which the caller must not change.
+func (c *LayoutCache) shared(control *broker.Broker) placement.Layout {
 	changed, last := layouts.Changed(control.Records), c.last.Load()
 	if last == nil || last.changed != changed {
 		last = &cachedLayout{Layout(control), changed}
 		c.last.Store(last)
 	}
-	return last.Clone()
+	return last.Layout
 }
 
 // SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.

@@ -34,7 +34,7 @@ type port struct {
 func (h *Host) openPort(name string, index int) (p port, err error) {
 	s, held := &h.opts.Settings, h.opts.Node.Holding(name)
 	usual := s.BrokerPort + index*portStep
-	for held.Port == 0 && slices.ContainsFunc(h.Names(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
+	for held.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
 		usual += portStep // a shard before it was dropped
 	}
 	wanted := cmp.Or(held.Port, usual)
