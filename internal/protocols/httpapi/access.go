@@ -72,7 +72,7 @@ func (a *API) accessRoutes(r routes) {
 	route(r, "POST /access/session", "sign-in", "Sign in", func(ctx context.Context, c *broker.Caller, in *struct{ Body credentials }) (access.Session, error) {
 		return s.SignIn(ctx, c, in.Body.Name, in.Body.Password)
 	})
-	route(r, "DELETE /access/session", "sign-out", "End the caller's session", func(ctx context.Context, _ *broker.Caller, _ *none) (none, error) {
+	routeNoContent(r, "DELETE /access/session", "sign-out", "End the caller's session", func(ctx context.Context, _ *broker.Caller, _ *none) (none, error) {
 		return none{}, s.SignOut(ctx, secretOf(exchangeOf(ctx).r))
 	})
 	route(r, "GET /audit", "list-changes", "List who changed what, newest first",
@@ -104,14 +104,14 @@ func userRoutes(r routes, s *access.Service) {
 	route(r, "PATCH /users/{user}", "update-user", "Change a user", func(ctx context.Context, c *broker.Caller, in *userAnd[access.UserChange]) (access.User, error) {
 		return s.UpdateUser(ctx, c, in.User, in.Body)
 	})
-	route(r, "DELETE /users/{user}", "remove-user", "Remove a user", func(ctx context.Context, c *broker.Caller, in *userPath) (none, error) {
+	routeNoContent(r, "DELETE /users/{user}", "remove-user", "Remove a user", func(ctx context.Context, c *broker.Caller, in *userPath) (none, error) {
 		return none{}, s.RemoveUser(ctx, c, in.User)
 	})
 	route(r, "POST /users/{user}/password", "set-password", "Set a password, which ends the user's sessions",
 		func(ctx context.Context, c *broker.Caller, in *userAnd[passwordChange]) (generatedPassword, error) {
 			return generated(s.SetPassword(ctx, c, in.User, in.Body.Old, in.Body.New))
 		})
-	route(r, "DELETE /users/{user}/sessions", "sign-out-everywhere", "End all sessions of a user", func(ctx context.Context, c *broker.Caller, in *userPath) (none, error) {
+	routeNoContent(r, "DELETE /users/{user}/sessions", "sign-out-everywhere", "End all sessions of a user", func(ctx context.Context, c *broker.Caller, in *userPath) (none, error) {
 		return none{}, s.SignOutEverywhere(ctx, c, in.User)
 	})
 }
@@ -125,7 +125,7 @@ func tokenRoutes(r routes, s *access.Service) {
 		t, secret, err := s.CreateToken(ctx, c, in.Body)
 		return createdToken{t, secret}, err
 	})
-	route(r, "DELETE /tokens/{id}", "revoke-token", "Revoke an API token", func(ctx context.Context, c *broker.Caller, in *tokenPath) (none, error) {
+	routeNoContent(r, "DELETE /tokens/{id}", "revoke-token", "Revoke an API token", func(ctx context.Context, c *broker.Caller, in *tokenPath) (none, error) {
 		return none{}, s.RevokeToken(ctx, c, in.ID)
 	})
 }

@@ -58,10 +58,10 @@ func (a *API) alarmRoutes(r routes) {
 	route(r, "GET /alarms/{id}", "get-alarm", "Show an alarm", func(_ context.Context, c *broker.Caller, in *alarmID) (alarm.Alarm, error) {
 		return s.Get(c, in.ID)
 	})
-	route(r, "POST /alarms/{id}/take", "take-alarm", "Take an alarm, which ends its reminders", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
+	routeNoContent(r, "POST /alarms/{id}/take", "take-alarm", "Take an alarm, which ends its reminders", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
 		return none{}, s.Take(ctx, c, in.ID)
 	})
-	route(r, "POST /alarms/{id}/release", "release-alarm", "Give a taken alarm back", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
+	routeNoContent(r, "POST /alarms/{id}/release", "release-alarm", "Give a taken alarm back", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
 		return none{}, s.Release(ctx, c, in.ID)
 	})
 	route(r, "GET /alarm-kinds", "list-alarm-kinds", "List the kinds of alarms", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[alarm.KindInfo], error) {
@@ -70,10 +70,10 @@ func (a *API) alarmRoutes(r routes) {
 	route(r, "GET /alarm-outbox", "list-alarm-outbox", "List the receivers for which notifications wait", inPages(s.Outbox, func(b alarm.Backlog) string { return b.Receiver }))
 
 	route(r, "GET /alarm-rules", "list-alarm-rules", "List the rules in force", inPages(s.Rules, func(r alarm.Rule) string { return string(r.Kind) + "," + r.Subject }))
-	route(r, "POST /alarm-rules", "set-alarm-rule", "Add or replace a rule", func(ctx context.Context, c *broker.Caller, in *struct{ Body alarm.Rule }) (none, error) {
+	routeNoContent(r, "POST /alarm-rules", "set-alarm-rule", "Add or replace a rule", func(ctx context.Context, c *broker.Caller, in *struct{ Body alarm.Rule }) (none, error) {
 		return none{}, s.SetRule(ctx, c, in.Body)
 	})
-	route(r, "DELETE /alarm-rules/{kind}", "reset-alarm-rule", "Remove a rule, or restore the default", func(ctx context.Context, c *broker.Caller, in *struct {
+	routeNoContent(r, "DELETE /alarm-rules/{kind}", "reset-alarm-rule", "Remove a rule, or restore the default", func(ctx context.Context, c *broker.Caller, in *struct {
 		Kind    string `path:"kind"`
 		Subject string `query:"subject"`
 	}) (none, error) {
@@ -84,18 +84,18 @@ func (a *API) alarmRoutes(r routes) {
 	route(r, "POST /silences", "create-silence", "Silence alarms", func(ctx context.Context, c *broker.Caller, in *struct{ Body alarm.Silence }) (alarm.Silence, error) {
 		return s.Silence(ctx, c, in.Body)
 	})
-	route(r, "DELETE /silences/{id}", "delete-silence", "End a silence", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
+	routeNoContent(r, "DELETE /silences/{id}", "delete-silence", "End a silence", func(ctx context.Context, c *broker.Caller, in *alarmID) (none, error) {
 		return none{}, s.Unsilence(ctx, c, in.ID)
 	})
 
 	route(r, "GET /receivers", "list-receivers", "List the receivers of alarms", inPages(s.Receivers, func(r alarm.Receiver) string { return r.Name }))
-	route(r, "POST /receivers", "set-receiver", "Add or replace a receiver", func(ctx context.Context, c *broker.Caller, in *struct{ Body alarm.Receiver }) (none, error) {
+	routeNoContent(r, "POST /receivers", "set-receiver", "Add or replace a receiver", func(ctx context.Context, c *broker.Caller, in *struct{ Body alarm.Receiver }) (none, error) {
 		return none{}, s.SetReceiver(ctx, c, in.Body)
 	})
-	route(r, "DELETE /receivers/{name}", "delete-receiver", "Delete a receiver", func(ctx context.Context, c *broker.Caller, in *receiverName) (none, error) {
+	routeNoContent(r, "DELETE /receivers/{name}", "delete-receiver", "Delete a receiver", func(ctx context.Context, c *broker.Caller, in *receiverName) (none, error) {
 		return none{}, s.DeleteReceiver(ctx, c, in.Name)
 	})
-	route(r, "POST /receivers/{name}/test", "test-receiver", "Send a test notification", func(ctx context.Context, c *broker.Caller, in *receiverName) (none, error) {
+	routeNoContent(r, "POST /receivers/{name}/test", "test-receiver", "Send a test notification", func(ctx context.Context, c *broker.Caller, in *receiverName) (none, error) {
 		return none{}, s.Test(ctx, c, in.Name)
 	})
 }

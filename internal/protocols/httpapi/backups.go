@@ -26,7 +26,7 @@ func (a *API) backupRoutes(r routes) {
 	route(r, "GET /backups", "get-backups", "Show the newest backup and its age", func(_ context.Context, c *broker.Caller, _ *none) (backup.Status, error) {
 		return b.Status(c)
 	})
-	route(r, "POST /backups", "finish-backup", "Report a complete backup", func(ctx context.Context, c *broker.Caller, in *struct{ Body backups.Backup }) (none, error) {
+	routeNoContent(r, "POST /backups", "finish-backup", "Report a complete backup", func(ctx context.Context, c *broker.Caller, in *struct{ Body backups.Backup }) (none, error) {
 		return none{}, b.Finish(ctx, c, in.Body)
 	})
 	route(r, "POST /backups/cut", "cut-logs", "Find where the logs of all shards end at one moment", func(ctx context.Context, c *broker.Caller, _ *none) (backup.Cut, error) {

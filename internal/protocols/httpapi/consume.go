@@ -61,10 +61,10 @@ func (a *API) consumeRoutes(r routes) {
 				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
 			}))
 		})
-	route(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {
+	routeNoContent(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {
 		return none{}, m.Ack(ctx, c, in.Group, in.Topic, in.Body.Receipts)
 	})
-	route(r, "POST /topics/{topic}/ack-and-send", "acknowledge-and-send", "Acknowledge messages and send others, all or nothing",
+	routeNoContent(r, "POST /topics/{topic}/ack-and-send", "acknowledge-and-send", "Acknowledge messages and send others, all or nothing",
 		func(ctx context.Context, c *broker.Caller, in *atomic) (none, error) {
 			return none{}, m.AckAndSend(ctx, c, in.Group, in.Topic, in.Body)
 		}, func(op *huma.Operation) { op.Metadata = map[string]any{messageRoom: 2} })

@@ -66,7 +66,7 @@ func (a *API) resendRoutes(r routes) {
 		ID string `path:"id"`
 		Lasting
 	}
-	route(r, "POST /dead-letters/{group}/{shard}/{position}/resend", "resend-dead-letter", "Send one dead letter again",
+	routeNoContent(r, "POST /dead-letters/{group}/{shard}/{position}/resend", "resend-dead-letter", "Send one dead letter again",
 		func(ctx context.Context, c *broker.Caller, in *one) (none, error) {
 			return none{}, m.ResendDeadLetter(ctx, c, in.Group, in.Ref)
 		})
@@ -80,7 +80,7 @@ func (a *API) resendRoutes(r routes) {
 	route(r, "GET /resends/{id}", "get-resend", "Show a resend's progress", func(ctx context.Context, c *broker.Caller, in *byID) (manage.Resend, error) {
 		return m.Resend(ctx, c, in.ID)
 	})
-	route(r, "DELETE /resends/{id}", "cancel-resend", "Cancel a resend", func(ctx context.Context, c *broker.Caller, in *byID) (none, error) {
+	routeNoContent(r, "DELETE /resends/{id}", "cancel-resend", "Cancel a resend", func(ctx context.Context, c *broker.Caller, in *byID) (none, error) {
 		return none{}, m.CancelResend(ctx, c, in.ID)
 	})
 	streamRoute(r, "GET /resends/{id}/events", "watch-resend", "Watch a resend until it ends", func(ctx context.Context, s *stream, in *watching) error {

@@ -32,7 +32,7 @@ func (a *API) groupRoutes(r routes) {
 	route(r, "PATCH /groups/{group}", "update-group", "Change a group", func(ctx context.Context, c *broker.Caller, in *update) (manage.GroupConfig, error) {
 		return m.UpdateGroup(ctx, c, in.Group, in.Body)
 	})
-	route(r, "DELETE /groups/{group}", "delete-group", "Delete a group", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
+	routeNoContent(r, "DELETE /groups/{group}", "delete-group", "Delete a group", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
 		return none{}, m.DeleteGroup(ctx, c, in.Group, in.GroupDeletion)
 	})
 	streamRoute(r, "GET /groups/{group}/events", "watch-group", "Watch a group", func(ctx context.Context, s *stream, in *watching) error {
@@ -69,7 +69,7 @@ func (a *API) offsetRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *broadcasters) (manage.Page[manage.Broadcaster], error) {
 			return m.PageOfBroadcasters(ctx, c, in.Group, in.BroadcasterQuery)
 		})
-	route(r, "DELETE /groups/{group}/offsets/{topic}", "delete-offsets", "Forget a group's offsets in a topic",
+	routeNoContent(r, "DELETE /groups/{group}/offsets/{topic}", "delete-offsets", "Forget a group's offsets in a topic",
 		func(ctx context.Context, c *broker.Caller, in *OffsetsName) (none, error) {
 			return none{}, m.DeleteOffsets(ctx, c, in.Group, in.Topic, in.Member)
 		})

@@ -48,10 +48,10 @@ func (a *API) importRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *importAnd[manage.ImportChange]) (importing.Import, error) {
 			return m.ChangeImport(ctx, c, in.Shard, in.Body)
 		})
-	route(r, "POST /imports/{shard}/abandon", "abandon-import", "Delete what was copied", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
+	routeNoContent(r, "POST /imports/{shard}/abandon", "abandon-import", "Delete what was copied", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
 		return none{}, m.AbandonImport(ctx, c, in.Shard)
 	})
-	route(r, "POST /imports/{shard}/finish", "finish-import", "End the registration with the source's name servers",
+	routeNoContent(r, "POST /imports/{shard}/finish", "finish-import", "End the registration with the source's name servers",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
 			return none{}, m.FinishImport(ctx, c, in.Shard)
 		})
@@ -66,7 +66,7 @@ func (a *API) importDataRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (importing.Contents, error) {
 			return manage.ImportContents.On(ctx, m, c, in.Shard, struct{}{})
 		})
-	route(r, "POST /imports/{shard}/skip", "skip-imported-offsets", "Have queues continue at higher offsets",
+	routeNoContent(r, "POST /imports/{shard}/skip", "skip-imported-offsets", "Have queues continue at higher offsets",
 		func(ctx context.Context, c *broker.Caller, in *importAnd[skips]) (none, error) {
 			return manage.ImportSkip.On(ctx, m, c, in.Shard, in.Body.Queues)
 		}, bulk)
@@ -74,7 +74,7 @@ func (a *API) importDataRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *importAnd[manage.ImportedOffsets]) (manage.Page[importing.OffsetChange], error) {
 			return listed(manage.ImportOffsets.On(ctx, m, c, in.Shard, in.Body))
 		}, bulk)
-	route(r, "POST /imports/{shard}/copy", "copy-messages", "Store messages at their offsets", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
+	routeNoContent(r, "POST /imports/{shard}/copy", "copy-messages", "Store messages at their offsets", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
 		return manage.ImportCopy.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
 	}, bulk, ofBytes)
 	route(r, "POST /imports/{shard}/adopt", "adopt-messages", "Take over late, delayed and half messages",

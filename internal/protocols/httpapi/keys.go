@@ -43,7 +43,7 @@ func keyRoutes(r routes, s *access.Service) {
 	route(r, "POST /users/{user}/keys", "create-key", "Create an access key", func(ctx context.Context, c *broker.Caller, in *userAnd[newKey]) (access.CreatedKey, error) {
 		return s.CreateKey(ctx, c, in.User, in.Body.Secret)
 	})
-	route(r, "DELETE /users/{user}/keys/{id}", "revoke-key", "Revoke an access key", func(ctx context.Context, c *broker.Caller, in *keyPath) (none, error) {
+	routeNoContent(r, "DELETE /users/{user}/keys/{id}", "revoke-key", "Revoke an access key", func(ctx context.Context, c *broker.Caller, in *keyPath) (none, error) {
 		return none{}, s.RevokeKey(ctx, c, in.User, in.ID)
 	})
 	route(r, "POST /access/import", "import-account", "Take over an account of another broker",
@@ -57,10 +57,10 @@ func accessRuleRoutes(r routes, s *access.Service) {
 		list, err := s.Rules(c, q.User)
 		return manage.PageOf(list, q.Paging, func(u access.UserRules) string { return u.User }), err
 	})
-	route(r, "POST /users/{user}/rules", "set-access-rules", "Add or replace access rules", func(ctx context.Context, c *broker.Caller, in *userAnd[newRules]) (none, error) {
+	routeNoContent(r, "POST /users/{user}/rules", "set-access-rules", "Add or replace access rules", func(ctx context.Context, c *broker.Caller, in *userAnd[newRules]) (none, error) {
 		return none{}, s.PutRules(ctx, c, in.User, in.Body.Rules)
 	})
-	route(r, "DELETE /users/{user}/rules", "delete-access-rules", "Delete access rules", func(ctx context.Context, c *broker.Caller, in *ruleSelection) (none, error) {
+	routeNoContent(r, "DELETE /users/{user}/rules", "delete-access-rules", "Delete access rules", func(ctx context.Context, c *broker.Caller, in *ruleSelection) (none, error) {
 		return none{}, s.DeleteRules(ctx, c, in.User, in.Policy, in.Resource)
 	})
 	route(r, "GET /users/{user}/why", "explain-access", "Say whether a user may do something, and why",
@@ -73,7 +73,7 @@ func authenticationRoutes(r routes, m *manage.Service) {
 	route(r, "GET /access/mode", "get-authentication", "Show whether authentication is required", func(_ context.Context, c *broker.Caller, _ *none) (manage.Authentication, error) {
 		return m.Authentication(c)
 	})
-	route(r, "PUT /access/mode", "set-authentication", "Require or observe authentication",
+	routeNoContent(r, "PUT /access/mode", "set-authentication", "Require or observe authentication",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.AuthenticationChange }) (none, error) {
 			return none{}, m.SetAuthentication(ctx, c, in.Body)
 		})

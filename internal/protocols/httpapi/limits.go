@@ -81,7 +81,7 @@ func (a *API) limitRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *update) (limiting.Limits, error) {
 			return s.Set(ctx, c, in.Kind, in.Name, in.Body.attributes())
 		})
-	route(r, "DELETE /limits/{kind}/{name}", "remove-limits", "Remove all limits of a topic, group or user",
+	routeNoContent(r, "DELETE /limits/{kind}/{name}", "remove-limits", "Remove all limits of a topic, group or user",
 		func(ctx context.Context, c *broker.Caller, in *LimitedName) (none, error) {
 			return none{}, s.Remove(ctx, c, in.Kind, in.Name)
 		})
@@ -93,11 +93,11 @@ func (a *API) limitRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *GroupName) (limiting.GroupBreaker, error) {
 			return s.Breaker(ctx, c, in.Group)
 		})
-	route(r, "POST /groups/{group}/breaker/open", "open-breaker", "Hold the delivery to a group until its breaker is closed",
+	routeNoContent(r, "POST /groups/{group}/breaker/open", "open-breaker", "Hold the delivery to a group until its breaker is closed",
 		func(ctx context.Context, c *broker.Caller, in *GroupName) (none, error) {
 			return none{}, s.OperateBreaker(ctx, c, in.Group, true)
 		})
-	route(r, "POST /groups/{group}/breaker/close", "close-breaker", "Resume the delivery to a group",
+	routeNoContent(r, "POST /groups/{group}/breaker/close", "close-breaker", "Resume the delivery to a group",
 		func(ctx context.Context, c *broker.Caller, in *GroupName) (none, error) {
 			return none{}, s.OperateBreaker(ctx, c, in.Group, false)
 		})
@@ -105,7 +105,7 @@ func (a *API) limitRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, _ *none) (limiting.Degradation, error) {
 			return s.Degradation(ctx, c)
 		})
-	route(r, "PUT /degradation", "pin-degradation", "Pin a step of degradation, or let the nodes choose",
+	routeNoContent(r, "PUT /degradation", "pin-degradation", "Pin a step of degradation, or let the nodes choose",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body pinning }) (none, error) {
 			return none{}, s.Pin(ctx, c, string(in.Body.Step))
 		})

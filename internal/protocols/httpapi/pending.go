@@ -14,17 +14,17 @@ func (a *API) pendingRoutes(r routes) {
 	m := a.opts.Manage
 	route(r, "GET /timers", "list-timers", "List delayed messages", direct(m.Timers))
 	route(r, "GET /timers/{shard}/{position}", "get-timer", "Show a delayed message", direct(m.Timer))
-	route(r, "DELETE /timers/{shard}/{position}", "recall-timer", "Cancel a delayed message", func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+	routeNoContent(r, "DELETE /timers/{shard}/{position}", "recall-timer", "Cancel a delayed message", func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 		return none{}, m.RecallTimer(ctx, c, *at)
 	})
 	route(r, "GET /transactions", "list-transactions", "List open transactions", direct(m.Transactions))
 	route(r, "GET /transactions/{shard}/{position}", "get-transaction", "Show an open transaction", direct(m.Transaction))
 	for verb, summary := range map[string]string{"commit": "Commit a transaction", "rollback": "Roll a transaction back"} {
-		route(r, "POST /transactions/{shard}/{position}/"+verb, verb+"-transaction", summary, func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
+		routeNoContent(r, "POST /transactions/{shard}/{position}/"+verb, verb+"-transaction", summary, func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 			return none{}, m.EndTransaction(ctx, c, *at, verb == "commit")
 		})
 	}
-	route(r, "POST /transactions/{shard}/{position}/resume", "resume-transaction", "Resume the checks of a message in "+message.TopicTransactionStale,
+	routeNoContent(r, "POST /transactions/{shard}/{position}/resume", "resume-transaction", "Resume the checks of a message in "+message.TopicTransactionStale,
 		func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
 			return none{}, m.ResumeTransaction(ctx, c, *at)
 		})
@@ -38,7 +38,7 @@ func (a *API) pendingRoutes(r routes) {
 		{"rollback", "Roll an XA branch back in place of its manager", entry.Rollback},
 		{"forget", "Forget an XA branch that an operator has decided", 0},
 	} {
-		route(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *manage.BranchRef) (none, error) {
+		routeNoContent(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *manage.BranchRef) (none, error) {
 			return none{}, m.EndBranch(ctx, c, *at, order.decision)
 		})
 	}

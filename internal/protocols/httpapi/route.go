@@ -40,17 +40,21 @@ func exchangeOf(ctx context.Context) *exchange { return ctx.Value(exchangeKey{})
 
 // route adds an operation like "GET /topics/{topic}". The tags of In say where its fields come from, and its field Body is the request's JSON.
 func route[In, Out any](r routes, pattern, id, summary string, serve func(context.Context, *broker.Caller, *In) (Out, error), change ...func(*huma.Operation)) {
-	op := operation(pattern, id, summary, change...)
 	if reflect.TypeFor[Out]() == reflect.TypeFor[none]() {
-		huma.Register(r.API, op, func(ctx context.Context, in *In) (*none, error) {
-			_, err := serve(ctx, exchangeOf(ctx).caller, in)
-			return nil, r.a.explain(ctx, err)
-		})
-		return
+		panic(id + " has no result: add it with routeNoContent")
 	}
-	huma.Register(r.API, op, func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
+	huma.Register(r.API, operation(pattern, id, summary, change...), func(ctx context.Context, in *In) (*struct{ Body Out }, error) {
 		out, err := serve(ctx, exchangeOf(ctx).caller, in)
 		return &struct{ Body Out }{out}, r.a.explain(ctx, err)
+	})
+}
+
+// routeNoContent is route for an operation that answers 204. It is a function of its own because each use of huma.Register in a generic function
+// adds 17 KB of code for each route, whether that route needs it or not.
+func routeNoContent[In any](r routes, pattern, id, summary string, serve func(context.Context, *broker.Caller, *In) (none, error), change ...func(*huma.Operation)) {
+	huma.Register(r.API, operation(pattern, id, summary, change...), func(ctx context.Context, in *In) (*none, error) {
+		_, err := serve(ctx, exchangeOf(ctx).caller, in)
+		return nil, r.a.explain(ctx, err)
 	})
 }
 

@@ -19,7 +19,7 @@ func (a *API) serverRoutes(r routes) {
 	route(r, "GET /settings", "list-settings", "List settings", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.Setting], error) {
 		return listed(m.Settings(ctx, c))
 	})
-	route(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
+	routeNoContent(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
 		return none{}, m.ChangeSettings(ctx, c, in.Body)
 	})
 	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.ShardInfo], error) {

@@ -28,7 +28,7 @@ func (a *API) topicRoutes(r routes) {
 	route(r, "PATCH /topics/{topic}", "update-topic", "Change a topic", func(ctx context.Context, c *broker.Caller, in *update) (manage.TopicConfig, error) {
 		return m.UpdateTopic(ctx, c, in.Topic, in.Body)
 	})
-	route(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
+	routeNoContent(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
 		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard)
 	})
 }
