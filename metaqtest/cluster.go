@@ -5,18 +5,12 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
-
-// clusterPatience is how long the methods of a Cluster wait for an election.
-const clusterPatience = 2 * time.Minute
 
 // A Cluster is three nodes in the test's process. It has as many shards as in production; with Setting("shards", "1") one
 // node leads everything. Elections take real time, about a second. Its methods wait for them, and may be called as those of a [Server].
@@ -25,21 +19,21 @@ type Cluster struct {
 	config  *Server // what the options have set; it does not run
 	faults  faults
 	nodes   []*Node
-	network network
-	running sync.WaitGroup // the nodes' processes, also those that were killed and still wind down
+	cluster testcluster.Cluster // the same nodes
 }
 
 // StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. What is wrong with it fails the test.
 func StartCluster(t TB, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, config: configure(t, options), network: network{cut: map[string]bool{}, links: map[*link]struct{}{}}}
+	c := &Cluster{t: t, config: configure(t, options)}
 	t.Cleanup(c.Close)
 	for range 3 {
 		g, err := openGate(anyPort, &c.faults)
 		if err != nil {
 			t.Fatalf("metaqtest: %v", err)
 		}
-		c.nodes = append(c.nodes, &Node{c: c, addr: g.ln.Addr().String(), gates: []*gate{g}, disk: vfs.NewCrashableMem()})
+		n := &Node{c: c, node: testcluster.NewNodeAt(prefixed{t}, g.ln.Addr().String()), gates: []*gate{g}, disk: vfs.NewCrashableMem()}
+		c.nodes, c.cluster = append(c.nodes, n), append(c.cluster, n.node)
 	}
 	for _, n := range c.nodes {
 		n.start()
@@ -53,14 +47,16 @@ func (c *Cluster) Close() {
 	for _, n := range c.nodes {
 		n.close()
 	}
-	c.running.Wait()
+	for _, n := range c.cluster {
+		n.Close()
+	}
 }
 
 // Addr is what clients take as their name servers: the addresses of all nodes, separated by semicolons.
 func (c *Cluster) Addr() string {
 	var all []string
 	for _, n := range c.nodes {
-		all = append(all, n.addr)
+		all = append(all, n.Addr())
 	}
 	return strings.Join(all, ";")
 }
@@ -71,7 +67,7 @@ func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 // Shards names the shards, which clients see as brokers. The first one also keeps topics and groups.
 func (c *Cluster) Shards() (names []string) {
 	c.t.Helper()
-	c.atLeader("", "list shards", func(_ context.Context, l leader) error { names = l.server.Shards(); return nil })
+	c.atLeader("", "list shards", func(_ context.Context, l testcluster.Leader) error { names = l.Server.Shards(); return nil })
 	return names
 }
 
@@ -79,26 +75,18 @@ func (c *Cluster) Shards() (names []string) {
 // back to a node a few seconds after it has returned.
 func (c *Cluster) Leader(shard string) (n *Node) {
 	c.t.Helper()
-	c.atLeader(shard, "find the leader", func(_ context.Context, l leader) error { n = l.node; return nil })
+	c.atLeader(shard, "find the leader", func(_ context.Context, l testcluster.Leader) error {
+		n = c.nodes[slices.Index(c.cluster, l.Node)]
+		return nil
+	})
 	return n
 }
 
 // WaitHealthy waits until all nodes have caught up, so that the cluster survives the next failure.
 func (c *Cluster) WaitHealthy() {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), clusterPatience)
-	defer cancel()
-	for _, n := range c.nodes {
-		for ; ; time.Sleep(50 * look) {
-			if i := slices.IndexFunc(c.nodes, (*Node).away); i >= 0 {
-				c.t.Fatalf("metaqtest: the cluster cannot become healthy: node %s is down or cut off", c.nodes[i].addr)
-			}
-			if err := n.healthy(ctx); err == nil {
-				break
-			} else if ctx.Err() != nil {
-				c.t.Fatalf("metaqtest: the cluster does not become healthy: node %s: %v", n.addr, err)
-			}
-		}
+	if err := c.cluster.WaitHealthy(); err != nil {
+		c.t.Fatalf("metaqtest: %v", err)
 	}
 }
 
@@ -108,13 +96,13 @@ func (c *Cluster) Inject(f Fault) (remove func()) { return c.faults.inject(f) }
 // CreateTopic is [Server.CreateTopic]. Each shard gets so many queues.
 func (c *Cluster) CreateTopic(name string, queues int, attributes ...string) {
 	c.t.Helper()
-	c.atLeader("", "create topic "+name, func(ctx context.Context, l leader) error {
-		defer l.server.Settle(ctx)
+	c.atLeader("", "create topic "+name, func(ctx context.Context, l testcluster.Leader) error {
+		defer l.Server.Settle(ctx)
 		return l.Admin(caller).PutTopic(ctx, topicOf(name, queues, attributes))
 	})
-	c.atLeaders("create topic "+name, func(_ context.Context, l leader) error {
+	c.atLeaders("create topic "+name, func(_ context.Context, l testcluster.Leader) error {
 		if t, _ := l.Topic(name); int(t.WriteQueues) < queues {
-			return errNotYet
+			return testcluster.ErrNoLeader
 		}
 		return nil
 	})
@@ -123,15 +111,15 @@ func (c *Cluster) CreateTopic(name string, queues int, attributes ...string) {
 // Send is [Server.Send] to the first shard.
 func (c *Cluster) Send(m Message) {
 	c.t.Helper()
-	c.atLeader("", "send to topic "+m.Topic, func(ctx context.Context, l leader) error {
-		return send(ctx, l.Broker, l.node.addr, c.config.clock.now(), m)
+	c.atLeader("", "send to topic "+m.Topic, func(ctx context.Context, l testcluster.Leader) error {
+		return send(ctx, l.Broker, l.Node.Addr(), c.config.clock.now(), m)
 	})
 }
 
 // Messages is [Server.Messages], shard by shard.
 func (c *Cluster) Messages(topic string) (all []Message) {
 	c.t.Helper()
-	c.atLeaders("read topic "+topic, func(_ context.Context, l leader) error {
+	c.atLeaders("read topic "+topic, func(_ context.Context, l testcluster.Leader) error {
 		found, err := messages(l.Broker, topic)
 		all = append(all, found...)
 		return err
@@ -143,7 +131,7 @@ func (c *Cluster) Messages(topic string) (all []Message) {
 func (c *Cluster) WaitLag(group, topic string, messages int) {
 	c.t.Helper()
 	waitLag(c.t, group, topic, messages, func() (sum int, problems error) {
-		c.atLeaders("measure lag", func(_ context.Context, l leader) error {
+		c.atLeaders("measure lag", func(_ context.Context, l testcluster.Leader) error {
 			lag, err := lagOf(l.Broker, group, topic)
 			sum, problems = sum+lag, errors.Join(problems, err)
 			return nil
@@ -156,44 +144,39 @@ func (c *Cluster) WaitLag(group, topic string, messages int) {
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.config.clock.advance(d)
-	c.atLeaders("do what is due", func(ctx context.Context, l leader) error {
+	c.atLeaders("do what is due", func(ctx context.Context, l testcluster.Leader) error {
 		before := l.Leader()
 		if err := l.ClockSet(ctx); before.Here && l.Leader() == before {
 			return err
 		}
-		return errNotYet
+		return testcluster.ErrNoLeader
 	})
 }
-
-// leader is the broker that leads a shard, and where it runs.
-type leader struct {
-	*broker.Broker
-	server *server.Server
-	node   *Node
-}
-
-var errNotYet = errors.New("no leader serves: two nodes have to run and reach each other, and all three after two were killed")
 
 // atLeader calls f with the leader of a shard, and again if that has lost the lead and changed nothing. Other errors fail the test.
-func (c *Cluster) atLeader(shard, action string, f func(context.Context, leader) error) {
+func (c *Cluster) atLeader(shard, action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), clusterPatience)
-	defer cancel()
-	var err error
-	wait(clusterPatience, func() bool {
-		return slices.ContainsFunc(c.nodes, func(n *Node) bool {
-			err = n.ifLeader(ctx, shard, f)
-			return err == nil || !errors.Is(err, errNotYet) && refusal.Of(err).Detail != refusal.NoLeader
-		})
-	})
-	if err != nil {
+	if err := c.cluster.AtLeader(shard, f); err != nil {
 		c.t.Fatalf("metaqtest: %s: %v", action, err)
 	}
 }
 
-func (c *Cluster) atLeaders(action string, f func(context.Context, leader) error) {
+func (c *Cluster) atLeaders(action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	for _, shard := range c.Shards() {
 		c.atLeader(shard, action, f)
 	}
+}
+
+// prefixed names this package in the failures that a node reports.
+type prefixed struct{ TB }
+
+func (p prefixed) Errorf(format string, args ...any) {
+	p.Helper()
+	p.TB.Errorf("metaqtest: "+format, args...)
+}
+
+func (p prefixed) Fatalf(format string, args ...any) {
+	p.Helper()
+	p.TB.Fatalf("metaqtest: "+format, args...)
 }

@@ -149,7 +149,7 @@ func (s *Server) WaitLag(group, topic string, messages int) {
 func waitLag(t TB, group, topic string, messages int, measure func() (int, error)) {
 	t.Helper()
 	lag := -1
-	ok := wait(patience, func() bool {
+	ok := wait(func() bool {
 		now, err := measure()
 		if err == nil {
 			lag = now
@@ -182,8 +182,8 @@ func (s *Server) Advance(d time.Duration) {
 }
 
 // wait waits until something is so; false when that takes too long.
-func wait(most time.Duration, is func() bool) bool {
-	limit := time.Now().Add(most)
+func wait(is func() bool) bool {
+	limit := time.Now().Add(patience)
 	for !is() {
 		if time.Now().After(limit) {
 			return false

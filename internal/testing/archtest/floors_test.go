@@ -193,6 +193,7 @@ var floors = []room{
 	{path: "internal/server/legacy", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/tools/restore", floor: 7, step: 31, onlyBy: "cmd test"},
 	{path: "internal/server", floor: 7, step: 31},
+	{path: "internal/testing/testcluster", floor: 7, step: 32, onlyBy: "metaqtest"}, // and tests
 	{path: "internal/tools/doctor", floor: 7, onlyBy: "cmd"},
 
 	{path: ".", floor: 8},
