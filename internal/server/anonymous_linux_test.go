@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bufio"
@@ -20,6 +20,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
@@ -64,10 +65,10 @@ func everyRoute(t *testing.T, api *apiclient.Client) map[string]int {
 
 // liveHeap measures what the process keeps, once the server has no more than so many connections. net/http keeps a connection with an unread body for
 // half a second, so a faster machine has more of them.
-func liveHeap(t *testing.T, n *Server, connections int64) int64 {
+func liveHeap(t *testing.T, n *server.Server, connections int64) int64 {
 	require.Eventually(t, func() bool {
 		var open int64
-		for _, ln := range n.remote.Stats().Listeners {
+		for _, ln := range n.Parts().Remote.Stats().Listeners {
 			open += ln.Open
 		}
 		return open <= connections
@@ -89,25 +90,25 @@ func requireRefusals(t *testing.T, routes map[string]int, address string) {
 }
 
 // openAllPorts runs a single server with each of its ports.
-func openAllPorts(t *testing.T) *Server {
-	s, err := Settings(map[string]string{
+func openAllPorts(t *testing.T) *server.Server {
+	s, err := server.Settings(map[string]string{
 		"segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "profiling": "true", "require-authentication": "true",
 		"nameserver-port": "0", "broker-port": "0", "vip-port": "0", "grpc-port": "0", "http-port": "0", "data": t.TempDir(),
 	})
 	require.NoError(t, err)
-	n, err := Open(Options{Settings: s})
+	n, err := server.Open(server.Options{Settings: s})
 	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- errors.Join(n.Run(t.Context()), n.Close()) }()
 	t.Cleanup(func() { require.NoError(t, <-ended) })
-	require.Len(t, n.listeners, len(daemon.Listeners))
+	require.Len(t, n.Parts().Listeners, len(daemon.Listeners))
 	return n
 }
 
 // It is not parallel, because it measures the heap.
 func TestAnonymousHTTPGetsOnlyRefusals(t *testing.T) {
 	n := openAllPorts(t)
-	m := &member{Server: n, addr: n.listeners[0].Addr().String()}
+	m := &member{Server: n, addr: n.Parts().Listeners[0].Addr().String()}
 	api, login := &apiclient.Client{Address: m.addr, Timeout: time.Minute}, map[string]string{"name": "root"}
 	for _, route := range []string{"GET /api/v1/topics", "POST /api/v1/users", "POST /api/v1/topics/T/messages", "GET /timers"} {
 		require.Equal(t, http.StatusUnauthorized, announce(t, m.addr, route, "").StatusCode, "%s without users", route)
@@ -116,7 +117,7 @@ func TestAnonymousHTTPGetsOnlyRefusals(t *testing.T) {
 		r, w := httptest.NewRequest("POST", "http://localhost/api/v1/access/init", strings.NewReader(`{"name":"u"}`)), httptest.NewRecorder()
 		r.Header.Set(header, value)
 		r.RemoteAddr, r.Host = "127.0.0.1:1", cmp.Or(r.Header.Get("Host"), r.Host)
-		n.api.ServeHTTP(w, r)
+		n.Parts().API.ServeHTTP(w, r)
 		require.Equal(t, http.StatusUnauthorized, w.Code, header)
 	}
 	require.NoError(t, api.Do(t.Context(), "POST", "/access/init", login, &login))
@@ -127,7 +128,7 @@ func TestAnonymousHTTPGetsOnlyRefusals(t *testing.T) {
 	routes := everyRoute(t, api)
 	requireRefusals(t, routes, m.addr)
 	before := liveHeap(t, n, 1) // the connection of api
-	for _, ln := range n.listeners {
+	for _, ln := range n.Parts().Listeners {
 		requireRefusals(t, routes, ln.Addr().String())
 	}
 	growth := liveHeap(t, n, 1) - before

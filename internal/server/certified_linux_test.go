@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"crypto/ed25519"
@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -44,7 +45,7 @@ func startSecured(t *testing.T, clientCAFile string, all ...*member) (file strin
 	file = filepath.Join(t.TempDir(), "server.pem")
 	trusting = issue(t, file, time.Hour)
 	for _, m := range all {
-		m.change = func(o *Options) {
+		m.change = func(o *server.Options) {
 			o.Settings.Shards = 1
 			o.Settings.TLS = daemon.TLS{TLSMode: daemon.TLSEnforcing, TLSCertFile: file, TLSKeyFile: file, TLSClientCAFile: clientCAFile}
 			o.Settings.Authentication, o.Settings.InitialUser = daemon.AuthenticationRequired, daemon.InitialUser{Name: "root", Secret: "the secret of root"}
@@ -99,7 +100,7 @@ func TestRegistrationUsesTLSAndAKey(t *testing.T) {
 	names, other := newMember(t), newMember(t)
 	file, trusting := startSecured(t, "", names)
 	defer names.stop()
-	other.change = func(o *Options) {
+	other.change = func(o *server.Options) {
 		o.Settings.Shard, o.Settings.Nameservers = "other", []string{names.addr}
 		o.Settings.Registration = daemon.Registration{
 			NameserversTLS: "true", NameserversCAFile: file, NameserversKey: daemon.AccessKey{Name: "root", Secret: "the secret of root"},

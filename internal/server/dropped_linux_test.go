@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
@@ -31,7 +32,7 @@ func TestANodeThatMissesTheDropOfAShardDeletesItsReplica(t *testing.T) {
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	late, closing, released := all[2], make(chan struct{}), make(chan struct{})
 	var slow atomic.Bool
-	late.change = func(o *Options) {
+	late.change = func(o *server.Options) {
 		o.Listen = func(network, address string) (net.Listener, error) {
 			ln, err := net.Listen(network, address)
 			if err == nil && slow.CompareAndSwap(true, false) {

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
@@ -17,7 +18,7 @@ func TestAnApprovalIsThePermissionOnEveryNodeAndShard(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
-		m.change = func(o *Options) {
+		m.change = func(o *server.Options) {
 			o.Settings.Authentication, o.Settings.InitialUser = daemon.AuthenticationRequired, daemon.InitialUser{Name: "root", Secret: "root's secret"}
 			o.Settings.SampleInterval = 200 * time.Millisecond
 		}
@@ -33,18 +34,18 @@ func TestAnApprovalIsThePermissionOnEveryNodeAndShard(t *testing.T) {
 	apply := func(kind approval.Kind, name, owner string) {
 		t.Helper()
 		atLeader(func(m *member) error {
-			_, err := m.approval.Apply(ctx, root, approval.Request{Kind: kind, Name: name, Owner: owner, Purpose: "a test", Rate: 1, Members: 1})
+			_, err := m.Parts().Approval.Apply(ctx, root, approval.Request{Kind: kind, Name: name, Owner: owner, Purpose: "a test", Rate: 1, Members: 1})
 			return err
 		})
 	}
 	var shops []*signer
 	for _, name := range []string{"ada", "bob"} {
 		atLeader(func(m *member) error {
-			_, err := m.access.AddUser(ctx, root, access.NewUser{Name: name, Role: broker.Developer})
+			_, err := m.Parts().Access.AddUser(ctx, root, access.NewUser{Name: name, Role: broker.Developer})
 			return err
 		})
 		atLeader(func(m *member) error {
-			_, err := m.access.AddService(ctx, root, access.NewService{Name: name + "-app", Owner: name, Secret: name + "'s secret"})
+			_, err := m.Parts().Access.AddService(ctx, root, access.NewService{Name: name + "-app", Owner: name, Secret: name + "'s secret"})
 			return err
 		})
 		all[0].signer(t, name+"-app", name+"'s secret").gets(0, protocol.ReqHeartBeat, `{"clientID":"`+name+`","producerDataSet":[{"groupName":"shared"}]}`)
@@ -67,14 +68,14 @@ func TestAnApprovalIsThePermissionOnEveryNodeAndShard(t *testing.T) {
 
 	apply(approval.Subscription, "T@G", "bob")
 	atLeader(func(m *member) error {
-		list, _, _, err := m.alarms.List(root, alarm.Filter{})
+		list, _, _, err := m.Parts().Alarms.List(root, alarm.Filter{})
 		return unless(slices.ContainsFunc(list, func(a alarm.Alarm) bool {
 			return a.Kind == alarm.NewSubscription && a.Owner == "ada" && a.State == alarm.Firing
 		}) &&
 			slices.ContainsFunc(list, func(a alarm.Alarm) bool { return a.Summary == "Producer group shared is used by ada-app, bob-app" }), list, err)
 	})
 	atLeader(func(m *member) error {
-		_, err := m.approval.End(ctx, root, approval.Topic, "T")
+		_, err := m.Parts().Approval.End(ctx, root, approval.Topic, "T")
 		return err
 	})
 	sendsGet(protocol.RespNoPermission)

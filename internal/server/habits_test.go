@@ -12,15 +12,16 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
-// everywhere listens on loopback, and says that it listens on all addresses.
-type everywhere struct{ net.Listener }
+// wildcardListener listens on loopback, and says that it listens on all addresses.
+type wildcardListener struct{ net.Listener }
 
-func (l everywhere) Addr() net.Addr {
+func (l wildcardListener) Addr() net.Addr {
 	return &net.TCPAddr{IP: net.IPv6unspecified, Port: l.Listener.Addr().(*net.TCPAddr).Port}
 }
 
@@ -32,25 +33,16 @@ type visitor struct {
 }
 
 func visit(t *testing.T, values map[string]string) visitor {
-	s, err := server.Settings(values)
-	require.NoError(t, err)
-	s.SegmentBytes, s.RingBytes = 4<<20, 4<<20
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	n, err := server.Open(server.Options{Settings: s, Disk: vfs.NewMem(), Listener: everywhere{ln}, NoLoop: true})
-	require.NoError(t, err)
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- n.Run(ctx) }()
-	t.Cleanup(func() {
-		stop()
-		require.NoError(t, <-done)
-		require.NoError(t, n.Close())
-	})
-	c, err := remoting.Dial(ctx, ln.Addr().String(), remoting.ClientOptions{Timeout: time.Minute})
+	n := testcluster.NewNode(t)
+	n.Start(context.Background(), testcluster.Config{Settings: values, Configure: func(o *server.Options) {
+		o.Settings.SegmentBytes, o.Settings.RingBytes = 4<<20, 4<<20
+		o.Disk, o.Listener, o.NoLoop = vfs.NewMem(), wildcardListener{o.Listener}, true
+	}})
+	n.WaitOpen()
+	c, err := remoting.Dial(t.Context(), n.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
-	return visitor{t, ln.Addr().String(), c}
+	return visitor{t, n.Addr(), c}
 }
 
 func (v visitor) ask(want, code int32, fields ...string) *protocol.Command {

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -19,7 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
-	"github.com/metaqio/metaq/internal/cluster/wire"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
@@ -43,16 +42,16 @@ func (m *member) awaitStatus(t *testing.T, holds func(health.Status) bool) {
 
 func TestProbesAreAnsweredWhileANodeWaitsForItsCluster(t *testing.T) {
 	t.Parallel()
-	m, missing := newMember(t), newMember(t)
-	require.NoError(t, missing.port.Close())
-	s, err := Settings(map[string]string{"data": m.data, "join": m.addr + "," + missing.addr})
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	o := Options{Settings: s}
-	o.Listener, err = net.FileListener(m.port)
+	m, missing := &member{addr: ln.Addr().String(), data: t.TempDir()}, newMember(t)
+	missing.node.Close()
+	s, err := server.Settings(map[string]string{"data": m.data, "join": m.addr + "," + missing.addr})
 	require.NoError(t, err)
+	o := server.Options{Settings: s, Listener: ln}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)
-	go func() { ended <- Run(ctx, o) }()
+	go func() { ended <- server.Run(ctx, o) }()
 	defer func() { cancel(); require.NoError(t, <-ended) }()
 
 	require.JSONEq(t, `{"status":"ok"}`, m.page(t, "/healthz"))
@@ -194,49 +193,14 @@ func TestANewShardElectsWithoutOneOfItsFounders(t *testing.T) {
 	require.NotEqual(t, "0", all[2].at("broker-d").stored(t, "T"))
 }
 
-// link is the connections between two nodes, which can be cut.
-type link struct {
-	mu    sync.Mutex
-	cut   bool
-	conns []net.Conn
-}
-
-func (l *link) dialer(to string) wire.DialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		c, err := new(net.Dialer).DialContext(ctx, network, address)
-		if err != nil || address != to {
-			return c, err
-		}
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.cut {
-			return nil, errors.Join(syscall.EHOSTUNREACH, c.Close())
-		}
-		l.conns = append(l.conns, c)
-		return c, nil
-	}
-}
-
-func (l *link) set(cut bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, c := range l.conns {
-		c.Close()
-	}
-	l.cut, l.conns = cut, nil
-}
-
 func TestOneBrokenLinkStopsNoShard(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
-	var between link
-	all[0].change = func(o *Options) { o.Dial = between.dialer(all[1].addr) }
-	all[1].change = func(o *Options) { o.Dial = between.dialer(all[0].addr) }
 	startMembers(t, all...)
 	defer stopAll(all)
 	awaitPlaces(t, all)
 
-	between.set(true)
+	all[0].node.CutLink(all[1].node)
 	third := all[2]
 	third.awaitStatus(t, func(s health.Status) bool {
 		return s.Survives == 0 && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool { return s.Leader != third.addr })
@@ -248,7 +212,7 @@ func TestOneBrokenLinkStopsNoShard(t *testing.T) {
 		}
 		m.says(t, "/readyz", `"ok"`)
 	}
-	between.set(false)
+	all[0].node.RestoreLink(all[1].node)
 	awaitPlaces(t, all)
 }
 

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
@@ -34,7 +35,7 @@ var sourceTime = time.Now().Add(-30 * time.Hour).Truncate(time.Second).UTC()
 
 func newImportRig(t *testing.T, via *member, shard string) importRig {
 	names := newMember(t)
-	names.change = func(o *Options) { o.Settings.Shard, o.Settings.Cluster = "names", "Names" }
+	names.change = func(o *server.Options) { o.Settings.Shard, o.Settings.Cluster = "names", "Names" }
 	startMembers(t, names)
 	return importRig{t, via, names, shard}
 }

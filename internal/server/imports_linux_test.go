@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -157,7 +158,9 @@ func TestWhatWaitsAtTheSourceIsDeliveredOnce(t *testing.T) {
 	t.Parallel()
 	m := newMember(t)
 	var ahead atomic.Int64
-	m.change = func(o *Options) { o.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) } }
+	m.change = func(o *server.Options) {
+		o.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+	}
 	startMembers(t, m)
 	r := newImportRig(t, m, "broker-a")
 	r.refused("a single server", "POST /imports", r.of("east").source())
@@ -216,7 +219,7 @@ func TestAnAbandonedImportLeavesNothingAndCanBeginAgain(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	var ports sync.Map // the listeners of the first node, by address
-	all[0].change = func(o *Options) {
+	all[0].change = func(o *server.Options) {
 		o.Listen = func(network, address string) (net.Listener, error) {
 			ln, err := net.Listen(network, address)
 			if err == nil {
@@ -267,8 +270,8 @@ func TestAnAbandonedImportLeavesNothingAndCanBeginAgain(t *testing.T) {
 
 // alone has a member form a cluster by itself.
 func (m *member) alone(t *testing.T) {
-	m.change = func(o *Options) {
-		s, err := Settings(map[string]string{"data": m.data, "join": m.addr, "join-nodes": "1"})
+	m.change = func(o *server.Options) {
+		s, err := server.Settings(map[string]string{"data": m.data, "join": m.addr, "join-nodes": "1"})
 		require.NoError(t, err)
 		o.Settings.Join, o.Settings.JoinNodes = s.Join, s.JoinNodes
 	}

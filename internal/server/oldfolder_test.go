@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -26,6 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
@@ -81,28 +82,21 @@ func unpack(t *testing.T, archive, to string) {
 // open starts a server with the default sizes, which are others than those of the program that wrote the folder.
 func (o *oldFolder) open() {
 	o.t.Helper()
-	s, err := server.Settings(map[string]string{"data": o.data, "retention-time": "3650d", "disk-max-use": "100", "disk-stop-use": "100"})
+	node := testcluster.NewNode(o.t)
+	node.Start(context.Background(), testcluster.Config{
+		Settings: map[string]string{"data": o.data, "retention-time": "3650d", "disk-max-use": "100", "disk-stop-use": "100"},
+		Configure: func(s *server.Options) {
+			s.Disk, s.Now = o.disk, func() time.Time { return time.UnixMilli(o.clock.Load()) }
+		},
+	})
+	o.n = node.WaitOpen()
+	var err error
+	o.c, err = remoting.Dial(o.t.Context(), node.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(o.t, err)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(o.t, err)
-	o.n, err = server.Open(server.Options{Settings: s, Disk: o.disk, Listener: ln, Now: func() time.Time { return time.UnixMilli(o.clock.Load()) }})
-	require.NoError(o.t, err)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- o.n.Run(ctx) }()
-	o.c, err = remoting.Dial(ctx, ln.Addr().String(), remoting.ClientOptions{Timeout: time.Minute})
-	require.NoError(o.t, err)
-	stopped := false
-	o.stop = func() {
-		if stopped {
-			return
-		}
-		stopped = true
+	o.stop = sync.OnceFunc(func() {
 		require.NoError(o.t, o.c.Close())
-		cancel()
-		require.NoError(o.t, <-ended)
-		require.NoError(o.t, o.n.Close())
-	}
+		node.Close()
+	})
 }
 
 // pass lets time go by.

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/access"
@@ -31,7 +32,7 @@ func (m *member) fromAfar(t *testing.T) *member {
 	go func() {
 		defer close(ended)
 		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
-			m.remote.Adopt(&remoting.Adopted{Conn: c, Remote: netip.MustParseAddrPort("192.0.2.7:4711"), Local: netip.MustParseAddrPort(m.addr)})
+			m.Parts().Remote.Adopt(&remoting.Adopted{Conn: c, Remote: netip.MustParseAddrPort("192.0.2.7:4711"), Local: netip.MustParseAddrPort(m.addr)})
 		}
 	}()
 	return &member{addr: ln.Addr().String()}
@@ -126,7 +127,7 @@ func TestClassicChangesAreAuditedWithBeforeAndAfter(t *testing.T) {
 
 	secrets := daemon.Settings{Extra: map[string]string{"someSecretKey": "x", "hook": "https://ada:x@example.com"}}
 	for name := range secrets.Extra {
-		require.Equal(t, "(hidden)", audited(secrets, name))
+		require.Equal(t, "(hidden)", server.Audited(secrets, name))
 	}
 }
 

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -15,7 +16,7 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
-		m.change = func(o *Options) { o.Settings.ShardDrainTime = 0 }
+		m.change = func(o *server.Options) { o.Settings.ShardDrainTime = 0 }
 	}
 	startMembers(t, all...)
 	defer stopAll(all)

@@ -1,88 +1,64 @@
-package server
+package server_test
 
 import (
 	"context"
-	"errors"
-	"net"
-	"os"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// member is a node of a cluster in this process, on loopback.
+// member is a node with its data on the machine's disk. With only addr it is a port that a client asks.
 type member struct {
-	*Server
-	data string
-	disk vfs.FS   // nil: the machine's
-	port *os.File // stays open, so that the address is ours over restarts
-	addr string
-	stop func()
-	join []*member // besides those that it is started with
+	*server.Server
+	broker  *broker.Broker
+	cluster *cluster.Node
 
-	change func(*Options) // may be nil
+	node   *testcluster.Node
+	addr   string
+	data   string
+	disk   vfs.FS                // nil: the machine's
+	join   []*member             // besides those that it is started with
+	change func(*server.Options) // may be nil
 }
 
 func newMember(t *testing.T) *member {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer ln.Close()
-	port, err := ln.(*net.TCPListener).File()
-	require.NoError(t, err)
-	t.Cleanup(func() { port.Close() })
-	return &member{data: t.TempDir(), port: port, addr: ln.Addr().String()}
+	data := t.TempDir() // first, so that it is removed after the node has closed
+	node := testcluster.NewNode(t)
+	return &member{node: node, addr: node.Addr(), data: data}
 }
 
 // startMembers runs one node alone, or several as a cluster.
 func startMembers(t *testing.T, all ...*member) {
-	var join []string
+	var join testcluster.Cluster
 	for _, m := range slices.Concat(all, all[0].join) {
-		join = append(join, m.addr)
+		join = append(join, m.node)
 	}
-	join = slices.Compact(slices.Sorted(slices.Values(join)))
-	opened := make(chan error, len(all))
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
-		if len(join) > 1 {
-			values["join"] = strings.Join(join, ",")
-		}
-		s, err := Settings(values)
-		require.NoError(t, err)
-		o := Options{Settings: s, Disk: m.disk}
-		if m.change != nil {
-			m.change(&o)
-		}
-		o.Listener, err = net.FileListener(m.port)
-		require.NoError(t, err)
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() {
-			n, err := OpenContext(ctx, o)
-			m.Server = n
-			if opened <- err; err == nil {
-				err = errors.Join(n.Run(ctx), n.Close())
+		m.node.Start(t.Context(), testcluster.Config{Settings: values, Join: join, Configure: func(o *server.Options) {
+			if o.Disk = m.disk; m.change != nil {
+				m.change(o)
 			}
-			if errors.Is(err, cluster.ErrRemoved) {
-				err = nil
-			}
-			ended <- err
-		}()
-		m.stop = sync.OnceFunc(func() { cancel(); require.NoError(t, <-ended) })
-		t.Cleanup(m.stop)
+		}})
 	}
-	for range all {
-		require.NoError(t, <-opened)
+	for _, m := range all {
+		m.Server = m.node.WaitOpen()
+		m.broker, m.cluster = m.Broker(), m.Parts().Cluster
 	}
 }
+
+func (m *member) stop() { m.node.Stop() }
 
 // answers asks until a leader answers: on a slow machine there may be an election at any time.
 func (m *member) answers(t *testing.T, code int32, body string, fields ...string) (a *protocol.Command) {

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -19,23 +19,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 var threeShards = []string{"broker-a", "broker-b", "broker-c"}
 
-// until repeats f until it succeeds: on a slow machine there may be an election at any time.
-func until(t *testing.T, f func() error) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for begun := time.Now(); ; <-tick.C {
-		if err := f(); err == nil || time.Since(begun) > 2*time.Minute {
-			require.NoError(t, err)
-			return
-		}
-	}
-}
+var until = testcluster.Until
 
 func unless(ok bool, found ...any) error {
 	if ok {
@@ -60,7 +50,7 @@ func awaitPlaces(t *testing.T, all []*member) (s health.Status) {
 		}
 		s = all[0].cluster.Status(t.Context())
 		return unless(len(s.Nodes) == len(all) && s.Survives > 0 &&
-			!slices.ContainsFunc(all, func(m *member) bool { return m.host.Ready() != nil || len(m.Shards()) != len(s.Shards) }) &&
+			!slices.ContainsFunc(all, func(m *member) bool { return m.Parts().Host.Ready() != nil || len(m.Shards()) != len(s.Shards) }) &&
 			!slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
 				return s.Waiting != "" || s.Preferred != "" && s.Leader != s.Preferred
 			}), s)

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"errors"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -57,7 +58,7 @@ func TestKeysAndRulesHoldOnEveryNodeAndShard(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
-		m.change = func(o *Options) {
+		m.change = func(o *server.Options) {
 			o.Settings.Authentication, o.Settings.InitialUser = daemon.AuthenticationRequired, daemon.InitialUser{Name: "root", Secret: "root's secret"}
 		}
 	}
@@ -89,7 +90,7 @@ func TestKeysAndRulesHoldOnEveryNodeAndShard(t *testing.T) {
 	}
 	sendsGet(denied)
 	require.True(t, slices.ContainsFunc(all, func(m *member) bool {
-		return strings.HasPrefix(latestDenial(m.broker), "shop at 127.0.0.1: User:shop has no permission")
+		return strings.HasPrefix(server.LatestDenial(m.broker), "shop at 127.0.0.1: User:shop has no permission")
 	}))
 	const policy = `"policies":[{"entries":[{"actions":["Pub"],"decision":"Allow","resource":"Topic:T*"}],"policyType":"Custom"}]`
 	root.gets(ok, protocol.ReqAuthCreateAcl, "{"+policy+"}", "subject", "User:Shop")
@@ -135,9 +136,9 @@ func TestAnonymousRequestsCreateNothingAndTakeNoMemory(t *testing.T) {
 	for _, listener := range daemon.Listeners {
 		values[listener+"-port"] = "0"
 	}
-	settings, err := Settings(values)
+	settings, err := server.Settings(values)
 	require.NoError(t, err)
-	n, err := Open(Options{Settings: settings})
+	n, err := server.Open(server.Options{Settings: settings})
 	require.NoError(t, err)
 	ended := make(chan error)
 	go func() { ended <- errors.Join(n.Run(t.Context()), n.Close()) }()
@@ -153,7 +154,7 @@ func TestAnonymousRequestsCreateNothingAndTakeNoMemory(t *testing.T) {
 	}
 	root := (&member{addr: n.Address()}).signer(t, "root", "root's secret")
 	catalog := func() string {
-		return fmt.Sprint(root.gets(0, protocol.ReqGetAllTopicConfig, ""), root.gets(0, protocol.ReqGetAllSubscriptiongroupConfig, ""), n.broker.Clients.AllProducers())
+		return fmt.Sprint(root.gets(0, protocol.ReqGetAllTopicConfig, ""), root.gets(0, protocol.ReqGetAllSubscriptiongroupConfig, ""), n.Broker().Clients.AllProducers())
 	}
 	before, first := catalog(), round()
 	for range 10 {
@@ -161,5 +162,5 @@ func TestAnonymousRequestsCreateNothingAndTakeNoMemory(t *testing.T) {
 	}
 	require.Less(t, round(), first+2<<20)
 	require.Equal(t, before, catalog())
-	require.Len(t, n.broker.Denials(), 1)
+	require.Len(t, n.Broker().Denials(), 1)
 }

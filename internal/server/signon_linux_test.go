@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"crypto/ecdsa"
@@ -25,6 +25,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
@@ -93,7 +94,7 @@ func TestSingleSignOnThroughEveryNode(t *testing.T) {
 	require.NoError(t, os.WriteFile(secretFile, []byte("\ufeff"+clientSecret+"\r\n\r\n"), 0o600))
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
-		m.change = func(o *Options) {
+		m.change = func(o *server.Options) {
 			s := &o.Settings
 			s.OIDCIssuer, s.OIDCClientID, s.OIDCClientSecretFile = p.URL, "metaq", secretFile
 			s.OIDCGroupsClaim, s.OIDCRoles = "realm.roles", map[string]string{"staff": "viewer", "ops": "operator"}

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"crypto/ed25519"
@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -75,7 +76,7 @@ func TestAClusterEnforcesTLSAndTakesANewCertificate(t *testing.T) {
 	old := issue(t, file, 29*24*time.Hour)
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
-		m.change = func(o *Options) {
+		m.change = func(o *server.Options) {
 			o.Settings.TLS, o.Settings.SampleInterval = daemon.TLS{TLSMode: daemon.TLSEnforcing, TLSCertFile: file, TLSKeyFile: file}, 100*time.Millisecond
 			o.Settings.ClusterTLSMode, o.Settings.ClusterSecret = daemon.TLSEnforcing, "the secret of this cluster"
 		}
@@ -137,13 +138,13 @@ func TestWithoutFilesOnlyLoopbackHasACertificate(t *testing.T) {
 			name, value, _ := strings.Cut(setting, "=")
 			values[name] = value
 		}
-		s, err := Settings(values)
+		s, err := server.Settings(values)
 		require.NoError(t, err)
-		n := &Server{opts: Options{Settings: s}}
-		require.NoError(t, n.openCertificate())
-		require.Equal(t, want, n.certificate != nil, settings)
+		has, err := server.HasCertificate(s)
+		require.NoError(t, err)
+		require.Equal(t, want, has, settings)
 	}
-	_, err := Settings(map[string]string{"tls-mode": "enforcing", "tls-self-signed": "false"})
+	_, err := server.Settings(map[string]string{"tls-mode": "enforcing", "tls-self-signed": "false"})
 	require.ErrorContains(t, err, "nobody could connect")
 
 	m := newMember(t)
