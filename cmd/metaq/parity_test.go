@@ -7,13 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/metaqtest"
@@ -117,13 +117,7 @@ func (l *live) compare(wishes []wish) {
 
 func TestCommandsAndTheAPIGiveTheSameResults(t *testing.T) {
 	c := metaqtest.StartCluster(t, metaqtest.Setting("shards", "3"), metaqtest.Setting("default-topic-queues", "3"))
-	require.Eventually(t, func() bool {
-		leaders := map[*metaqtest.Node]bool{}
-		for _, shard := range c.Shards() {
-			leaders[c.Leader(shard)] = true
-		}
-		return len(leaders) == 3
-	}, time.Minute, 10*time.Millisecond, "each node leads a shard")
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3)
 	l := &live{t: t, server: c.Nodes()[0].Addr()}
 	if c.Leader("") == c.Nodes()[0] {
 		l.server = c.Nodes()[1].Addr()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -106,17 +107,7 @@ func TestHistoryHasTheOffsetsOfADeletedGroupOnEveryShard(t *testing.T) {
 	succeeds := func(method, path, body string) {
 		require.Eventually(t, func() bool { return b.do(method, "/api/v1"+path, "application/json", body).status < 300 }, time.Minute, 10*time.Millisecond)
 	}
-	require.Eventually(t, func() bool { // a shard whose lead moves between a change and its event does not store the event
-		var status struct {
-			Shards []struct{ Leader, Preferred string }
-		}
-		_ = json.Unmarshal([]byte(b.do(http.MethodGet, "/api/v1/cluster", "", "").html), &status)
-		settled := len(status.Shards) == 3
-		for _, s := range status.Shards {
-			settled = settled && s.Leader != "" && s.Leader == s.Preferred
-		}
-		return settled
-	}, time.Minute, 10*time.Millisecond)
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3) // a shard whose lead moves between a change and its event does not store the event
 	succeeds(http.MethodPut, "/environment", `{"mode":"open"}`)
 	succeeds(http.MethodPost, "/groups", `{"name":"billing"}`)
 	succeeds(http.MethodPost, "/groups/billing/reset", `{"topic":"orders","to":"earliest"}`)

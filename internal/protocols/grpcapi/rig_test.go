@@ -20,7 +20,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -238,20 +238,10 @@ func administrator(t testing.TB, address string) *admin.Client {
 	return a
 }
 
-// startCluster waits until each shard has its preferred leader. A new cluster is healthy before that, and a move of the lead ends the calls that
-// cannot be repeated.
+// startCluster waits until each shard has its preferred leader.
 func startCluster(t *testing.T, options ...metaqtest.Option) *metaqtest.Cluster {
 	t.Helper()
 	c := metaqtest.StartCluster(t, options...)
-	for _, n := range c.Nodes() {
-		require.Eventually(t, func() bool {
-			s, err := operator.Client{Address: n.Addr()}.Status(t.Context())
-			settled := err == nil && len(s.Shards) == len(c.Nodes())
-			for _, shard := range s.Shards {
-				settled = settled && shard.Leader != "" && shard.Leader == shard.Preferred
-			}
-			return settled
-		}, limit, 10*time.Millisecond)
-	}
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3)
 	return c
 }

@@ -3,12 +3,10 @@ package httpapi_test
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,21 +14,16 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 // serve runs a whole server on the machine's disk, and gives the URL of its API.
 func serve(b *testing.B, durability string) string {
-	settings, err := server.Settings(map[string]string{"data": b.TempDir(), "durability": durability})
-	require.NoError(b, err)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(b, err)
-	s, err := server.Open(server.Options{Settings: settings, Listener: ln})
-	require.NoError(b, err)
-	var running sync.WaitGroup
-	running.Go(func() { s.Run(b.Context()) })
-	b.Cleanup(func() { running.Wait(); s.Close() })
-	return "http://" + ln.Addr().String() + "/api/v1"
+	data := b.TempDir() // first, so that it is removed after the node has closed
+	n := testcluster.NewNode(b)
+	n.Start(b.Context(), testcluster.Config{Settings: map[string]string{"data": data, "durability": durability}})
+	n.WaitOpen()
+	return "http://" + n.Addr() + "/api/v1"
 }
 
 var keepAlive = http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}

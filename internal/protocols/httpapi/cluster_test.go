@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -68,13 +69,7 @@ func (n node) take(group string, count int) {
 
 func TestAFollowerAnswersForAllShards(t *testing.T) {
 	c := metaqtest.StartCluster(t, metaqtest.Setting("shards", "3"))
-	until(t, "each node leads a shard", func() bool {
-		leaders := map[*metaqtest.Node]bool{}
-		for _, name := range c.Shards() {
-			leaders[c.Leader(name)] = true
-		}
-		return len(leaders) == 3
-	})
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3)
 	n := node{t, apiclient.Client{Address: c.Leader("broker-b").Addr()}}
 	call[any](n, "POST /topics", object{"name": "T", "queues": 2})
 	call[any](n, "POST /groups", object{"name": "G", "retry_max": 0})

@@ -2,12 +2,9 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/tools/archive"
 )
 
@@ -32,18 +30,12 @@ type running struct {
 
 func start(t *testing.T, disk vfs.FS) *running {
 	t.Helper()
-	settings, err := server.Settings(map[string]string{"data": "data", "segment-bytes": "1MiB", "ring-bytes": "4MiB", "max-message-bytes": "64KiB"})
-	require.NoError(t, err)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	n, err := server.Open(server.Options{Settings: settings, Disk: disk, Listener: ln})
-	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- errors.Join(n.Run(ctx), n.Close()) }()
-	r := &running{n, t, &apiclient.Client{Address: ln.Addr().String()}, sync.OnceFunc(func() { cancel(); require.NoError(t, <-ended) })}
-	t.Cleanup(r.stop)
-	return r
+	n := testcluster.NewNode(t)
+	n.Start(t.Context(), testcluster.Config{
+		Settings:  map[string]string{"data": "data", "segment-bytes": "1MiB", "ring-bytes": "4MiB", "max-message-bytes": "64KiB"},
+		Configure: func(o *server.Options) { o.Disk = disk },
+	})
+	return &running{n.WaitOpen(), t, &apiclient.Client{Address: n.Addr()}, n.Close}
 }
 
 func (r *running) do(line string, in, out any) {
