@@ -17,18 +17,30 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
+// signInTime is how long the server keeps a connection that has not signed in.
+const signInTime = 20 * time.Second
+
 // signer is one connection whose requests have credentials.
 type signer struct {
 	protocol.Credentials
-	t    *testing.T
-	conn *remoting.Client
+	t       *testing.T
+	addr    string
+	conn    *remoting.Client
+	dialled time.Time
 }
 
 func (m *member) signer(t *testing.T, user, secret string) *signer {
-	c, err := remoting.Dial(t.Context(), m.addr, remoting.ClientOptions{Timeout: time.Minute})
-	require.NoError(t, err)
-	t.Cleanup(func() { c.Close() })
-	return &signer{protocol.Credentials{AccessKey: user, SecretKey: secret}, t, c}
+	s := &signer{Credentials: protocol.Credentials{AccessKey: user, SecretKey: secret}, t: t, addr: m.addr}
+	s.dial()
+	return s
+}
+
+func (s *signer) dial() {
+	s.dialled = time.Now()
+	c, err := remoting.Dial(s.t.Context(), s.addr, remoting.ClientOptions{Timeout: time.Minute})
+	require.NoError(s.t, err)
+	s.t.Cleanup(func() { c.Close() })
+	s.conn = c
 }
 
 // call asks until a leader answers.
@@ -41,6 +53,10 @@ func (s *signer) call(code int32, body string, fields ...string) (a *protocol.Co
 	s.Sign(cmd)
 	until(s.t, func() (err error) {
 		a, err = s.conn.Call(s.t.Context(), cmd)
+		if s.AccessKey == "" && errors.Is(err, remoting.ErrClosed) && time.Since(s.dialled) >= signInTime {
+			s.dial()
+			return err
+		}
 		require.NoError(s.t, err, protocol.ReqName(code))
 		return unless(a.Code != protocol.RespServiceNotAvailable, a.Remark)
 	})
