@@ -14,7 +14,7 @@ import (
 
 // client sends and pulls by the classic protocol.
 type client struct {
-	t *testing.T
+	t testing.TB
 	*remoting.Client
 }
 

@@ -68,7 +68,7 @@ func resumed(t *testing.T, c *client, i int) {
 	}
 }
 
-func checkFull(t *testing.T, bodies []string, want int) {
+func checkFull(t testing.TB, bodies []string, want int) {
 	t.Helper()
 	require.Len(t, bodies, want)
 	for i, b := range bodies {

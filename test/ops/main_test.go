@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 
 // server is a started [localcluster.Node] whose errors fail the test.
 type server struct {
-	t     *testing.T
+	t     testing.TB
 	node  *localcluster.Node
 	addrs map[string]string // of the listeners
 	pid   int               // as the ready file says
@@ -64,13 +64,13 @@ func newNode(dir string) *localcluster.Node {
 func arguments(dir string, more ...string) []string { return newNode(dir).Arguments(more...) }
 
 // start starts a server and waits until it is ready.
-func start(t *testing.T, dir string, more ...string) *server {
+func start(t testing.TB, dir string, more ...string) *server {
 	t.Helper()
 	return startNode(t, newNode(dir), more...)
 }
 
 // startNode is start for a node that the test has adjusted.
-func startNode(t *testing.T, n *localcluster.Node, more ...string) *server {
+func startNode(t testing.TB, n *localcluster.Node, more ...string) *server {
 	t.Helper()
 	n.LogFile = filepath.Join(t.TempDir(), "log") // the node's folder may be on a full disk
 	require.NoError(t, n.Start(more...))

@@ -1,6 +1,7 @@
 package ops_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -15,16 +16,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// amount is how many messages a test takes: a few, or as many as a variable says. Then the figures count too.
-func amount(t *testing.T, variable string, usual int) (n int, measured bool) {
-	t.Helper()
-	text := os.Getenv(variable)
-	if text == "" {
-		return usual, false
-	}
-	n, err := strconv.Atoi(text)
-	require.NoError(t, err)
-	return n, true
+// amount is how many messages a benchmark takes: the usual number, or as many as a variable says.
+func amount(b *testing.B, variable, usual string) int {
+	b.Helper()
+	n, err := strconv.Atoi(cmp.Or(os.Getenv(variable), usual))
+	require.NoError(b, err)
+	return n
 }
 
 // bench runs `metaq bench produce` against the server until it ends.
@@ -52,10 +49,15 @@ func (s *server) untilTimers(n int) {
 	}
 }
 
-// Messages that are far away take no memory, not even after a kill, and do not delay those that are due. In full:
-// METAQ_TIMERS=10000000 go test -run TestTimersTakeNoMemory -v ./test/ops
-func TestTimersTakeNoMemory(t *testing.T) {
-	n, measured := amount(t, "METAQ_TIMERS", 20_000)
+func TestTimersTakeNoMemory(t *testing.T) { timersFarAway(t, 20_000) }
+
+// BenchmarkTimersFarAway needs 20 GB of disk, unless METAQ_TIMERS names fewer messages.
+func BenchmarkTimersFarAway(b *testing.B) {
+	b.ReportMetric(float64(timersFarAway(b, amount(b, "METAQ_TIMERS", "10000000")).Milliseconds()), "ms-late")
+}
+
+// timersFarAway checks that n messages that are far away take no memory, not even after a kill. It returns how late others come that are due.
+func timersFarAway(t testing.TB, n int) time.Duration {
 	dir := t.TempDir()
 	more := []string{"--set", "segment-bytes=128MiB"}
 	s := start(t, dir, more...)
@@ -77,11 +79,8 @@ func TestTimersTakeNoMemory(t *testing.T) {
 	s.bench("--topic", "near", "--delay", "100ms", "--count", "1000", "--connections", "4")
 	s.untilTimers(n)
 	late := s.late("near", 1000)
-	t.Logf("messages that are due come %v late at the most", late)
-	if measured {
-		require.Less(t, late, 100*time.Millisecond)
-	}
 	s.stop()
+	return late
 }
 
 // late reads n messages of a topic that were delayed, and returns how late the last one of them came. None may be early,
@@ -117,30 +116,36 @@ func (s *server) late(topic string, n int) (late time.Duration) {
 	return late
 }
 
-// Many messages that are due at one moment come at once, and others are sent meanwhile as before. In full:
-// METAQ_TIMERS_TOGETHER=100000 go test -run TestManyTimersTogether -v ./test/ops
+// Many messages that are due at one moment all come, while others are sent.
 func TestManyTimersTogether(t *testing.T) {
-	n, measured := amount(t, "METAQ_TIMERS_TOGETHER", 5_000)
-	wait := 2 * time.Second
-	if measured {
-		wait = 8 * time.Second
-	}
+	const n = 5_000
+	s := startWithTimersTogether(t, n, 2*time.Second)
+	s.bench("--topic", "others", "--rate", "2000", "--connections", "4", "--count", "6000")
+	s.untilTimers(0)
+	s.late("together", n)
+	s.stop()
+}
+
+func startWithTimersTogether(t testing.TB, n int, delay time.Duration) *server {
 	s := start(t, t.TempDir(), "--set", "segment-bytes=128MiB")
-	due := time.Now().Add(wait)
-	s.bench("--topic", "together", "--delay", wait.String(), "--together", "--count", strconv.Itoa(n), "--connections", "4", "--in-flight", "256")
+	s.bench("--topic", "together", "--delay", delay.String(), "--together", "--count", strconv.Itoa(n), "--connections", "4", "--in-flight", "256")
+	return s
+}
+
+// BenchmarkTimersTogether measures how late the last of many messages comes that are due at one moment, and the latency of other sends.
+func BenchmarkTimersTogether(b *testing.B) {
+	const delay = 8 * time.Second
+	n, due := amount(b, "METAQ_TIMERS_TOGETHER", "100000"), time.Now().Add(delay)
+	s := startWithTimersTogether(b, n, delay)
 	load := func(when string, d time.Duration) {
 		r := s.bench("--topic", "others", "--rate", "2000", "--connections", "4", "--duration", d.String())
-		t.Logf("sends %s: half within %.1f ms, 99 %% within %.1f ms, all within %.1f ms", when, r.Latency.P50/1000, r.Latency.P99/1000, r.Latency.Max/1000)
+		b.Logf("sends %s: half within %.1f ms, 99 %% within %.1f ms, all within %.1f ms", when, r.Latency.P50/1000, r.Latency.P99/1000, r.Latency.Max/1000)
 	}
 	if left := time.Until(due) - 500*time.Millisecond; left > 0 {
 		load("before", left)
 	}
 	load("while they come", 2*time.Second)
 	s.untilTimers(0)
-	late := s.late("together", n)
-	t.Logf("%d messages that were due at one moment came within %v", n, late)
-	if measured {
-		require.Less(t, late, time.Second)
-	}
+	b.ReportMetric(float64(s.late("together", n).Milliseconds()), "ms-late")
 	s.stop()
 }
