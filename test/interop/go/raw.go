@@ -34,10 +34,10 @@ type command struct {
 func (r *rig) ask(code int, fields map[string]string) command {
 	header, err := json.Marshal(command{Code: code, Language: "GO", Version: 317, Opaque: 1, Fields: fields})
 	r.must(err, "encode a request")
-	conn, err := net.DialTimeout("tcp", r.broker(), 10*time.Second)
+	conn, err := net.DialTimeout("tcp", r.broker(), soon)
 	r.must(err, "connect to the broker")
 	defer conn.Close()
-	r.must(conn.SetDeadline(time.Now().Add(10*time.Second)), "set a deadline")
+	r.must(conn.SetDeadline(time.Now().Add(soon)), "set a deadline")
 	frame := binary.BigEndian.AppendUint32(nil, uint32(4+len(header)))
 	frame = binary.BigEndian.AppendUint32(frame, uint32(len(header)))
 	_, err = conn.Write(append(frame, header...))

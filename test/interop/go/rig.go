@@ -22,10 +22,6 @@ import (
 // soon bounds what happens at once, or with the next heartbeat and rebalance of the client.
 const soon = 60 * time.Second
 
-// told is a time within which a message comes, on a busy machine too, when it was announced to who waited for it: pulls wait for
-// 20 s, and no scenario sends later than 6 s after the last message.
-const told = 5 * time.Second
-
 var (
 	run    = strconv.FormatInt(time.Now().UnixMilli()/100*100_000+int64(os.Getpid()%100_000), 36)
 	number atomic.Int64
@@ -158,7 +154,7 @@ func (r *rig) producer(opts ...producer.Option) rocketmq.Producer {
 		producer.WithNsResolver(r.resolver()),
 		producer.WithGroupName(r.unique("pg")),
 		producer.WithInstanceName(r.unique("i")),
-		producer.WithSendMsgTimeout(10 * time.Second),
+		producer.WithSendMsgTimeout(soon),
 		producer.WithRetry(2),
 	}, opts...)...)
 	r.must(err, "new producer")

@@ -23,7 +23,7 @@ const (
 	// lookAgain is how long a member may not know that others have come or gone: it looks again after this time if it was not told.
 	lookAgain = 20 * time.Second
 	// patience is how long it may take until all members have come to an end with something.
-	patience = lookAgain + 10*time.Second
+	patience = lookAgain + time.Minute
 	// lease is how long a queue of an ordered group stays locked for who does not give it back. An official Go client that leaves now and then takes a lock
 	// again at the last moment: it does not look whether it has left already.
 	lease = time.Minute

@@ -31,12 +31,6 @@ final class Rig {
     /** The bound for what a server does at once, on a busy machine and with a heartbeat that was missed. */
     static final Duration SOON = Duration.ofSeconds(40);
 
-    /**
-     * A message that comes within this time, on a busy machine too, was announced to who waited for it: pulls wait for 15 s
-     * at least, and none of the scenarios sends later than 6 s after the last message.
-     */
-    static final Duration TOLD = Duration.ofSeconds(5);
-
     /** How long a push consumer that leaves may take for the messages that it has already. */
     private static final Duration LEAVING = Duration.ofSeconds(10);
 
@@ -91,7 +85,7 @@ final class Rig {
     DefaultMQProducer producer(Consumer<DefaultMQProducer> with) throws Exception {
         DefaultMQProducer producer = new DefaultMQProducer(unique("pg"), Login.HOOK);
         tune(producer);
-        producer.setSendMsgTimeout(10_000);
+        producer.setSendMsgTimeout((int) SOON.toMillis());
         with.accept(producer);
         onEnd(producer::shutdown);
         producer.start();
