@@ -4,12 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
 	"net/url"
 	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -19,19 +24,26 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
 // backupPlace is a folder or a bucket, with the environment that the commands need.
 type backupPlace struct {
-	t           *testing.T
+	t           testing.TB
 	address     string
 	environment []string
 }
 
+// runner is a test or a benchmark.
+type runner[T any] interface {
+	testing.TB
+	Run(string, func(T)) bool
+}
+
 // withPlaces runs a test with a folder, and with a bucket of the server that METAQ_TEST_S3 names.
-func withPlaces(t *testing.T, test func(*testing.T, *backupPlace)) {
-	t.Run("folder", func(t *testing.T) { test(t, &backupPlace{t: t, address: t.TempDir()}) })
-	t.Run("S3", func(t *testing.T) {
+func withPlaces[T runner[T]](t T, test func(T, *backupPlace)) {
+	t.Run("folder", func(t T) { test(t, &backupPlace{t: t, address: t.TempDir()}) })
+	t.Run("S3", func(t T) {
 		u, err := url.Parse(os.Getenv("METAQ_TEST_S3"))
 		if require.NoError(t, err); u.Host == "" {
 			t.Skip("missing: an S3 server, which scripts/with-databases starts")
@@ -178,6 +190,77 @@ func TestABackupUnderLoadBringsADeletedTopicBack(t *testing.T) {
 		back[1].awaitStatus("led by the new nodes", ledWithout(back[0]))
 		check(back[1])
 		p.create(back[1:])
+	})
+}
+
+// TestAKilledBackupKeepsItsWork kills the command when a proxy has passed it a part of each shard's log, and holds the rest back.
+func TestAKilledBackupKeepsItsWork(t *testing.T) {
+	t.Parallel()
+	const keptPerShard, messageBytes = 32 << 20, 1 << 20
+	const passed = keptPerShard + backup.LogBytes // the list of what is copied may lack the last part
+	g, c := newGroup(t).form(3), newAPIClient(t, "")
+	c.await(g[0], http.MethodPost, "/topics", object{"name": topic}, nil)
+	shards := g.awaitBalance()
+	for _, s := range shards {
+		for range (passed + 2*backup.LogBytes) / messageBytes {
+			eventually(t, func() error {
+				_, err := c.send(t.Context(), g.at(s.Leader), topic, "shard="+s.Name, strings.Repeat("x", messageBytes))
+				return err
+			})
+		}
+	}
+	var user struct{ Password, Secret string } // a caller behind a proxy has to sign in
+	c.await(g[0], http.MethodPost, "/access/init", object{"name": "root"}, &user)
+	c.await(g[0], http.MethodPost, "/access/session", object{"name": "root", "password": user.Password}, &user)
+	withPlaces(t, func(t *testing.T, p *backupPlace) {
+		p.environment = append(p.environment, "METAQ_TOKEN="+user.Secret)
+		ctx, kill := context.WithTimeout(t.Context(), limit)
+		defer kill()
+		proxy := httptest.NewServer(holdLogs(g[0], len(shards), passed, kill))
+		defer proxy.Close()
+		_, err := p.run(ctx, "create", "--to", p.address, "--server", proxy.Listener.Addr().String(), "--rate=0", "--timeout", limit.String())
+		require.ErrorIs(t, ctx.Err(), context.Canceled, "the command has not asked for the rest of each log: %v", err)
+
+		rest := p.create(g, "--rate=0")
+		t.Logf("%d of %d bytes were kept", rest.Bytes-rest.Copied, rest.Bytes)
+		require.GreaterOrEqual(t, rest.Bytes-rest.Copied, int64(len(shards)*keptPerShard), "the backup goes on where it was killed")
+		_, err = p.run(t.Context(), "verify", "--from", p.address)
+		require.NoError(t, err)
+	})
+}
+
+// holdLogs passes requests on to a node, until a backup has read so many bytes of a shard's log. It calls allHeld when a request waits for each shard.
+func holdLogs(n *node, shards int, bytes int64, allHeld func()) http.Handler {
+	var mu sync.Mutex
+	read, held := map[string]int64{}, map[string]bool{} // by path
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.address})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !strings.HasSuffix(r.URL.Path, "/log") {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		mu.Lock()
+		hold := read[r.URL.Path] >= bytes
+		if hold {
+			held[r.URL.Path] = true
+		}
+		if len(held) == shards {
+			allHeld()
+		}
+		mu.Unlock()
+		if hold {
+			io.Copy(io.Discard, r.Body) // only then does the server notice a closed connection
+			<-r.Context().Done()
+			return
+		}
+		answer := httptest.NewRecorder()
+		proxy.ServeHTTP(answer, r)
+		mu.Lock()
+		read[r.URL.Path] += int64(answer.Body.Len())
+		mu.Unlock()
+		maps.Copy(w.Header(), answer.Header())
+		w.WriteHeader(answer.Code)
+		answer.Body.WriteTo(w)
 	})
 }
 
