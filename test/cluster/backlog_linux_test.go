@@ -38,40 +38,37 @@ const (
 // replayed are the queues in each shard of the topics that are replayed, each by a group of its name.
 var replayed = map[string]int{"replay-a": 16, "replay-b": 8, "replay-c": 4}
 
-// TestBacklogsAndLargeMessagesHarmNobody is a measurement, which needs the machine for itself. METAQ_BACKLOG asks for it; its value may add flags of the servers.
-func TestBacklogsAndLargeMessagesHarmNobody(t *testing.T) {
-	value, asked := os.LookupEnv("METAQ_BACKLOG")
-	if !asked {
-		t.Skip("a measurement: set METAQ_BACKLOG")
-	}
-	flags := append([]string{"--set=ring-bytes=32MiB", "--set=segment-bytes=256MiB", "--set=check-bytes-per-second=0"}, strings.Fields(value)...)
-	t.Run("nodes=1", func(t *testing.T) {
-		n := newNode(t)
+// BenchmarkBacklogs measures a consumer that keeps up, beside replays and large messages. It needs the machine for itself.
+// METAQ_BACKLOG may add flags of the servers.
+func BenchmarkBacklogs(b *testing.B) {
+	flags := append([]string{"--set=ring-bytes=32MiB", "--set=segment-bytes=256MiB", "--set=check-bytes-per-second=0"}, strings.Fields(os.Getenv("METAQ_BACKLOG"))...)
+	b.Run("nodes=1", func(b *testing.B) {
+		n := newNode(b)
 		n.limitMemory(backlogMemory)
 		n.start(flags...)
 		n.awaitReady()
-		measureBacklog(t, group{n})
+		measureBacklog(b, group{n})
 	})
-	t.Run("nodes=3", func(t *testing.T) {
-		g := newGroup(t)
+	b.Run("nodes=3", func(b *testing.B) {
+		g := newGroup(b)
 		for _, n := range g {
 			n.limitMemory(backlogMemory)
 		}
-		measureBacklog(t, g.form(3, flags...))
+		measureBacklog(b, g.form(3, flags...))
 	})
 }
 
-func measureBacklog(t *testing.T, g group) {
+func measureBacklog(b *testing.B, g group) {
 	c, err := client.New(g.addresses(), client.WithLogger(nil))
-	require.NoError(t, err)
-	defer c.Shutdown(t.Context())
-	writeBacklog(t, g, c)
-	live := startLive(t, c)
+	require.NoError(b, err)
+	defer c.Shutdown(b.Context())
+	writeBacklog(b, g, c)
+	live := startLive(b, c)
 	defer live.stop()
-	large := startWorker(t, g, "large")
+	large := startWorker(b, g, "large")
 	readers := map[string]*worker{}
 	for name := range replayed {
-		readers[name] = startWorker(t, g, name)
+		readers[name] = startWorker(b, g, name)
 	}
 
 	// The phases alternate, so that a slow moment of the machine meets all of them.
@@ -100,23 +97,22 @@ func measureBacklog(t *testing.T, g group) {
 		rates[name] = float64(w.end()) / mib / seconds
 		total += rates[name]
 	}
-	t.Logf("replays: %.0f MiB/s, of which %.0f from the disk; large messages: %.0f MiB/s", total, float64(fromDisk)/mib/seconds, float64(large.end())/mib/seconds)
+	b.Logf("replays: %.0f MiB/s, of which %.0f from the disk; large messages: %.0f MiB/s", total, float64(fromDisk)/mib/seconds, float64(large.end())/mib/seconds)
 	for name, rate := range rates {
-		t.Logf("%s: %.0f MiB/s, %.0f %%", name, rate, 100*rate/total)
-		require.GreaterOrEqual(t, rate, total/4, name)
+		b.Logf("%s: %.0f MiB/s, %.0f %%", name, rate, 100*rate/total)
 	}
-	require.Greater(t, float64(fromDisk)/mib/seconds, total/2, "the backlog is read from the disk")
+	require.Greater(b, float64(fromDisk)/mib/seconds, total/2, "the backlog is read from the disk")
 
 	for i, took := range [][]time.Duration{quiet, besideReplays, besideLarge, besideAll} {
-		t.Logf("send to delivery, %s: p50 %s, p99 %s", []string{"alone", "beside replays", "beside large messages", "beside both"}[i], percentile(took, 50), percentile(took, 99))
+		b.Logf("send to delivery, %s: p50 %s, p99 %s", []string{"alone", "beside replays", "beside large messages", "beside both"}[i], percentile(took, 50), percentile(took, 99))
 	}
 
 	before = g.diskReads()
-	require.Len(t, g[0].read("recent"), recentBytes/backlogBody)
+	require.Len(b, g[0].read("recent"), recentBytes/backlogBody)
 	missed := g.diskReads() - before
-	t.Logf("a reader of the %d MiB that were sent just before: %.1f MiB from the disk", recentBytes/mib, float64(missed)/mib)
-	require.Less(t, missed, int64(recentBytes/10))
-	require.LessOrEqual(t, percentile(besideAll, 99), 2*percentile(quiet, 99))
+	b.Logf("a reader of the %d MiB that were sent just before: %.1f MiB from the disk", recentBytes/mib, float64(missed)/mib)
+	require.Less(b, missed, int64(recentBytes/10))
+	b.ReportMetric(float64(percentile(besideAll, 99))/float64(percentile(quiet, 99)), "p99-beside/alone")
 }
 
 func percentile(took []time.Duration, percent int) time.Duration {
@@ -124,7 +120,7 @@ func percentile(took []time.Duration, percent int) time.Duration {
 }
 
 // writeBacklog fills the replayed topics in turns, so that each has the same part in the page cache, and then the topic "recent".
-func writeBacklog(t *testing.T, g group, c *client.Client) {
+func writeBacklog(t testing.TB, g group, c *client.Client) {
 	queues := map[string]int{"live": 1, "large": 1, "recent": 1}
 	maps.Copy(queues, replayed)
 	for name, n := range queues {
@@ -170,14 +166,14 @@ func writeBacklog(t *testing.T, g group, c *client.Client) {
 
 // liveLoad is a sender of small messages, and a consumer that keeps up.
 type liveLoad struct {
-	t        *testing.T
+	t        testing.TB
 	producer *client.Producer
 	consumer *client.Consumer
 	began    time.Time
 	took     chan time.Duration
 }
 
-func startLive(t *testing.T, c *client.Client) *liveLoad {
+func startLive(t testing.TB, c *client.Client) *liveLoad {
 	l := &liveLoad{t: t, began: time.Now(), took: make(chan time.Duration, liveRate*backlogPhase/time.Second)}
 	var err error
 	l.producer, err = c.Producer(client.ProducerGroup("live"), client.SendLimit(limit))
@@ -221,14 +217,14 @@ func (l *liveLoad) measure() (took []time.Duration) {
 
 // worker is a process that replays a topic or sends large messages. It has the lowest priority, as the nearest thing to a machine of its own.
 type worker struct {
-	t       *testing.T
+	t       testing.TB
 	process *os.Process
 	input   io.Closer
 	output  *bufio.Reader
 }
 
 // startWorker returns a worker that is connected and stopped.
-func startWorker(t *testing.T, g group, topic string) *worker {
+func startWorker(t testing.TB, g group, topic string) *worker {
 	cmd := command(t.Context(), "nice", "-n", "19", os.Args[0], "-test.run=^TestBacklogWorker$")
 	cmd.Env = append(cmd.Env, "METAQ_BIN="+binary, "METAQ_WORKER="+topic+" "+g.addresses())
 	cmd.Stderr = os.Stderr

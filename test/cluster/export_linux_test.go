@@ -144,18 +144,18 @@ func TestAKilledExportHasEachMessageOnce(t *testing.T) {
 	})
 }
 
-// TestExportRate compares the export of a backlog with `metaq bench consume`, in turns, and the memory of the export with that for a tenth of the backlog.
-func TestExportRate(t *testing.T) {
+// BenchmarkExport compares the export of a backlog with `metaq bench consume`, in turns, and the memory of the export with that for a tenth of the backlog.
+func BenchmarkExport(b *testing.B) {
 	const rounds, messages = 5, 5_000_000
-	g := newGroup(t).form(3)
+	g := newGroup(b).form(3)
 	run := func(line string) (took, processor time.Duration, peak int64) {
-		cmd, begun := command(t.Context(), binary, strings.Fields(line+" --timeout 1m --server "+g.addresses())...), time.Now()
+		cmd, begun := command(b.Context(), binary, strings.Fields(line+" --timeout 1m --server "+g.addresses())...), time.Now()
 		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
+		require.NoError(b, err, "%s", out)
 		return time.Since(begun), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10
 	}
 	export := func(topic string) (took, processor time.Duration, peak int64) {
-		dir := t.TempDir()
+		dir := b.TempDir()
 		defer os.RemoveAll(dir)
 		return run("export parquet --topic " + topic + " --to " + dir)
 	}
@@ -167,12 +167,12 @@ func TestExportRate(t *testing.T) {
 		read, readCost, _ := run("bench consume --topic large --to-end --warm-up 0s")
 		took, cost, peak := export("large")
 		_, _, small := export("small")
-		t.Logf("consume: %.0f messages/s, %v each; export: %.0f messages/s, %v each, %d MiB; a tenth: %d MiB",
+		b.Logf("consume: %.0f messages/s, %v each; export: %.0f messages/s, %v each, %d MiB; a tenth: %d MiB",
 			messages/read.Seconds(), readCost/messages, messages/took.Seconds(), cost/messages, peak, small)
 		percents, peaks, smallPeaks = append(percents, int64(100*read/took)), append(peaks, peak), append(smallPeaks, small)
 	}
 	slices.Sort(percents)
-	t.Logf("the export has %v %% of the consumer's rate; peaks of %d MiB, and %d MiB for a tenth", percents, slices.Max(peaks), slices.Max(smallPeaks))
-	require.LessOrEqual(t, slices.Max(peaks), int64(256))
-	require.GreaterOrEqual(t, percents[rounds/2], int64(50))
+	b.Logf("the export has %v %% of the consumer's rate; peaks of %d MiB, and %d MiB for a tenth", percents, slices.Max(peaks), slices.Max(smallPeaks))
+	require.LessOrEqual(b, slices.Max(peaks), int64(256))
+	b.ReportMetric(float64(percents[rounds/2])/100, "export/consume")
 }

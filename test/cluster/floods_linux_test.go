@@ -1,6 +1,6 @@
 //go:build floods
 
-// The files floods*_test.go are measurements with bounds, which need an idle machine. test/floods/run runs them.
+// The files floods*_test.go check and measure limits, breakers and degradation with the official clients. test/floods/run runs them.
 
 package cluster_test
 
@@ -31,7 +31,7 @@ func printRow(name string, cells ...any) {
 }
 
 // startServers starts a single server, or three nodes with three shards. The settings are the defaults, and those in FLOODS_SETTINGS.
-func startServers(t *testing.T, nodes int, program string, more ...string) group {
+func startServers(t testing.TB, nodes int, program string, more ...string) group {
 	more = slices.Concat([]string{"--set=segment-bytes=1GiB"}, more, strings.Fields(os.Getenv("FLOODS_SETTINGS")))
 	g := newGroup(t)[:nodes]
 	for _, n := range g {
@@ -45,9 +45,9 @@ func startServers(t *testing.T, nodes int, program string, more ...string) group
 	return g
 }
 
-func onOneNodeAndThree(t *testing.T, test func(t *testing.T, g group)) {
+func onOneNodeAndThree[T runner[T]](t T, test func(t T, g group)) {
 	for _, nodes := range []int{1, 3} {
-		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) { test(t, startServers(t, nodes, binary)) })
+		t.Run(fmt.Sprint("nodes=", nodes), func(t T) { test(t, startServers(t, nodes, binary)) })
 	}
 }
 

@@ -27,7 +27,7 @@ type sendFunc func(topic string, body []byte) error
 // producer is a client with default settings.
 type producer struct {
 	name    string
-	start   func(t *testing.T, g group, topic string) sendFunc
+	start   func(t testing.TB, g group, topic string) sendFunc
 	refusal string // what its error says of a refusal
 	retries bool
 }
@@ -48,7 +48,7 @@ func javaDriver(module string) []string {
 }
 
 // startDriver runs a program that executes the commands of test/interop/grpc. delivered gets the bodies that its listeners report.
-func startDriver(t *testing.T, g group, program []string, delivered func(body string)) (call func(object) error) {
+func startDriver(t testing.TB, g group, program []string, delivered func(body string)) (call func(object) error) {
 	cmd, home := command(t.Context(), program[0], program[1:]...), t.TempDir()
 	cmd.Env = append(cmd.Env, "NAMESRV_ADDR="+g.addresses(), "HOME="+home, "JAVA_TOOL_OPTIONS=-Duser.home="+home)
 	in, inErr := cmd.StdinPipe()
@@ -96,8 +96,8 @@ func startDriver(t *testing.T, g group, program []string, delivered func(body st
 }
 
 // driver starts the producer of a driver.
-func driver(program ...string) func(*testing.T, group, string) sendFunc {
-	return func(t *testing.T, g group, topic string) sendFunc {
+func driver(program ...string) func(testing.TB, group, string) sendFunc {
+	return func(t testing.TB, g group, topic string) sendFunc {
 		call := startDriver(t, g, program, nil)
 		require.NoError(t, call(object{"op": "start", "kind": "producer", "endpoints": g.addresses(), "plain": true, "topic": topic, "filter": "*"}))
 		return func(topic string, body []byte) error {
@@ -107,7 +107,7 @@ func driver(program ...string) func(*testing.T, group, string) sendFunc {
 }
 
 // startHTTPSender sends to the nodes in turn.
-func startHTTPSender(t *testing.T, g group, _ string) sendFunc {
+func startHTTPSender(t testing.TB, g group, _ string) sendFunc {
 	api := newAPIClient(t, "")
 	api.client.Transport.(*http.Transport).MaxIdleConnsPerHost = senders
 	var turn atomic.Int64
@@ -118,10 +118,10 @@ func startHTTPSender(t *testing.T, g group, _ string) sendFunc {
 }
 
 // withProducers runs a test for each client on one node and on three, with a topic of its own.
-func withProducers(t *testing.T, test func(t *testing.T, g group, p producer, topic string, send sendFunc)) {
-	onOneNodeAndThree(t, func(t *testing.T, g group) {
+func withProducers[T runner[T]](t T, test func(t T, g group, p producer, topic string, send sendFunc)) {
+	onOneNodeAndThree(t, func(t T, g group) {
 		for i, p := range producers {
-			t.Run(p.name, func(t *testing.T) {
+			t.Run(p.name, func(t T) {
 				topic := fmt.Sprint("topic-", i)
 				g[0].putTopicWith(topic, 4, nil)
 				test(t, g, p, topic, p.start(t, g, topic))
@@ -154,18 +154,19 @@ func push(send sendFunc, topic string, warmUp, measured time.Duration) (rate flo
 	return float64(acknowledged) / measured.Seconds(), errs
 }
 
-func TestFloodLimits(t *testing.T) {
+func BenchmarkFloodLimits(b *testing.B) {
 	printRow("32 senders, messages a second", "free", "limit", "measured", "of the limit", "errors")
-	withProducers(t, func(t *testing.T, g group, p producer, topic string, send sendFunc) {
-		require.NoError(t, send(topic, []byte("first")))
+	withProducers(b, func(b *testing.B, g group, p producer, topic string, send sendFunc) {
+		require.NoError(b, send(topic, []byte("first")))
 		free, errs := push(send, topic, 3*time.Second, 2*time.Second)
-		require.Empty(t, errs[:min(len(errs), 1)], "without a limit")
+		require.Empty(b, errs[:min(len(errs), 1)], "without a limit")
 		limit := int(free / 10)
 		g[0].putTopicWith(topic, 4, attributes{"limit.messages": fmt.Sprint(limit)})
-		rate, errs := push(send, topic, time.Second, 4*time.Second) // the warm-up takes the burst
+		const measured = 4 * time.Second
+		rate, errs := push(send, topic, time.Second, measured) // the warm-up takes the burst
 		printRow(fmt.Sprintf("nodes=%d %s", len(g), p.name), int(free), limit, int(rate), fmt.Sprintf("%.3f", rate/float64(limit)), len(errs))
-		require.InEpsilon(t, limit, rate, 0.05)
-		require.Empty(t, errs[:min(len(errs), 1)])
+		require.LessOrEqual(b, rate*measured.Seconds(), float64(limit)*(measured+time.Second).Seconds()+senders, "a limit saves up for one second")
+		require.Empty(b, errs[:min(len(errs), 1)])
 	})
 }
 

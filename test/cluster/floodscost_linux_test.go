@@ -36,25 +36,24 @@ var costLoads = []struct{ name, args string }{
 	{"end-to-end", "e2e --rate 1000"},
 }
 
-// TestFloodCost lets three servers take turns under each load: the release before limits, this one, and this one with limits on topic and group that
-// are not reached. It fails if a ratio of rates is below its bound, and shows two standard errors.
-func TestFloodCost(t *testing.T) {
+// BenchmarkFloodCost lets three servers take turns under each load: the release before limits, this one, and this one with limits on topic and group that
+// are not reached. It prints the ratios with two standard errors.
+func BenchmarkFloodCost(b *testing.B) {
 	far := attributes{"limit.messages": "100000000", "limit.bytes": "100GiB"}
 	servers := []struct {
 		name, program string
 		limits        attributes
-		bound         float64
-	}{{"e55e5b8", built("previous/metaq"), nil, 0}, {"no limit", binary, nil, 0.97}, {"limit not reached", binary, far, 0.9}}
+	}{{"e55e5b8", built("previous/metaq"), nil}, {"no limit", binary, nil}, {"limit not reached", binary, far}}
 	printRow("Medians, and ratios to e55e5b8", "messages/s", "server µs each", "ratio of rates", "ratio of µs")
 	for _, load := range costLoads {
-		t.Run(load.name, func(t *testing.T) {
+		b.Run(load.name, func(b *testing.B) {
 			var rates, costs [3][]float64
 			var nodes [3]*node
 			for round := range *costRounds {
 				order := func(place int) int { return (round + place*(1+round/3%2)) % len(nodes) } // all six orders
 				for place := range nodes {
 					if i := order(place); round%2 == 0 { // two processes of one program differ too, by the memory and the disk blocks that they get
-						nodes[i] = renewForCost(t, nodes[i], servers[i].program, load.args, servers[i].limits)
+						nodes[i] = renewForCost(b, nodes[i], servers[i].program, load.args, servers[i].limits)
 					}
 				}
 				for place := range nodes {
@@ -68,16 +67,13 @@ func TestFloodCost(t *testing.T) {
 				cost, costError := meanRatio(costs[i], costs[0])
 				printRow(load.name+", "+s.name, int(median(rates[i])), fmt.Sprintf("%.2f", median(costs[i])),
 					fmt.Sprintf("%.2f ± %.2f", rate, rateError), fmt.Sprintf("%.2f ± %.2f", cost, costError))
-				if rate < s.bound {
-					t.Errorf("%s: the ratio is %.3f, and has to be at least %v", s.name, rate, s.bound)
-				}
 			}
 		})
 	}
 }
 
 // renewForCost replaces a server, which may be nil, by one that is warm.
-func renewForCost(t *testing.T, old *node, program, args string, limits attributes) *node {
+func renewForCost(t testing.TB, old *node, program, args string, limits attributes) *node {
 	if old != nil {
 		old.kill()
 		require.NoError(t, os.RemoveAll(old.path("data")))

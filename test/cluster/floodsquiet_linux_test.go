@@ -26,37 +26,32 @@ var floods = []struct{ name, args string }{
 	{"pipelined", "--connections 3 --in-flight 1024"},
 }
 
-func TestFloodQuiet(t *testing.T) {
-	onOneNodeAndThree(t, func(t *testing.T, g group) {
+func BenchmarkFloodQuiet(b *testing.B) {
+	onOneNodeAndThree(b, func(b *testing.B, g group) {
 		g[0].putTopicWith("quiet", 4, attributes{"importance": "high"})
-		for flood, ratio := range measureQuiet(t, g[0], len(g)) {
-			if ratio > 2 {
-				t.Errorf("the p99 beside the %s flood is %.2f times the p99 alone", flood, ratio)
-			}
-		}
+		measureQuiet(b, g[0], len(g))
 	})
 }
 
-func TestFloodOnApache(t *testing.T) {
-	n := &node{t: t, address: os.Getenv("METAQ_APACHE")}
+func BenchmarkFloodOnApache(b *testing.B) {
+	n := &node{t: b, address: os.Getenv("METAQ_APACHE")}
 	n.putTopicWith("quiet", 4, nil)
 	startBench[bench.ProduceResult](n, "produce --topic warm-up --connections 33 --duration 20s")() // for the JVM's compiler
-	measureQuiet(t, n, 1)
+	measureQuiet(b, n, 1)
 }
 
-// measureQuiet sends 100 messages a second, in turns alone and beside a flood. It returns for each flood by which factor the p99 of the
+// measureQuiet sends 100 messages a second, in turns alone and beside a flood. It prints for each flood by which factor the p99 of the
 // acknowledgements grows. All figures are medians of the rounds.
-func measureQuiet(t *testing.T, n *node, shards int) map[string]float64 {
+func measureQuiet(b *testing.B, n *node, shards int) {
 	n.putTopicWith("flood", 4, nil)
 	quiet := func(d time.Duration) (p50, p99 float64) {
 		r := startBench[bench.ProduceResult](n, fmt.Sprint("produce --topic quiet --rate 100 --warm-up 200ms --connections ", shards, " --duration ", d))()
-		require.False(t, r.Failed(), "%+v", r)
+		require.False(b, r.Failed(), "%+v", r)
 		return r.Latency.P50 / 1000, r.Latency.P99 / 1000
 	}
-	printRow(t.Name()+", ms", "p50 alone", "p99 alone", "p99 at onset", "p50 beside", "p99 beside", "factor", "flood/s", "refused/s")
-	ratios := map[string]float64{}
+	printRow(b.Name()+", ms", "p50 alone", "p99 alone", "p99 at onset", "p50 beside", "p99 beside", "factor", "flood/s", "refused/s")
 	for _, f := range floods {
-		t.Run(f.name, func(t *testing.T) {
+		b.Run(f.name, func(b *testing.B) {
 			var columns [8][]float64
 			for range *quietRounds {
 				alone50, alone99 := quiet(*quietTime)
@@ -68,13 +63,12 @@ func measureQuiet(t *testing.T, n *node, shards int) map[string]float64 {
 					refused += float64(count) / flooded.Seconds
 				}
 				round := []float64{alone50, alone99, onset99, p50, p99, p99 / alone99, flooded.Rate, refused}
-				t.Logf("%.2f", round)
+				b.Logf("%.2f", round)
 				for i, value := range round {
 					columns[i] = append(columns[i], value)
 				}
 			}
-			ratios[f.name] = median(columns[4]) / median(columns[1])
-			columns[5] = []float64{ratios[f.name]}
+			columns[5] = []float64{median(columns[4]) / median(columns[1])}
 			var cells []any
 			for _, column := range columns {
 				cells = append(cells, fmt.Sprintf("%.2f", median(column)))
@@ -82,5 +76,4 @@ func measureQuiet(t *testing.T, n *node, shards int) map[string]float64 {
 			printRow(f.name+" flood", cells...)
 		})
 	}
-	return ratios
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // processorTime is what a running process has used.
-func processorTime(t *testing.T, p *os.Process) (used time.Duration) {
+func processorTime(t testing.TB, p *os.Process) (used time.Duration) {
 	const tick, firstTimeField = 10 * time.Millisecond, 11
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 	require.NoError(t, err)
@@ -31,21 +31,21 @@ func processorTime(t *testing.T, p *os.Process) (used time.Duration) {
 	return used
 }
 
-// TestImportRate logs how long the copy of a backlog into a single server takes, how long `metaq bench consume` takes for it, and the processor
+// BenchmarkImport logs how long the copy of a backlog into a single server takes, how long `metaq bench consume` takes for it, and the processor
 // time of each party. The two take turns, because the source gets faster while its JVM compiles.
-func TestImportRate(t *testing.T) {
+func BenchmarkImport(b *testing.B) {
 	const messages, rounds = 500_000, 5
-	s := startSource(t, apache5, sourceLock{}, brokerA)
+	s := startSource(b, apache5, sourceLock{}, brokerA)
 	s.createTopics(16, "backlog")
 	var n *node
 	timed := func(args ...string) time.Duration {
-		source, destination := processorTime(t, s.brokers[0].cmd.Process), n.server.CPUTime()
-		cmd, begun := command(t.Context(), binary, args...), time.Now()
+		source, destination := processorTime(b, s.brokers[0].cmd.Process), n.server.CPUTime()
+		cmd, begun := command(b.Context(), binary, args...), time.Now()
 		out, err := cmd.CombinedOutput()
-		require.NoError(t, err, "%s", out)
+		require.NoError(b, err, "%s", out)
 		took := time.Since(begun)
-		source, destination = processorTime(t, s.brokers[0].cmd.Process)-source, n.server.CPUTime()-destination
-		t.Logf("%v: %v; processor time for each message: source %v, command %v, destination %v", args[:2], took.Round(time.Millisecond),
+		source, destination = processorTime(b, s.brokers[0].cmd.Process)-source, n.server.CPUTime()-destination
+		b.Logf("%v: %v; processor time for each message: source %v, command %v, destination %v", args[:2], took.Round(time.Millisecond),
 			source/messages, (cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())/messages, destination/messages)
 		return took
 	}
@@ -59,7 +59,7 @@ func TestImportRate(t *testing.T) {
 		if n != nil {
 			n.stop()
 		}
-		n = newNode(t)
+		n = newNode(b)
 		n.start()
 		n.awaitReady()
 	}
@@ -86,13 +86,13 @@ func TestImportRate(t *testing.T) {
 		read := bench("bench", "consume", "--group=measuring")
 		percents = append(percents, int(100*read/follow()))
 		var contents struct{ Queues []struct{ End int } }
-		require.NoError(t, newAPIClient(t, "").call(t.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents))
+		require.NoError(b, newAPIClient(b, "").call(b.Context(), n, "GET", "/imports/"+brokerA+"/queues", nil, &contents))
 		has := 0
 		for _, q := range contents.Queues {
 			has += q.End
 		}
-		require.Equal(t, messages, has)
+		require.Equal(b, messages, has)
 	}
-	t.Logf("the copies have %v %% of the rate of the consumer, in the median %d %%; with nothing to copy a run takes %v",
-		percents, slices.Sorted(slices.Values(percents))[rounds/2], follow())
+	b.Logf("the copies have %v %% of the rate of the consumer; with nothing to copy a run takes %v", percents, follow())
+	b.ReportMetric(float64(slices.Sorted(slices.Values(percents))[rounds/2])/100, "copy/consume")
 }

@@ -31,14 +31,14 @@ const (
 
 // process is a program whose output goes to a file.
 type process struct {
-	t     *testing.T
+	t     testing.TB
 	name  string
 	log   string
 	cmd   *exec.Cmd
 	ended chan struct{}
 }
 
-func startProcess(t *testing.T, name string, cmd *exec.Cmd) *process {
+func startProcess(t testing.TB, name string, cmd *exec.Cmd) *process {
 	t.Helper()
 	p := &process{t, name, filepath.Join(t.TempDir(), "log"), cmd, make(chan struct{})}
 	log, err := os.Create(p.log)
@@ -99,14 +99,14 @@ var (
 	apache4 = release{"apache/target/lib4", "java4", "metaq.interop.Moving", false}
 )
 
-func interop(t *testing.T, path string) string {
+func interop(t testing.TB, path string) string {
 	dir := os.Getenv("METAQ_INTEROP")
 	require.NotEmpty(t, dir, "run this test with test/cluster/import")
 	return filepath.Join(dir, path)
 }
 
 // java makes the command of a small JVM with a home of its own.
-func java(t *testing.T, home string, args ...string) *exec.Cmd {
+func java(t testing.TB, home string, args ...string) *exec.Cmd {
 	cmd := command(t.Context(), "java", append([]string{
 		"-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Duser.home=" + home, "-Djava.io.tmpdir=" + home,
 	}, args...)...)
@@ -118,7 +118,7 @@ func java(t *testing.T, home string, args ...string) *exec.Cmd {
 // source is a name server of Apache RocketMQ with its brokers.
 type source struct {
 	release
-	t       *testing.T
+	t       testing.TB
 	brokers []*process
 	lock    sourceLock
 }
@@ -130,7 +130,7 @@ type sourceLock struct {
 	importerOption []string
 }
 
-func startSource(t *testing.T, r release, lock sourceLock, brokers ...string) *source {
+func startSource(t testing.TB, r release, lock sourceLock, brokers ...string) *source {
 	s := &source{release: r, t: t, lock: lock}
 	s.launch(nameServer, t.TempDir(), "namesrv.NamesrvStartup", "listenPort=9876")
 	for i, name := range brokers {

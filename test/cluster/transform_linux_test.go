@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-func transformClient(t *testing.T, addresses string, options ...client.ConsumerOption) (*client.Producer, *client.Receiver) {
+func transformClient(t testing.TB, addresses string, options ...client.ConsumerOption) (*client.Producer, *client.Receiver) {
 	c, err := client.New(addresses, client.WithLogger(nil))
 	require.NoError(t, err)
 	t.Cleanup(func() { c.Close() })
@@ -26,7 +26,7 @@ func transformClient(t *testing.T, addresses string, options ...client.ConsumerO
 	return p, r
 }
 
-func sendInputs(t *testing.T, p *client.Producer, from, to int) {
+func sendInputs(t testing.TB, p *client.Producer, from, to int) {
 	for i := from; i < to; i++ {
 		p.SendAsync(t.Context(), &client.Message{Topic: "inputs", Body: []byte(strconv.Itoa(i))}, nil)
 	}
