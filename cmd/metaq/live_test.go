@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -163,16 +164,22 @@ func TestBenchAgainstAServer(t *testing.T) {
 	l.json("bench e2e --rate 500 --duration 200ms", &e)
 	require.Equal(t, int64(100), e.Consume.Total)
 
-	var rows []struct {
-		Run      string
-		Messages int64
-		Problems []string
-	}
-	l.json("bench suite --duration 100ms", &rows)
-	require.Len(t, rows, 8)
-	for _, r := range rows {
-		require.Positive(t, r.Messages, r.Run)
-		require.Empty(t, r.Problems, r.Run)
+	for duration, idle := 100*time.Millisecond, "all"; idle != ""; duration *= 4 { // a short load may end before a busy machine begins it
+		require.Less(t, duration, 10*time.Second, "no messages in %s", idle)
+		var rows []struct {
+			Run      string
+			Messages int64
+			Problems []string
+		}
+		l.json(fmt.Sprint("bench suite --duration ", duration), &rows)
+		require.Len(t, rows, 8)
+		idle = ""
+		for _, r := range rows {
+			require.Empty(t, r.Problems, r.Run)
+			if r.Messages == 0 {
+				idle = r.Run
+			}
+		}
 	}
 	require.NotContains(t, l.ok("topic list"), "metaq-suite")
 	require.NotContains(t, l.ok("group list"), "metaq-bench-pop")
