@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/message"
+	"github.com/metaqio/metaq/internal/base/orderkey"
 )
 
 // choose gives pc the queue for the next attempt, which begins now.
@@ -37,17 +37,9 @@ func (p *Producer) fixed(m *Message, r *cluster.Route) int {
 		at := p.o.pick(m, queuesOf(m.Topic, r.Write))
 		return 1 + max(at, 0)%len(r.Write)
 	case m.OrderKey != "":
-		return 1 + int(max(abs(message.TagHash([]byte(m.OrderKey))), 0))%len(r.Write)
+		return 1 + orderkey.Queue([]byte(m.OrderKey), len(r.Write))
 	}
 	return 0
-}
-
-// abs is Java's Math.abs: the smallest number has none and stays below 0.
-func abs(v int32) int32 {
-	if v < 0 {
-		return -v
-	}
-	return v
 }
 
 // exploring is how many sends of a producer with PickFastest come to one that tries another broker.

@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/feed"
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -243,5 +244,5 @@ func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue,
 	if err != nil || orderKey == "" {
 		return queues, err
 	}
-	return queues[feed.QueueOfKey(orderKey, len(queues)):][:1], nil
+	return queues[orderkey.Queue([]byte(orderKey), len(queues)):][:1], nil
 }

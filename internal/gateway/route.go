@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -115,11 +116,11 @@ func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
 // queueOfKey picks one of the write queues of some shards by the hash of an order key.
 func (r *Route) queueOfKey(shards []string, orderKey string) Queue {
 	queuesOn := func(shard string) int { own, _ := r.Topic.On(shard); return int(own.WriteQueues) }
-	total, hash := 0, message.TagHash([]byte(orderKey))
+	total := 0
 	for _, shard := range shards {
 		total += queuesOn(shard)
 	}
-	i := int(max(hash, -hash, 0)) % total
+	i := orderkey.Queue([]byte(orderKey), total)
 	for ; i >= queuesOn(shards[0]); shards = shards[1:] {
 		i -= queuesOn(shards[0])
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -204,8 +205,7 @@ func (st *step) stageMessage(m *sending.Request) error {
 	}
 	if key, ok := message.Property(m.Properties, message.PropertyShardingKey); ok && m.QueueID < 0 {
 		if t := st.tx.Find(m.Topic); t != nil && t.Config.WriteQueues > 0 {
-			hash := message.TagHash(key)
-			m.QueueID = max(hash, -hash, 0) % t.Config.WriteQueues
+			m.QueueID = int32(orderkey.Queue(key, int(t.Config.WriteQueues)))
 		}
 	}
 	ticket, err := st.send.Send(m)

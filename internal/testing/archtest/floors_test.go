@@ -56,6 +56,7 @@ var floors = []room{
 
 	{path: "internal/base/compress", floor: 1},
 	{path: "internal/base/place", floor: 1},
+	{path: "internal/base/orderkey", floor: 1},
 	{path: "client/internal/namespace", floor: 1},
 	{path: "internal/storage/entry", floor: 1},
 	{path: "internal/transport/protocol", floor: 1},
@@ -207,7 +208,7 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":       {"message", "internal/base/period", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client":       {"message", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/admin": {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
@@ -152,21 +153,15 @@ func (r *Replay) item(ctx context.Context, m *table.Message) (item, error) {
 // queue keeps the order of each order key, and otherwise of each exported queue.
 func (r *Replay) queue(m *table.Message, keys string) int {
 	if i := slices.IndexFunc(m.Properties, func(p [2]string) bool { return p[0] == message.PropertyShardingKey }); i >= 0 {
-		return QueueOfKey(m.Properties[i][1], len(r.Queues))
+		return orderkey.Queue([]byte(m.Properties[i][1]), len(r.Queues))
 	}
 	switch same := slices.IndexFunc(r.Queues, func(q admin.Queue) bool { return q.Broker == m.Shard && q.ID == m.Queue }); {
 	case r.Compacted && keys != "":
-		return QueueOfKey(keys, len(r.Queues))
+		return orderkey.Queue([]byte(keys), len(r.Queues))
 	case same >= 0:
 		return same
 	case m.Shard == "": // the file does not say
 		return r.row % len(r.Queues)
 	}
-	return QueueOfKey(fmt.Sprint(m.Shard, "/", m.Queue), len(r.Queues))
-}
-
-// QueueOfKey chooses among so many queues as the HTTP API and the Go client do.
-func QueueOfKey(key string, queues int) int {
-	hash := message.TagHash([]byte(key))
-	return int(max(hash, -hash, 0)) % queues
+	return orderkey.Queue(fmt.Append(nil, m.Shard, "/", m.Queue), len(r.Queues))
 }
