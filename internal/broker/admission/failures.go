@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
 )
 
 // An address may send FailureBurst wrong signatures, then one in FailurePeriod. Beyond that, each request with a key that its connection has not
@@ -17,10 +19,11 @@ const (
 	maxFailingAddresses = 10_000
 )
 
-// Failures is a leaky bucket of wrong signatures for each IPv4 address and each IPv6 /64.
+// Failures has a token bucket of wrong signatures for each IPv4 address and each IPv6 /64.
 type Failures struct {
-	mu    sync.Mutex
-	empty map[netip.Prefix]time.Time // when each bucket will be
+	mu      sync.Mutex
+	began   time.Time // of the buckets' clock
+	buckets map[netip.Prefix]tokenbucket.Bucket
 }
 
 func hostOf(a netip.Addr) netip.Prefix {
@@ -32,21 +35,24 @@ func hostOf(a netip.Addr) netip.Prefix {
 func (f *Failures) Exceeded(from netip.Addr) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	empty, ok := f.empty[hostOf(from)]
-	return ok && time.Until(empty) > FailureBurst*FailurePeriod
+	b, ok := f.buckets[hostOf(from)]
+	return ok && b.Wait(time.Since(f.began)) > 0
 }
 
 // Add counts a wrong signature.
 func (f *Failures) Add(from netip.Addr) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := time.Now()
-	if len(f.empty) >= maxFailingAddresses {
-		maps.DeleteFunc(f.empty, func(_ netip.Prefix, empty time.Time) bool { return empty.Sub(now) <= FailureBurst*FailurePeriod })
+	now := time.Since(f.began)
+	if len(f.buckets) >= maxFailingAddresses {
+		maps.DeleteFunc(f.buckets, func(_ netip.Prefix, b tokenbucket.Bucket) bool { return b.Wait(now) == 0 })
 	}
-	if f.empty == nil || len(f.empty) >= maxFailingAddresses {
-		f.empty = map[netip.Prefix]time.Time{}
+	if f.buckets == nil || len(f.buckets) >= maxFailingAddresses {
+		f.buckets, f.began, now = map[netip.Prefix]tokenbucket.Bucket{}, time.Now(), 0
 	}
-	level := max(f.empty[hostOf(from)].Sub(now), 0)
-	f.empty[hostOf(from)] = now.Add(min(level+FailurePeriod, 2*FailureBurst*FailurePeriod))
+	b := f.buckets[hostOf(from)]
+	b.Burst = FailureBurst * FailurePeriod
+	b.SetRate(now, 1/FailurePeriod.Seconds())
+	b.Take(now, min(1, b.Tokens(now)+FailureBurst)) // the debt is at most one burst
+	f.buckets[hostOf(from)] = b
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
 )
 
 const (
@@ -27,12 +29,13 @@ type Options struct {
 // Budget is the disk reads of one node. Any goroutine may use it.
 type Budget struct {
 	slots int
+	began time.Time
 	owing atomic.Int32 // accounts that owe a turn
 
 	mu          sync.Mutex // guards the following, and all accounts and turns
 	setting     int64
 	reducedRate float64 // 0: reads are not reduced
-	node        bucket
+	node        tokenbucket.Bucket
 	recent      meter
 	accounts    map[string]*account
 	waiting     []*account // those with waiters
@@ -45,7 +48,7 @@ type Budget struct {
 
 // New makes a budget with the rate Auto.
 func New(o Options) *Budget {
-	return &Budget{slots: cmp.Or(o.Slots, defaultSlots), setting: Auto, accounts: map[string]*account{}}
+	return &Budget{slots: cmp.Or(o.Slots, defaultSlots), began: time.Now(), setting: Auto, accounts: map[string]*account{}}
 }
 
 // SetRate limits the node to so many bytes a second. With 0 there is no limit, not even while reads are reduced.
@@ -78,7 +81,7 @@ func (b *Budget) apply(now time.Time) {
 	if b.reduced() && (rate == 0 || rate > b.reducedRate) {
 		rate = b.reducedRate
 	}
-	b.node.setRate(now, rate)
+	b.setRate(&b.node, now, rate)
 	b.dispatch(now)
 }
 
@@ -96,7 +99,7 @@ func (b *Budget) Owes(group []byte) bool {
 // account is the reads of one group.
 type account struct {
 	name    string
-	limit   bucket
+	limit   tokenbucket.Bucket
 	served  int64 // bytes that count for the order of turns
 	running int
 	waiters []*Turn
@@ -156,8 +159,8 @@ func (b *Budget) Charge(bytes int64) {
 	now := time.Now()
 	a := b.account(Server, now)
 	b.count(a, now, bytes)
-	if b.node.wait(now) < time.Second {
-		b.node.take(now, bytes)
+	if b.node.Wait(b.clock(now)) < time.Second {
+		b.node.Take(b.clock(now), float64(bytes))
 	}
 	a.served = min(a.served+bytes, b.floor+maxCredit)
 }
@@ -172,6 +175,6 @@ func (b *Budget) count(a *account, now time.Time, bytes int64) {
 // debit takes bytes from the limits, or gives them back. REQUIRES: mu.
 func (b *Budget) debit(a *account, now time.Time, bytes int64) {
 	a.served += bytes
-	a.limit.take(now, bytes)
-	b.node.take(now, bytes)
+	a.limit.Take(b.clock(now), float64(bytes))
+	b.node.Take(b.clock(now), float64(bytes))
 }

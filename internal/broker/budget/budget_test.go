@@ -172,6 +172,15 @@ func TestALargeReadPassesAsDebt(t *testing.T) {
 	})
 }
 
+func TestADebtKeepsItsBytesWhenTheLimitChanges(t *testing.T) {
+	for limit, want := range map[float64]time.Duration{mib / 2: 16 * time.Second, 4 * mib: 2 * time.Second} {
+		bubble(t, func(t *testing.T, b *Budget) {
+			read(t, b, Reader{Group: "G", Limit: mib}, 8*mib)
+			require.Equal(t, want, read(t, b, Reader{Group: "G", Limit: limit}, 0))
+		})
+	}
+}
+
 func TestLeasedReadsDoNotWaitForALimitButOweATurn(t *testing.T) {
 	bubble(t, func(t *testing.T, b *Budget) {
 		read(t, b, Reader{Group: "G", Mode: Leased}, mib)

@@ -2,10 +2,10 @@ package budget
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
@@ -40,36 +40,19 @@ func LimitOf(attributes map[string]string) float64 {
 // burst is for how long a bucket saves up.
 const burst = 250 * time.Millisecond
 
-// bucket is a token bucket that may be in debt. With the rate 0 it is no limit.
-type bucket struct {
-	rate, tokens float64
-	at           time.Time
-}
+// clock converts a time for the token buckets.
+func (b *Budget) clock(now time.Time) time.Duration { return now.Sub(b.began) }
 
-func (k *bucket) take(now time.Time, bytes int64) {
-	if k.rate > 0 {
-		most := k.rate * burst.Seconds()
-		saved := min(k.tokens+k.rate*now.Sub(k.at).Seconds(), most)
-		k.tokens, k.at = min(saved-float64(bytes), most), now
-	}
-}
-
-func (k *bucket) setRate(now time.Time, rate float64) {
-	if rate == k.rate {
+// setRate changes the rate of a bucket and keeps its tokens, so a new limit begins empty and a debt stays the same number of bytes.
+func (b *Budget) setRate(k *tokenbucket.Bucket, now time.Time, rate float64) {
+	if rate == k.Rate() {
 		return
 	}
-	k.take(now, 0)
-	if k.rate, k.at = rate, now; rate == 0 {
-		k.tokens = 0
-	}
-}
-
-// wait is the time until the debt is paid, or an hour if that is longer.
-func (k *bucket) wait(now time.Time) time.Duration {
-	if k.take(now, 0); k.tokens >= 0 {
-		return 0
-	}
-	return time.Duration(math.Ceil(min(-k.tokens/k.rate, time.Hour.Seconds()) * float64(time.Second)))
+	at := b.clock(now)
+	tokens := k.Tokens(at)
+	*k = tokenbucket.Bucket{Burst: burst}
+	k.SetRate(at, rate)
+	k.Take(at, k.Tokens(at)-tokens)
 }
 
 // Window is the period of recent reads. It is RocketMQ's for its cold data thresholds.

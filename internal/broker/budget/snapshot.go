@@ -56,10 +56,10 @@ func (b *Budget) Snapshot() Snapshot {
 	defer b.mu.Unlock()
 	now := time.Now()
 	b.sweep(now)
-	s := Snapshot{Limit: b.node.rate, Reduced: b.reduced(), Recent: b.recent.sum(now)}
+	s := Snapshot{Limit: b.node.Rate(), Reduced: b.reduced(), Recent: b.recent.sum(now)}
 	for _, a := range b.accounts {
 		u := Usage{
-			Group: a.name, Bytes: a.bytes, Recent: a.recent.sum(now), Waiting: len(a.waiters), Limit: a.limit.rate, First: a.first, Last: a.last, Delays: a.delays,
+			Group: a.name, Bytes: a.bytes, Recent: a.recent.sum(now), Waiting: len(a.waiters), Limit: a.limit.Rate(), First: a.first, Last: a.last, Delays: a.delays,
 		}
 		if len(a.waiters) > 0 {
 			u.Delays.note(a.waiters[0].since, now, b.limits(a))

@@ -64,7 +64,7 @@ func (b *Budget) Enter(ctx context.Context, r Reader) (*Turn, error) {
 	b.mu.Lock()
 	now := time.Now()
 	t := &Turn{budget: b, account: b.account(r.Group, now), mode: r.Mode, granted: make(chan struct{}, 1)}
-	t.account.limit.setRate(now, r.Limit)
+	b.setRate(&t.account.limit, now, r.Limit)
 	t.enqueue(now)
 	b.mu.Unlock()
 	if err := t.await(ctx); err != nil {
@@ -135,7 +135,7 @@ func (t *Turn) giveUp() bool {
 	return true
 }
 
-func (b *Budget) limits(a *account) bool { return b.node.rate > 0 || a.limit.rate > 0 }
+func (b *Budget) limits(a *account) bool { return b.node.Rate() > 0 || a.limit.Rate() > 0 }
 
 // Allowance is how many bytes the turn may read ahead of what it needs.
 func (t *Turn) Allowance() int64 { return t.allowance }
@@ -210,11 +210,11 @@ func (b *Budget) dispatch(now time.Time) {
 
 // choose finds the account that has read least of those that may read. Without one, wait is the time until a debt ends, or 0. REQUIRES: mu.
 func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time.Duration) {
-	nodeWait, behind := b.node.wait(now), b.leastOfReading(now)
+	nodeWait, behind := b.node.Wait(b.clock(now)), b.leastOfReading(now)
 	var least *account // of those that their own limit does not hold
 	for _, a := range b.waiting {
 		a.served = max(a.served, b.floor-maxCredit)
-		ownWait := a.limit.wait(now)
+		ownWait := a.limit.Wait(b.clock(now))
 		if ownWait == 0 && (least == nil || a.served < least.served) {
 			least = a
 		}
@@ -249,7 +249,7 @@ func (b *Budget) grant(t *Turn, now time.Time) {
 	a := t.account
 	t.dequeue(now)
 	t.allowance = maxAllowance
-	for _, rate := range []float64{b.node.rate, a.limit.rate} {
+	for _, rate := range []float64{b.node.Rate(), a.limit.Rate()} {
 		if rate > 0 {
 			t.allowance = int64(max(min(float64(t.allowance), rate*turnTime.Seconds()), 1))
 		}

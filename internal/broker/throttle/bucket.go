@@ -1,43 +1,28 @@
 package throttle
 
-import "time"
+import (
+	"time"
 
-// bucket is a token bucket that may be in debt, so a request of any size passes once the earlier ones are paid for.
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
+)
+
+// bucket is a shard's part of one limit. Its rate is that of the whole cluster.
 type bucket struct {
-	rate   int64         // tokens a second in the whole cluster; 0: no limit
-	shards int64         // that share the rate, for the latest request
-	burst  time.Duration // for how long unused tokens are saved
-	paid   time.Duration // the time at which the bucket is full again
+	tokenbucket.Bucket
+	shards int64 // that share the rate, for the latest request
 	delays delays
 }
 
-// setRate changes the rate. A higher one pays the debt sooner; a lower one does not make it larger.
-func (b *bucket) setRate(now time.Duration, rate int64) {
-	switch {
-	case rate == b.rate:
-		return
-	case rate == 0:
-		b.paid = 0
-	case rate > b.rate && b.paid > now:
-		b.paid = now + time.Duration(float64(b.paid-now)*float64(b.rate)/float64(rate))
-	}
-	b.rate = rate
+func newBucket(burst time.Duration) bucket {
+	return bucket{Bucket: tokenbucket.Bucket{Burst: burst}, shards: 1}
 }
-
-// wait is the time until the debt is paid.
-func (b *bucket) wait(now time.Duration) time.Duration { return max(b.paid-b.burst-now, 0) }
 
 // take charges a request. It costs as many times its amount as shards share the rate.
-func (b *bucket) take(now time.Duration, amount int) {
-	if b.rate > 0 {
-		b.paid = max(b.paid, now) + time.Duration(float64(amount)*float64(b.shards)*float64(time.Second)/float64(b.rate)+0.5)
-	}
-}
+func (b *bucket) take(now time.Duration, amount int) { b.Take(now, float64(amount)*float64(b.shards)) }
 
 // available is the amount that can be taken without debt, and at least 1.
 func (b *bucket) available(now time.Duration) int {
-	saved := b.burst - max(b.paid-now, 0)
-	return int(min(max(saved.Seconds()*float64(b.rate)/float64(b.shards), 1), 1<<30))
+	return int(min(max(b.Tokens(now)/float64(b.shards), 1), 1<<30))
 }
 
 // pause is the time without a delay that ends a period of delays.

@@ -57,7 +57,7 @@ func (l *limiter) allow(g *gate.Grant, now time.Duration, shards int64) {
 		g.Wait = l.closed - now + rand.N(jitter)
 		return
 	}
-	if b := &l.buckets[messageBucket]; b.rate > 0 && (g.Max == 0 || g.Max > b.available(now)) {
+	if b := &l.buckets[messageBucket]; b.Rate() > 0 && (g.Max == 0 || g.Max > b.available(now)) {
 		g.Max = b.available(now)
 	}
 }

@@ -182,7 +182,7 @@ func (p *Pass) decide(s *Send, t *target, list []*limiter, step int) (v Verdict)
 	for _, l := range list {
 		if l.kind == topicKind {
 			l.setRate(p.now, t.rate)
-			l.buckets[paceBucket].setRate(p.now, p.node.paceOf(t.importance))
+			l.buckets[paceBucket].SetRate(p.now, float64(p.node.paceOf(t.importance)))
 		} else {
 			l.setRate(p.now, p.rate)
 		}
@@ -248,9 +248,9 @@ func (p *Pass) overload(l *limiter, index int, wait time.Duration) *refusal.Erro
 	var cause string
 	switch index {
 	case messageBucket:
-		cause = fmt.Sprintf("is over its limit of %d messages a second", b.rate)
+		cause = fmt.Sprintf("is over its limit of %d messages a second", int64(b.Rate()))
 	case byteBucket:
-		cause = fmt.Sprintf("is over its limit of %s a second", units.FormatSize(b.rate))
+		cause = fmt.Sprintf("is over its limit of %s a second", units.FormatSize(int64(b.Rate())))
 	default:
 		cause, why.Setting = "is paced, because the server is overloaded and other topics are more important", "degradation-step"
 	}

@@ -76,8 +76,8 @@ type limiter struct {
 }
 
 func (l *limiter) setRate(now time.Duration, r limits.Rate) {
-	l.buckets[messageBucket].setRate(now, r.Messages)
-	l.buckets[byteBucket].setRate(now, r.Bytes)
+	l.buckets[messageBucket].SetRate(now, float64(r.Messages))
+	l.buckets[byteBucket].SetRate(now, float64(r.Bytes))
 }
 
 func (l *limiter) setShards(n int64) {
@@ -87,7 +87,7 @@ func (l *limiter) setShards(n int64) {
 // longest returns the bucket whose debt is paid last, and when. The index is valid only if there is a debt.
 func (l *limiter) longest(now time.Duration) (index int, wait time.Duration) {
 	for i := range l.buckets {
-		if w := l.buckets[i].wait(now); w > wait {
+		if w := l.buckets[i].Wait(now); w > wait {
 			index, wait = i, w
 		}
 	}
@@ -116,7 +116,7 @@ func (s *Service) limiter(of subject, now time.Duration) *limiter {
 	defer s.mu.Unlock()
 	l := s.limiters[of]
 	if l == nil {
-		l = &limiter{subject: of, used: now, buckets: [...]bucket{{burst: burst}, {burst: burst}, {burst: paceTick, shards: 1}}}
+		l = &limiter{subject: of, used: now, buckets: [...]bucket{newBucket(burst), newBucket(burst), newBucket(paceTick)}}
 		if s.limiters[of] = l; of.reads {
 			s.readers.Add(1)
 		}
@@ -166,7 +166,7 @@ func (s *Service) Slowed() (list []sample.Slowed) {
 		for i := range l.buckets {
 			if b, d := &l.buckets[i], &l.buckets[i].delays; d.last != 0 && now-d.last <= forgetAfter {
 				list = append(list, sample.Slowed{
-					Kind: l.kind, Name: l.name, Limit: bucketNames[i], Reads: l.reads, Shard: shard, Share: (b.rate + b.shards - 1) / b.shards,
+					Kind: l.kind, Name: l.name, Limit: bucketNames[i], Reads: l.reads, Shard: shard, Share: (int64(b.Rate()) + b.shards - 1) / b.shards,
 					Since: s.node.timeOf(d.since), Last: s.node.timeOf(d.last), Delayed: d.delayed, Refused: d.refused, Dropped: d.dropped, Waited: d.waited,
 				})
 			}

@@ -41,6 +41,7 @@ var floors = []room{
 	{path: "internal/cluster/placement", floor: 0},
 	{path: "internal/cluster/takeover", floor: 0},
 	{path: "internal/base/period", floor: 0},
+	{path: "internal/base/tokenbucket", floor: 0},
 	{path: "internal/base/gbk", floor: 0},
 	{path: "internal/base/disk", floor: 0},
 	{path: "internal/base/pagecache", floor: 0},

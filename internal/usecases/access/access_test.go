@@ -215,7 +215,7 @@ func TestGuessingIsBoundedAndLocksNobodyOut(t *testing.T) {
 	now = now.Add(time.Minute)
 	require.Equal(t, 1, passed("ada", "2001:db8::N", false))
 	require.NoError(t, g.take(now.Add(10*time.Minute), nil))
-	require.Empty(t, g.empty)
+	require.Empty(t, g.tokens)
 }
 
 func TestHashingIsBounded(t *testing.T) {

@@ -7,10 +7,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-// bucket is a leaky bucket of wrong passwords: for a user, from a network, or both.
+// bucket names a token bucket of wrong passwords: for a user, from a network, or both.
 type bucket struct {
 	user  string
 	from  netip.Prefix
@@ -34,51 +35,60 @@ func bucketsFor(user string, from netip.Prefix, familiar bool) []bucket {
 	return buckets
 }
 
-// guesses limits wrong passwords. Every bucket that stays has cost a hash and is empty within minutes, which bounds their number.
+// guesses limits wrong passwords. Every bucket that stays has cost a hash and is full within minutes, which bounds their number.
 type guesses struct {
 	mu     sync.Mutex
-	empty  map[bucket]time.Time // when each will be
-	tidied time.Time
+	began  time.Time // of the buckets' clock
+	tokens map[bucket]tokenbucket.Bucket
+	tidied time.Duration
 }
 
 // take counts an attempt before it is checked, so that parallel ones count too, or refuses it.
-func (g *guesses) take(now time.Time, buckets []bucket) error {
+func (g *guesses) take(at time.Time, buckets []bucket) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.empty == nil {
-		g.empty = map[bucket]time.Time{}
+	if g.tokens == nil {
+		g.tokens, g.began = map[bucket]tokenbucket.Bucket{}, at
 	}
-	if now.Sub(g.tidied) > time.Second {
-		maps.DeleteFunc(g.empty, func(_ bucket, at time.Time) bool { return !at.After(now) })
+	now := at.Sub(g.began)
+	if now-g.tidied > time.Second {
+		maps.DeleteFunc(g.tokens, func(_ bucket, t tokenbucket.Bucket) bool { return t.Full(now) })
 		g.tidied = now
 	}
-	level := func(b bucket) time.Duration { return max(g.empty[b].Sub(now), 0) }
 	for _, b := range buckets {
-		if wait := level(b) - time.Duration(b.size-1)*b.leaks; wait > 0 {
+		t := g.tokens[b]
+		if wait := t.Wait(now); wait > 0 {
 			return &refusal.Error{
 				Reason: refusal.Throttled, Text: fmt.Sprintf("too many wrong passwords: try again in %v", (wait + time.Second - 1).Truncate(time.Second)),
 				Limit: fmt.Sprintf("%d attempts, then one in %v", b.size, b.leaks),
 			}
 		}
 	}
-	for _, b := range buckets {
-		g.empty[b] = now.Add(level(b) + b.leaks)
-	}
+	g.charge(now, buckets, 1)
 	return nil
 }
 
 // giveBack undoes take for an attempt that was no wrong guess.
-func (g *guesses) giveBack(buckets []bucket) {
+func (g *guesses) giveBack(at time.Time, buckets []bucket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.charge(at.Sub(g.began), buckets, -1)
+}
+
+// charge takes tokens from buckets. REQUIRES: mu.
+func (g *guesses) charge(now time.Duration, buckets []bucket, attempts float64) {
 	for _, b := range buckets {
-		g.empty[b] = g.empty[b].Add(-b.leaks)
+		t := g.tokens[b]
+		t.Burst = time.Duration(b.size-1) * b.leaks // the last attempt passes as debt
+		t.SetRate(now, 1/b.leaks.Seconds())
+		t.Take(now, attempts)
+		g.tokens[b] = t
 	}
 }
 
-// forget empties the buckets of a user who has a new password.
+// forget resets the buckets of a user who has a new password.
 func (g *guesses) forget(user string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	maps.DeleteFunc(g.empty, func(b bucket, _ time.Time) bool { return b.user == user })
+	maps.DeleteFunc(g.tokens, func(b bucket, _ tokenbucket.Bucket) bool { return b.user == user })
 }

@@ -57,9 +57,9 @@ func (g *KeyGuard) Authenticate(c *broker.Caller, user, secret string) error {
 		g.mu.Unlock()
 		return g.Check(c, user, secret)
 	}
-	defer g.mu.Unlock()                       // held during the check, so that parallel first requests with one secret count once
-	if len(g.guesses.empty) > maxRemembered { // limits by address do not stop somebody who has that many addresses
-		clear(g.guesses.empty)
+	defer g.mu.Unlock()                        // held during the check, so that parallel first requests with one secret count once
+	if len(g.guesses.tokens) > maxRemembered { // limits by address do not stop somebody who has that many addresses
+		clear(g.guesses.tokens)
 	}
 	buckets := bucketsFor(":"+user, from, true) // an empty name would be the bucket of the whole network
 	if g.guesses.take(time.Now(), buckets) != nil {
@@ -69,7 +69,7 @@ func (g *KeyGuard) Authenticate(c *broker.Caller, user, secret string) error {
 		g.wrong.add(attempt)
 		return err
 	}
-	g.guesses.giveBack(buckets)
+	g.guesses.giveBack(time.Now(), buckets)
 	g.right.add(attempt)
 	return nil
 }

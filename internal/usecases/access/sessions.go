@@ -47,7 +47,7 @@ func (s *Service) verify(ctx context.Context, c *broker.Caller, name, password s
 		s.opts.Log.Warn("a sign-in has failed", "user", r.Value.Name, "client", c.Addr.String()) // an unknown name may be a password
 		return "", errWrongPassword
 	}
-	s.guesses.giveBack(buckets)
+	s.guesses.giveBack(time.Now(), buckets)
 	return r.Value.Password, err
 }
 
