@@ -78,3 +78,17 @@ func BenchmarkRequest(b *testing.B) {
 		check(err)
 	}
 }
+
+func BenchmarkSendReceiveAndAck(b *testing.B) {
+	c, p := benchClient(b, metaqtest.Start(b))
+	r, err := c.Receiver("G", client.Subscribe("T", ""), client.FromFirst())
+	require.NoError(b, err)
+	m := toT("x")
+	for b.Loop() {
+		_, err := p.Send(context.Background(), m)
+		check(err)
+		ds, err := r.Receive(context.Background(), 1)
+		check(err)
+		check(r.Ack(context.Background(), ds...))
+	}
+}
