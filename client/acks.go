@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/base/period"
@@ -57,7 +58,7 @@ func (r *Receiver) ack(ctx context.Context, ds []*Delivery) error {
 			r.over(ds[0].lease, err)
 		}
 		return fmt.Errorf("acknowledge message %s: %w", ds[0].ID(), err)
-	case !refused || passing(err):
+	case !refused || cluster.Transient(err):
 		return fmt.Errorf("acknowledge %d messages: %w", len(ds), err)
 	}
 	half := len(ds) / 2 // the server does not say which ones it refuses; it takes the others again
@@ -83,7 +84,7 @@ func (r *Receiver) ackOnce(ctx context.Context, k *cluster.Link, ds []*Delivery)
 
 // insist asks a broker until it answers, as long as the message is ours.
 func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Context, *cluster.Link) error) error {
-	for rest := firstRest; ; rest = min(2*rest, maxRest) {
+	for rest := backoff.First; ; rest = backoff.Next(rest) {
 		err := func() error {
 			ctx, cancel := context.WithTimeout(ctx, r.m.c.o.timeout)
 			defer cancel()
@@ -97,8 +98,8 @@ func (r *Receiver) insist(ctx context.Context, l *lease, ask func(context.Contex
 		r.mu.Lock()
 		until := l.until
 		r.mu.Unlock()
-		if err == nil || !passing(err) || r.m.ctx.Err() != nil || time.Now().After(until) || !period.Sleep(ctx, rest) {
-			return r.m.c.closedOr(err)
+		if err == nil || !cluster.Transient(err) || r.m.ctx.Err() != nil || time.Now().After(until) || !period.Sleep(ctx, rest) {
+			return r.m.c.links.ClosedOr(err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/largebody"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -145,7 +146,7 @@ func (c *Client) pullPiece(ctx context.Context, at largebody.Piece) ([]byte, err
 		Subscription: []byte(protocol.SubscribeAll), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(at.Broker), Lo: true,
 	})
 	switch {
-	case answered(err, protocol.RespPullNotFound, protocol.RespPullOffsetMoved, protocol.RespPullRetryImmediately):
+	case cluster.Answered(err, protocol.RespPullNotFound, protocol.RespPullOffsetMoved, protocol.RespPullRetryImmediately):
 		return nil, nil
 	case err != nil:
 		return nil, err

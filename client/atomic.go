@@ -76,7 +76,7 @@ func (r *Receiver) commitOnePhase(ctx context.Context, p *Producer, l *lease, bo
 	header, uncertain := protocol.OnePhaseHeader{XID: fmt.Sprintf("0:%x:", id), Producer: p.group}, false
 	err := r.insist(ctx, l, func(ctx context.Context, k *cluster.Link) error {
 		_, err := r.m.c.links.Ask(ctx, k, protocol.ReqXaCommit, header, body)
-		uncertain = uncertain || err != nil && mayBeStored(err)
+		uncertain = uncertain || err != nil && cluster.MayBeStored(err)
 		return err
 	})
 	if err != nil && uncertain && !errors.Is(err, ErrExpired) {

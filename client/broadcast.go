@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/message"
@@ -65,7 +66,7 @@ func (l *lane) retry(d *Delivery, level int32) error {
 	for !known {
 		var err error
 		retries, err = l.m.askRetries(l.ctx, l.b)
-		if known = err == nil; !known && !period.Sleep(l.ctx, maxRest) {
+		if known = err == nil; !known && !period.Sleep(l.ctx, backoff.Max) {
 			return err
 		}
 	}

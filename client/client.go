@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
@@ -26,14 +25,11 @@ type Client struct {
 	routes *cluster.Routes
 
 	ctx     context.Context //nolint:containedctx // the client's own life
-	cancel  context.CancelFunc
 	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
 	abort   context.CancelFunc
 	running sync.WaitGroup
-	wake    chan struct{} // heartbeats are due
 
 	mu        sync.Mutex
-	state     atomic.Int64 // changes with the groups that servers are told of
 	producers map[string]*Producer
 	members   map[string]*member
 	held      map[heldQueue]*lane // ordered queues that are not ours any more, whose handlers are at work
@@ -52,7 +48,7 @@ const DefaultPort = "9876"
 // semicolons; "" stands for the environment variable NAMESRV_ADDR, as with RocketMQ's clients.
 // It does not connect, so it fails only for what can never work ([ErrInvalid]).
 func New(servers string, opts ...Option) (*Client, error) {
-	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, held: map[heldQueue]*lane{}, wake: make(chan struct{}, 1)}
+	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, held: map[heldQueue]*lane{}}
 	names, err := cluster.ParseServers(cmp.Or(servers, os.Getenv("NAMESRV_ADDR")), DefaultPort)
 	if err != nil {
 		return nil, invalid("%w", err)
@@ -64,12 +60,12 @@ func New(servers string, opts ...Option) (*Client, error) {
 		return nil, err
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
-	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.grace, c.abort = context.WithCancel(c.ctx)
 	c.links = cluster.NewLinks(cluster.Options{
 		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked},
-		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Greet: c.greet,
+		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Groups: c.groups,
 	})
+	c.ctx = c.links.Context()
+	c.grace, c.abort = context.WithCancel(c.ctx)
 	c.routes = cluster.NewRoutes(c.links, names, c.queuesChanged)
 	if err := c.beginTrace(); err != nil {
 		return nil, err
@@ -90,14 +86,14 @@ func (c *Client) SetCredentials(accessKey, secretKey string) {
 	if c.admin != nil {
 		c.admin.SetCredentials(accessKey, secretKey)
 	}
-	if c.state.Load() != 0 {
-		c.changed() // servers keep the key of the last heartbeat
+	if c.links.HasGroups() {
+		c.links.GroupsChanged() // servers keep the key of the last heartbeat
 	}
 }
 
 // Ping tells whether the cluster can be reached now: a name server answers, and so does one of its brokers. It does not try again. Errors:
 // [ErrNoServer], [ErrUnavailable], [ErrClosed].
-func (c *Client) Ping(ctx context.Context) error { return c.closedOr(c.routes.Ping(ctx)) }
+func (c *Client) Ping(ctx context.Context) error { return c.links.ClosedOr(c.routes.Ping(ctx)) }
 
 // Admin administrates the cluster: topics, groups, offsets, messages, and what else mqadmin does. It has connections of its own, and ends
 // with c. It works in the namespace of c. Errors: [ErrNoServer].
@@ -112,7 +108,7 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 		Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, Namespace: string(c.o.ns),
 	})
 	if err != nil {
-		return nil, c.closedOr(fmt.Errorf("%w: %w", ErrNoServer, err))
+		return nil, c.links.ClosedOr(fmt.Errorf("%w: %w", ErrNoServer, err))
 	}
 	kept, err := c.keepAdmin(made)
 	if kept != made {
@@ -163,7 +159,7 @@ func (c *Client) Close() error {
 	if admin != nil {
 		_ = admin.Close() // it has no error to give
 	}
-	c.disconnect()
+	c.routes.Close()
 	c.running.Wait()
 	return errors.Join(errs...)
 }
@@ -172,20 +168,6 @@ func (c *Client) allMembers() []*member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.members))
-}
-
-// disconnect ends all requests and connections.
-func (c *Client) disconnect() {
-	c.cancel()
-	c.routes.Close()
-}
-
-// closedOr is [ErrClosed] for an error that came because the client is closed.
-func (c *Client) closedOr(err error) error {
-	if c.ctx.Err() != nil {
-		return fmt.Errorf("client: %w", ErrClosed)
-	}
-	return err
 }
 
 // tend does what has to be done from time to time: heartbeats, and routes that may have changed.
@@ -197,10 +179,10 @@ func (c *Client) tend() {
 		select {
 		case <-c.ctx.Done():
 			return
-		case <-c.wake:
-			c.beat(false)
+		case <-c.links.Due():
+			c.routes.Beat(false)
 		case <-beat.C:
-			c.beat(true)
+			c.routes.Beat(true)
 		case <-refresh.C:
 			for _, topic := range c.routes.Topics() {
 				if _, err := c.routes.Fresh(c.ctx, topic); err != nil && c.ctx.Err() == nil {
@@ -209,10 +191,4 @@ func (c *Client) tend() {
 			}
 		}
 	}
-}
-
-// changed has the servers told of our groups soon.
-func (c *Client) changed() {
-	c.state.Add(1)
-	signal(c.wake)
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -111,8 +112,7 @@ func patience(err error, try int) time.Duration {
 	if !errors.Is(err, ErrBusy) {
 		return time.Duration(rand.Int64N(int64(10 * time.Millisecond)))
 	}
-	most := int64(50*time.Millisecond) << min(try, 5)
-	wait := time.Duration(most/2 + rand.Int64N(most/2))
+	wait := backoff.Jitter(50 * time.Millisecond << min(try, 5))
 	if e, ok := errors.AsType[*ServerError](err); ok {
 		wait += min(e.RetryAfter, maxRetryAfter)
 	}
@@ -133,12 +133,12 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 		return Sent{}, err
 	}
 	if pc.greet || pc.probe {
-		if err := p.c.greet(ctx, k); err != nil && (pc.greet || !errors.Is(err, ErrRefused)) {
+		if err := p.c.links.Greet(ctx, k); err != nil && (pc.greet || !errors.Is(err, ErrRefused)) {
 			pc.to.FailsOver(err)
 			return Sent{}, err
 		}
-	} else if !k.Used.Load() && !k.Used.Swap(true) {
-		signal(p.c.wake) // a new connection gets its heartbeat now, not within 30 s
+	} else {
+		p.c.links.Sending(k)
 	}
 	p.merger.Flush()
 	pc.began, pc.link = time.Now(), k
@@ -169,12 +169,12 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
-		pc.doubt = pc.doubt || mayBeStored(err)
+		pc.doubt = pc.doubt || cluster.MayBeStored(err)
 		pc.to.FailsOver(err)
-		if answered(err, elsewhere...) {
+		if cluster.Answered(err, elsewhere...) {
 			p.trouble(pc)
 		}
-		if answered(err, noQueue) {
+		if cluster.Answered(err, noQueue) {
 			p.c.routes.Doubt(pc.topic)
 		}
 		return Sent{}, err

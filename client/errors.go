@@ -3,7 +3,6 @@ package client
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -77,7 +76,7 @@ func (e *ServerError) Is(target error) bool {
 	if target == ErrTooLarge { // which has no code of its own
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
-	return target == ErrRefused || errors.Is(e.cause(), target) || errors.Is(e.detail, target)
+	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.cause(), target) || errors.Is(e.detail, target)
 }
 
 func (e *ServerError) cause() error {
@@ -111,11 +110,6 @@ func (e *ServerError) cause() error {
 	return ErrRefused
 }
 
-// mayBeStored tells whether a request that has left may have been carried out in spite of its error: some refusals come after the write.
-func mayBeStored(err error) bool {
-	return !errors.Is(err, ErrRefused) || answered(err, protocol.RespSystemError) || errors.Is(err, cluster.ErrStopping)
-}
-
 func serverError(request int32, server string, answer *protocol.Command) error {
 	text, _ := answer.Ext.Get(protocol.FieldRetryAfter)
 	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 without the field
@@ -123,12 +117,6 @@ func serverError(request int32, server string, answer *protocol.Command) error {
 		Request: protocol.ReqName(request), Server: server, Code: int(answer.Code), Name: protocol.RespName(answer.Code), Remark: answer.Remark,
 		RetryAfter: time.Duration(ms) * time.Millisecond, detail: cluster.Detail(answer),
 	}
-}
-
-// answered tells whether err is a server's answer with one of the codes.
-func answered(err error, codes ...int32) bool {
-	e, ok := errors.AsType[*ServerError](err)
-	return ok && slices.Contains(codes, int32(e.Code))
 }
 
 // invalid makes an error that matches [ErrInvalid].

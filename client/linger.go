@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -108,7 +109,7 @@ func (l *lingerer) leave(b *bag) {
 
 // splits tells whether the messages of a bag are sent one by one after an error: one of them, or their sum, is not allowed, which must not cost the others.
 func (pc *parcel) splits(err error) bool {
-	return err != nil && pc.batch && pc.parts[0].detached() && !pc.doubt && answered(err, protocol.RespMessageIllegal)
+	return err != nil && pc.batch && pc.parts[0].detached() && !pc.doubt && cluster.Answered(err, protocol.RespMessageIllegal)
 }
 
 // finishParts tells the senders of a batch what became of it.

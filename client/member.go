@@ -148,7 +148,7 @@ func (m *member) register(life func()) error {
 	}
 	c.members[m.group] = m
 	m.grace, m.abort = context.WithCancel(c.grace)
-	c.changed()
+	c.links.GroupsChanged()
 	m.running.Go(func() { m.tag.Run(life) })
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
 		c.running.Go(m.keepLocks)
@@ -212,7 +212,7 @@ func (m *member) run() {
 		} else if m.ctx.Err() == nil {
 			m.c.o.log.Debug("queues are not all shared yet", "group", m.c.o.ns.Unwrap(m.group), "error", err)
 		}
-		m.c.repeatDenied()
+		m.c.routes.RepeatDenied()
 		share.Reset(again)
 		again = min(2*again, shareLater)
 	}
@@ -332,11 +332,11 @@ func (m *member) leave() error {
 		close(m.over)
 		m.unregister()
 	}
-	m.c.changed()
+	m.c.links.GroupsChanged()
 	return errors.Join(errs...)
 }
 
 // unregister tells the servers that we have left the group, so that others get our queues at once.
 func (m *member) unregister() {
-	m.c.unregister(&protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group})
+	m.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group})
 }

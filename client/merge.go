@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/inflight"
 	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -91,7 +92,7 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 		return
 	}
 	parts := p.separate(batch)
-	if answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
+	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
 		p.merger.Learn(batch.target(), false)
 		go func() {
 			for _, pc := range parts {

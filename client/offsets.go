@@ -28,7 +28,7 @@ func (l *lane) stored(ctx context.Context, young bool) (int64, error) {
 		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId,
 		SetZeroIfNotFound: young, Bname: []byte(l.b.Name), Lo: true,
 	})
-	if answered(err, protocol.RespQueryNotFound) {
+	if cluster.Answered(err, protocol.RespQueryNotFound) {
 		return -1, nil
 	}
 	return at, err

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -145,7 +146,7 @@ func (l *lane) storedByElders(ctx context.Context) (int64, error) {
 		if ids, err := l.m.memberIDs(ctx, l.b); err != nil || len(ids) < 2 {
 			return at, err
 		}
-		if !period.Sleep(ctx, firstRest) {
+		if !period.Sleep(ctx, backoff.First) {
 			return at, ctx.Err()
 		}
 	}

@@ -25,7 +25,7 @@ func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error 
 	if pc.at > 0 {
 		pc.to = r.Write[(pc.at-1)%len(r.Write)]
 	} else {
-		pc.to = p.free(r, pc.to.Broker, now.UnixNano())
+		pc.to = p.picker.Pick(r, pc.to.Broker, now.UnixNano())
 	}
 	return nil
 }
@@ -40,31 +40,4 @@ func (p *Producer) fixed(m *Message, r *cluster.Route) int {
 		return 1 + orderkey.Queue([]byte(m.OrderKey), len(r.Write))
 	}
 	return 0
-}
-
-// exploring is how many sends of a producer with PickFastest come to one that tries another broker.
-const exploring = 64
-
-// free chooses among all queues: in turn, but not those of a broker that fails, nor of the one that was just tried in vain.
-func (p *Producer) free(r *cluster.Route, last *cluster.Broker, now int64) cluster.Place {
-	turn := p.turn.Add(1)
-	n := uint32(len(r.Write))
-	best := -1
-	for i := range n {
-		at := int((turn + i) % n)
-		to := r.Write[at]
-		if to.Broker == last || !to.Usable(now) {
-			continue
-		}
-		if !p.o.fastest || turn%exploring == 0 {
-			return to
-		}
-		if best < 0 || to.Latency() < r.Write[best].Latency() {
-			best = at
-		}
-	}
-	if best >= 0 {
-		return r.Write[best]
-	}
-	return r.Write[turn%n] // all are in trouble, or there is only one
 }

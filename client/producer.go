@@ -22,7 +22,7 @@ type Producer struct {
 	o      producerOptions
 	group  string // as the servers know it
 	gate   *inflight.Gate
-	turn   atomic.Uint32
+	picker *cluster.Picker
 	linger *lingerer // nil without option Linger
 	merger *merge.Merger[mergedSend]
 	large  sync.Map  // topics with large messages that were warned of
@@ -55,7 +55,7 @@ func (c *Client) Producer(opts ...ProducerOption) (*Producer, error) {
 		return nil, invalid("ProducerGroup: this client has a producer %s already", p.o.group)
 	}
 	c.producers[p.group] = p
-	c.changed()
+	c.links.GroupsChanged()
 	return p, nil
 }
 
@@ -72,7 +72,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.fail, fmt.Errorf("producer: %w", ErrClosed))
 	p.merger, p.joinBelow = merge.New(p.sendMerged), p.joinLimit()
 	p.grace, p.abort = context.WithCancel(c.grace)
-	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
+	p.picker = cluster.NewPicker(p.o.fastest)
 	if p.o.linger > 0 {
 		p.linger = newLingerer(p)
 	}
@@ -97,9 +97,9 @@ func (p *Producer) close() {
 	p.c.mu.Unlock()
 	// Brokers have to ask others about our transactions now. And who has answered has read the one-way messages before.
 	if p.o.check != nil || p.oneWay.Load() {
-		p.c.unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
+		p.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
 	}
-	p.c.changed()
+	p.c.links.GroupsChanged()
 }
 
 // limited is ctx with a deadline.

@@ -3,10 +3,10 @@ package client
 import (
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -38,7 +38,7 @@ func (l *lane) pull() {
 	p := nextPull{l, l.next, l.epoch}
 	l.mu.Unlock()
 	switch k := l.b.Conn(); {
-	case k == nil || k.Greeted.Load() != l.m.c.state.Load():
+	case k == nil || !l.m.c.links.Greeted(k):
 		go p.reconnect()
 	case l.joins(k):
 		l.m.pulls.join(k, p)
@@ -119,9 +119,9 @@ func (p nextPull) answered(k *cluster.Link, answer *protocol.Command, err error,
 	switch {
 	case err != nil:
 		p.failed(p.epoch, err)
-	case answer.Code == protocol.RespPullNotFound && time.Since(start) < eager: // the server does not hold pulls
+	case answer.Code == protocol.RespPullNotFound && time.Since(start) < backoff.Idle: // the server does not hold pulls
 		if p.add(&batch{lane: p.lane, epoch: p.epoch, next: h.NextBeginOffset}) {
-			time.AfterFunc(eager, p.pull)
+			time.AfterFunc(backoff.Idle, p.pull)
 		}
 	default:
 		p.take(answer.Code, h.NextBeginOffset, answer.Body)
@@ -139,7 +139,7 @@ func readPulled(k *cluster.Link, answer *protocol.Command, h *protocol.PullMessa
 		k.PullsQueues.Store(announced)
 		return nil
 	case protocol.RespSubscriptionNotExist, protocol.RespSubscriptionNotLatest, protocol.RespFilterDataNotExist, protocol.RespFilterDataNotLatest:
-		k.Greeted.Store(0) // it has forgotten us, or never heard
+		k.Forgotten() // it has forgotten us, or never heard
 	}
 	return serverError(protocol.ReqPullMessage, k.Addr, answer)
 }
@@ -167,9 +167,6 @@ func (p nextPull) take(code int32, next int64, records []byte) {
 	p.pull()
 }
 
-// eager is how soon a pull is not repeated for which there was nothing.
-const eager = 20 * time.Millisecond
-
 // moved goes on where the server says: the offset was outside of the queue, or an administrator has reset it.
 func (l *lane) moved(epoch int, to int64) {
 	if !l.moveSince(epoch, to) {
@@ -178,12 +175,6 @@ func (l *lane) moved(epoch int, to int64) {
 	l.m.c.o.log.Warn("the server sends us to another offset: messages were deleted, or the group was reset", "queue", l.queue, "to", to)
 	l.pull()
 }
-
-// Waits after a pull that failed: longer each time.
-const (
-	firstRest = 50 * time.Millisecond
-	maxRest   = 3 * time.Second
-)
 
 // failed pulls again later.
 func (l *lane) failed(epoch int, err error) {
@@ -194,7 +185,7 @@ func (l *lane) failed(epoch int, err error) {
 	}
 	l.pulling = false
 	l.trouble++
-	rest := min(firstRest<<min(l.trouble, 10), maxRest)
+	rest := min(backoff.First<<min(l.trouble, 10), backoff.Max)
 	first := l.trouble == 1
 	l.mu.Unlock()
 	if l.gone.Load() || l.ctx.Err() != nil {
@@ -205,5 +196,5 @@ func (l *lane) failed(epoch int, err error) {
 	}
 	l.b.FailsOver(err)
 	l.m.c.routes.Soon(l.key.Topic)
-	time.AfterFunc(rest/2+time.Duration(rand.Int64N(int64(rest/2))), l.pull)
+	time.AfterFunc(backoff.Jitter(rest), l.pull)
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -66,7 +67,7 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	defer cancel()
 	defer context.AfterFunc(r.m.ctx, cancel)()
 	var problem error
-	rest, idle := firstRest, time.Duration(0)
+	rest, idle := backoff.First, time.Duration(0)
 	for ctx.Err() == nil {
 		start := time.Now()
 		room, err := r.room(ctx, n)
@@ -81,18 +82,18 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 				return r.hand(ctx, got), err
 			}
 		case err == nil:
-			problem, rest = nil, firstRest
-			if idle = min(2*idle+time.Millisecond, eager); time.Since(start) > eager {
+			problem, rest = nil, backoff.First
+			if idle = min(2*idle+time.Millisecond, backoff.Idle); time.Since(start) > backoff.Idle {
 				idle = 0
 			}
 			period.Sleep(ctx, idle) // the server does not wait: what there was is not for us, or somebody was faster
 		case ctx.Err() != nil:
-		case !passing(err):
+		case !cluster.Transient(err):
 			return nil, fmt.Errorf("receive: %w", err)
 		default:
 			problem = err
 			period.Sleep(ctx, rest) // the loop looks whether ctx has ended
-			rest = min(2*rest, maxRest)
+			rest = backoff.Next(rest)
 		}
 	}
 	switch {

@@ -111,7 +111,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	pc.to = cluster.Place{Broker: b, ID: 0}
 	for { // a second copy does no harm: nobody waits for it
 		err = b.Repeat(ctx, pc.reply)
-		if !answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // else who asked may not have found the new leader yet
+		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // else who asked may not have found the new leader yet
 			break
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -80,7 +81,7 @@ func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
 	}
 	h := &protocol.ResendDeadLetterRequest{Group: strings.TrimPrefix(topic, message.DLQPrefix), Offset: d.position}
 	_, err = c.links.Ask(ctx, k, protocol.ReqResendDeadLetter, h, nil)
-	if err != nil && mayBeStored(err) {
+	if err != nil && cluster.MayBeStored(err) {
 		return fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -74,7 +75,7 @@ func (l *lane) sendBack(d *Delivery, level int32) error {
 	if err := l.ctx.Err(); err != nil { // that may be why it has failed
 		return err
 	}
-	rest := firstRest
+	rest := backoff.First
 	anew := d.Attempt != int(d.retried)+1 // the server would go by the record, which has the attempts of another group, or none of an ordered queue
 	for try := 1; ; try++ {
 		err := l.sendBackOnce(d, level, anew)
@@ -90,7 +91,7 @@ func (l *lane) sendBack(d *Delivery, level int32) error {
 		if !period.Sleep(l.ctx, rest) {
 			return err
 		}
-		rest = min(2*rest, maxRest)
+		rest = backoff.Next(rest)
 	}
 }
 

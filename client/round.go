@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -84,9 +85,9 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 	case len(all):
 		return good, holdPull
 	case 0:
-		return all, maxRest
+		return all, backoff.Max
 	}
-	return good, maxRest
+	return good, backoff.Max
 }
 
 // round asks for messages, and waits for some if there are none. If there is one source only, it is told to wait with its answer. Of several none
@@ -111,7 +112,7 @@ func (r *Receiver) round(ctx context.Context, n int) ([]*Delivery, error) {
 			return got, nil
 		case err == nil:
 			answering = append(answering, s)
-		case !passing(err):
+		case !cluster.Transient(err):
 			return nil, err
 		default:
 			problems = append(problems, err)
@@ -260,16 +261,4 @@ func (s *source) told(err error) {
 	defer s.r.mu.Unlock()
 	s.asked, s.problem = false, err
 	s.r.wake()
-}
-
-// later are the answers of a server that may be others soon.
-var later = []int32{
-	protocol.RespServiceNotAvailable, protocol.RespSystemError, protocol.RespSystemBusy, protocol.RespFlowControl, protocol.RespGoAway,
-	protocol.RespNotLeaderForQueue, protocol.RespSlaveNotAvailable, protocol.RespPollingFull,
-}
-
-// passing tells whether what went wrong may go well soon.
-func passing(err error) bool {
-	_, refused := errors.AsType[*ServerError](err)
-	return !refused || answered(err, later...)
 }

@@ -13,7 +13,7 @@ import (
 // Shutdown is [Client.Close] with a deadline. When ctx ends first, consumers and producers give up as with their own Shutdown, the connections are closed,
 // and the context's error is returned within about 200 ms. Handlers and callbacks that still run are not waited for.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.shutdownFor(ctx, c.allMembers(), c.Close, c.abort, c.disconnect)
+	return c.shutdownFor(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
 }
 
 // Shutdown is [Producer.Close] with a deadline. When ctx ends first, its error is returned within about 100 ms, and no message is tried again: those

@@ -202,7 +202,7 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	doubt := false
 	err = b.Repeat(ctx, func(ctx context.Context, k *cluster.Link) error {
 		_, err := p.c.links.Ask(ctx, k, protocol.ReqRecallMessage, request, nil)
-		doubt = doubt || err != nil && mayBeStored(err)
+		doubt = doubt || err != nil && cluster.MayBeStored(err)
 		return err
 	})
 	switch {

@@ -64,7 +64,7 @@ func (b *Broker) Greeted(ctx context.Context) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k, b.links.o.Greet(ctx, k)
+	return k, b.links.Greet(ctx, k)
 }
 
 // moved takes a new address.

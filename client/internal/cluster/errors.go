@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -39,3 +40,27 @@ func Unanswered(err error) error {
 	}
 	return fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
+
+// Code is a response code. A refusal matches its code by errors.Is.
+type Code int32
+
+func (c Code) Error() string { return protocol.RespName(int32(c)) }
+
+// Answered tells whether err is a server's answer with one of the codes.
+func Answered(err error, codes ...int32) bool {
+	return err != nil && slices.ContainsFunc(codes, func(code int32) bool { return errors.Is(err, Code(code)) })
+}
+
+// MayBeStored tells whether a request that has left may have been carried out in spite of its error: some refusals come after the write.
+func MayBeStored(err error) bool {
+	return !errors.Is(err, ErrRefused) || Answered(err, protocol.RespSystemError) || errors.Is(err, ErrStopping)
+}
+
+// later are the answers of a server that may be others soon.
+var later = []int32{
+	protocol.RespServiceNotAvailable, protocol.RespSystemError, protocol.RespSystemBusy, protocol.RespFlowControl, protocol.RespGoAway,
+	protocol.RespNotLeaderForQueue, protocol.RespSlaveNotAvailable, protocol.RespPollingFull,
+}
+
+// Transient tells whether what went wrong may go well soon.
+func Transient(err error) bool { return !errors.Is(err, ErrRefused) || Answered(err, later...) }

@@ -17,10 +17,10 @@ type Options struct {
 	remoting.ClientOptions
 	Access *Credentials
 	Log    *slog.Logger
-	// Refusal makes the error for an answer that says no. It matches [ErrRefused] and its [Detail]; TOPIC_NOT_EXIST has to match [ErrNoTopic].
+	// Refusal makes the error for an answer that says no. It matches [ErrRefused], its [Code] and its [Detail]; TOPIC_NOT_EXIST has to match [ErrNoTopic].
 	Refusal func(request int32, server string, answer *protocol.Command) error
-	// Greet tells the server of a connection who we are, unless it knows.
-	Greet func(context.Context, *Link) error
+	// Groups returns the content of a heartbeat.
+	Groups func() *protocol.HeartbeatData
 }
 
 // Links are the connections, one to each address.
@@ -28,6 +28,8 @@ type Links struct {
 	o      Options
 	ctx    context.Context //nolint:containedctx // ends with Close
 	cancel context.CancelFunc
+	state  atomic.Int64  // changes with the groups that servers are told of
+	due    chan struct{} // heartbeats are due
 
 	mu sync.Mutex
 	by map[string]*Link
@@ -36,9 +38,20 @@ type Links struct {
 // NewLinks connects to nobody yet.
 func NewLinks(o Options) *Links {
 	o.MaxFrame = maxFrame
-	l := &Links{o: o, by: map[string]*Link{}}
+	l := &Links{o: o, by: map[string]*Link{}, due: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	return l
+}
+
+// Context ends with Close.
+func (l *Links) Context() context.Context { return l.ctx }
+
+// ClosedOr is [ErrClosed] for an error that came because the client is closed.
+func (l *Links) ClosedOr(err error) error {
+	if l.ctx.Err() != nil {
+		return errClosed
+	}
+	return err
 }
 
 // Link is a connection that is there or being made.
@@ -49,10 +62,10 @@ type Link struct {
 	err      error
 	rest     time.Duration // before dialling
 	ended    time.Time     // when dialling did
-	Greeted  atomic.Int64  // the state of our groups that the server has heard of
-	Greeting chan struct{} // taken by who tells it
-	Denied   atomic.Bool   // the server has refused a group of the last heartbeat
-	Used     atomic.Bool   // a producer has sent over it
+	greeted  atomic.Int64  // the state of our groups that the server has heard of
+	greeting chan struct{} // taken by who tells it
+	denied   atomic.Bool   // the server has refused a group of the last heartbeat
+	used     atomic.Bool   // a producer has sent over it
 
 	PullsQueues atomic.Bool // the last answer to a pull has announced PULL_QUEUES
 }
@@ -77,7 +90,7 @@ func (l *Links) Get(ctx context.Context, addr string) (*Link, error) {
 		if k != nil {
 			rest = Redial - time.Since(k.ended)
 		}
-		k = &Link{Addr: addr, ready: make(chan struct{}), Greeting: make(chan struct{}, 1), rest: rest}
+		k = &Link{Addr: addr, ready: make(chan struct{}), greeting: make(chan struct{}, 1), rest: rest}
 		l.by[addr] = k
 		go l.dial(k) // Close waits for k.ready
 	}
@@ -145,6 +158,14 @@ func (l *Links) Request(code int32, h Header, body []byte) *protocol.Command {
 	h.Encode(&cmd.Ext)
 	l.o.Access.Sign(cmd)
 	return cmd
+}
+
+// Sign adds the credentials to a request that was not made by Request.
+func (l *Links) Sign(cmd *protocol.Command) { l.o.Access.Sign(cmd) }
+
+// Refusal is Options.Refusal, for callers that read an answer themselves.
+func (l *Links) Refusal(request int32, server string, answer *protocol.Command) error {
+	return l.o.Refusal(request, server, answer)
 }
 
 // Call asks a server. An answer other than SUCCESS is an error of Options.Refusal.

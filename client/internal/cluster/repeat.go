@@ -52,7 +52,7 @@ func (b *Broker) Call(ctx context.Context, code int32, h Header) (answer *protoc
 // Ask is Call to a broker that has to know our groups.
 func (b *Broker) Ask(ctx context.Context, code int32, h Header) (answer *protocol.Command, err error) {
 	err = b.Repeat(ctx, func(ctx context.Context, k *Link) (err error) {
-		if err = b.links.o.Greet(ctx, k); err == nil {
+		if err = b.links.Greet(ctx, k); err == nil {
 			answer, err = b.links.Ask(ctx, k, code, h, nil)
 		}
 		return err

@@ -56,7 +56,7 @@ func (b *Broker) probe(f *failover, k *Link) {
 		ctx, cancel := context.WithTimeout(l.ctx, probeTime)
 		err := l.Ping(ctx, k)
 		if err == nil && k.Addr == b.Address() {
-			_ = l.o.Greet(ctx, k) // the next probe tries again
+			_ = l.Greet(ctx, k) // the next probe tries again
 		}
 		cancel()
 		if k.Addr == b.Address() && b.FailsOver(err) {
@@ -75,8 +75,8 @@ func (b *Broker) probe(f *failover, k *Link) {
 func (b *Broker) reconnect() {
 	b.suspect()
 	_ = b.Repeat(b.links.ctx, func(ctx context.Context, k *Link) error {
-		k.Greeted.Store(0)
-		_ = b.links.o.Greet(ctx, k)
+		k.Forgotten()
+		_ = b.links.Greet(ctx, k)
 		return nil
 	})
 }

@@ -47,6 +47,7 @@ var floors = []room{
 	{path: "internal/base/pagecache", floor: 0},
 	{path: "internal/base/bucket", floor: 0},
 	{path: "client/sqldb", floor: 0},
+	{path: "client/internal/backoff", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
 	{path: "client/internal/trace", floor: 0},

@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/transport/protocol"
+)
+
+// GroupsChanged makes a heartbeat due at all brokers.
+func (l *Links) GroupsChanged() {
+	l.state.Add(1)
+	l.wake()
+}
+
+// HasGroups reports whether the client has ever had a group.
+func (l *Links) HasGroups() bool { return l.state.Load() != 0 }
+
+// Due receives a value when [Routes.Beat] should be called before the next period.
+func (l *Links) Due() <-chan struct{} { return l.due }
+
+func (l *Links) wake() {
+	select {
+	case l.due <- struct{}{}:
+	default:
+	}
+}
+
+// Sending notes that a producer uses a connection. A new connection then gets its heartbeat now, not within 30 s.
+func (l *Links) Sending(k *Link) {
+	if !k.used.Load() && !k.used.Swap(true) {
+		l.wake()
+	}
+}
+
+// Greeted reports whether the server of a connection knows the current groups.
+func (l *Links) Greeted(k *Link) bool { return k.greeted.Load() == l.state.Load() }
+
+// Forgotten notes that the server may not know the groups, so that the next Greet sends a heartbeat.
+func (k *Link) Forgotten() { k.greeted.Store(0) }
+
+// Beat tells all connected brokers which groups we are in; again, or only those who do not know the present state.
+func (r *Routes) Beat(again bool) {
+	l := r.links
+	for _, b := range r.All() {
+		if again && b.Replicated() {
+			_, _ = b.Link(l.ctx) // a new leader may have something to ask; the next heartbeat tries again
+		}
+		if k := b.Conn(); k != nil {
+			if again {
+				k.Forgotten()
+			}
+			if err := l.Greet(l.ctx, k); err != nil && l.ctx.Err() == nil {
+				b.FailsOver(err)
+				l.o.Log.Warn("a broker does not take our heartbeat", "broker", b.Name, "error", err)
+			}
+		}
+	}
+}
+
+// Greet makes sure that the server of a connection knows our groups. Who pulls, locks, or asks for the members of a group before that is
+// refused.
+func (l *Links) Greet(ctx context.Context, k *Link) error {
+	if state := l.state.Load(); state == 0 || k.greeted.Load() == state {
+		return nil
+	}
+	select { // one after the other: an older heartbeat must not come last
+	case k.greeting <- struct{}{}:
+		defer func() { <-k.greeting }()
+	case <-ctx.Done():
+		return fmt.Errorf("heartbeat to %s: %w", k.Addr, ctx.Err())
+	}
+	state := l.state.Load()
+	if k.greeted.Load() == state {
+		return nil
+	}
+	groups := l.o.Groups()
+	_, err := l.Ask(ctx, k, protocol.ReqHeartBeat, NoHeader{}, protocol.AppendJSON(nil, groups))
+	// A group that is denied must not stop the others, which MetaQ has registered.
+	denied := Answered(err, protocol.RespNoPermission) && len(groups.ConsumerDataSet) > 0 && len(groups.ConsumerDataSet)+len(groups.ProducerDataSet) > 1
+	if err != nil && !denied {
+		return err
+	}
+	if before := k.denied.Swap(denied); denied && !before {
+		l.o.Log.Warn("a broker denies a group of this client; the others go on", "error", err)
+	}
+	k.greeted.Store(state)
+	return nil
+}
+
+// RepeatDenied has the heartbeat sent again, before the next request, to the brokers that have denied a group.
+func (r *Routes) RepeatDenied() {
+	for _, b := range r.All() {
+		if k := b.Conn(); k != nil && k.denied.Load() {
+			k.Forgotten()
+		}
+	}
+}
+
+// Unregister tells the connected brokers that we have left a group. It waits for them: they may serve what comes after it first, and that may be
+// that we join again.
+func (r *Routes) Unregister(h *protocol.UnregisterClientRequest) {
+	l := r.links
+	ctx, cancel := context.WithTimeout(l.ctx, l.o.Timeout)
+	defer cancel()
+	var telling sync.WaitGroup
+	for _, b := range r.All() {
+		for _, k := range b.Conns() {
+			telling.Go(func() {
+				select { // a heartbeat that still names the group must not come later
+				case k.greeting <- struct{}{}:
+					defer func() { <-k.greeting }()
+				case <-ctx.Done():
+				}
+				if _, err := l.Ask(ctx, k, protocol.ReqUnregisterClient, h, nil); err != nil {
+					l.o.Log.Debug("a broker was not told that we leave a group; it will notice", "broker", b.Name, "error", err)
+				}
+			})
+		}
+	}
+	telling.Wait()
+}

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Picker chooses the queues for those messages of a producer that may go to any queue.
+type Picker struct {
+	fastest bool
+	turn    atomic.Uint32
+}
+
+// NewPicker makes a picker. With fastest, it prefers the broker with the lowest latency.
+func NewPicker(fastest bool) *Picker {
+	p := &Picker{fastest: fastest}
+	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
+	return p
+}
+
+// exploring is how many sends of a producer with PickFastest come to one that tries another broker.
+const exploring = 64
+
+// Pick chooses among all queues: in turn, but not those of a broker that fails, nor of the one that was just tried in vain.
+func (p *Picker) Pick(r *Route, last *Broker, now int64) Place {
+	turn := p.turn.Add(1)
+	n := uint32(len(r.Write))
+	best := -1
+	for i := range n {
+		at := int((turn + i) % n)
+		to := r.Write[at]
+		if to.Broker == last || !to.Usable(now) {
+			continue
+		}
+		if !p.fastest || turn%exploring == 0 {
+			return to
+		}
+		if best < 0 || to.Latency() < r.Write[best].Latency() {
+			best = at
+		}
+	}
+	if best >= 0 {
+		return r.Write[best]
+	}
+	return r.Write[turn%n] // all are in trouble, or there is only one
+}
