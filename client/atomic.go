@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -108,7 +109,7 @@ func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Co
 		if level <= 0 {
 			level = ds[0].Attempt + 2 // as the server chooses for a Consumer
 		}
-		r.giveBack(ds[0].lease.from.Conn(), ds[0], levels[min(level, len(levels))-1])
+		r.giveBack(ds[0].lease.from.Conn(), ds[0], retry.Levels[min(level, len(retry.Levels))-1])
 		r.over(ds[0].lease, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -28,7 +29,7 @@ func (b *batch) take() int { return int(b.taken.Add(1) - 1) }
 // trim leaves the messages of an answer to the next pull that are beyond a portion, but never the first.
 func (b *batch) trim(body []byte) []byte {
 	most := b.lane.m.portion()
-	if int64(len(body)) <= most || message.IsLight(b.lane.key.Topic) { // records of a light queue have the offsets of their topic
+	if int64(len(body)) <= most || message.IsLight(b.lane.place.Key.Topic) { // records of a light queue have the offsets of their topic
 		return body
 	}
 	var r message.Record
@@ -57,16 +58,16 @@ func (b *batch) parse(body []byte) error {
 	l := b.lane
 	l.size.Store(b.bytes / int64(max(len(msgs), 1)))
 	kept := 0
-	retries, dead := l.retries(), message.IsDLQTopic(l.key.Topic)
+	retries, dead := l.place.Retries(), message.IsDLQTopic(l.place.Key.Topic)
 	for i := range msgs {
 		d := &msgs[i]
-		if l.sub != nil && !wanted(l.sub, d) || retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(propertyMember) != l.m.c.id {
+		if l.sub != nil && !wanted(l.sub, d) || retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
 			continue
 		}
 		d.Queue = l.queue
 		switch {
 		case retries:
-			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(propertyReadFrom), d.Property(message.PropertyRetryTopic), l.key.Topic))
+			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(retry.PropertyReadFrom), d.Property(message.PropertyRetryTopic), l.place.Key.Topic))
 		case dead:
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}

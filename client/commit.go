@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a
@@ -24,7 +22,7 @@ func (m *member) commit(ctx context.Context) {
 			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
 		}
 	}
-	if err := m.file.Write(); err != nil {
+	if err := m.progress.Flush(); err != nil {
 		m.c.o.log.Warn("cannot write the progress of a broadcast member; it is tried again", "error", err)
 	}
 }
@@ -64,7 +62,7 @@ func (l *lane) save(ctx context.Context, last bool) error {
 	case l.gone.Load() && !last, !l.ours(time.Now()):
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
 	case last && !l.m.o.ordered && (ceded || !due): // a seek before Close counts in any case
-		theirs, err := l.stored(ctx, false)
+		theirs, err := l.m.progress.Get(ctx, l.place, false)
 		if err != nil {
 			return fmt.Errorf("commit %v: %w", l.queue, err)
 		}
@@ -72,7 +70,7 @@ func (l *lane) save(ctx context.Context, last bool) error {
 			return nil
 		}
 	}
-	err := l.store(ctx, at)
+	err := l.m.progress.Set(ctx, l.place, at)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err != nil {
@@ -81,20 +79,4 @@ func (l *lane) save(ctx context.Context, last bool) error {
 	}
 	l.committed, l.saved = at, epoch
 	return nil
-}
-
-// store puts an offset where the member's progress is kept, if it is.
-func (l *lane) store(ctx context.Context, at int64) error {
-	m := l.m
-	if m.file != nil {
-		m.file.Set(l.key, at)
-	}
-	if !m.onServer() {
-		return nil
-	}
-	_, err := l.b.Ask(ctx, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
-		ConsumerGroup: []byte(m.group), Topic: []byte(l.key.Topic), QueueId: l.key.QueueId, HasQueueId: true,
-		CommitOffset: at, HasCommitOffset: true, Bname: []byte(l.b.Name), Lo: true,
-	})
-	return err
 }

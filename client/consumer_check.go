@@ -114,8 +114,8 @@ func (m *member) vetBroker(ctx context.Context, b *cluster.Broker) error {
 	if keeps, _ := m.vetted.Load(b); keeps == true {
 		return nil
 	}
-	progress, err := b.GroupAttribute(ctx, m.group, "broadcast.progress")
-	if err != nil && !errors.Is(err, ErrNoGroup) && !errors.Is(err, errors.ErrUnsupported) {
+	progress, err := m.remote.Attribute(ctx, b, "broadcast.progress")
+	if err != nil {
 		return err
 	}
 	keeps := progress == "server"

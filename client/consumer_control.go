@@ -60,7 +60,7 @@ func (m *member) seek(q Queue, offset int64) error {
 	unseen := offset > l.next
 	l.mu.Unlock()
 	if unseen { // a broker that does not answer now corrects the next pull
-		if end, err := l.bound(m.ctx); err == nil && offset > end {
+		if end, err := l.place.End(m.ctx); err == nil && offset > end {
 			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}
 	}
@@ -76,7 +76,7 @@ func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
 	var problems []error
 	for _, l := range m.all() {
 		asking.Go(func() {
-			end, err := l.bound(ctx)
+			end, err := l.place.End(ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			if problems = append(problems, err); err == nil {

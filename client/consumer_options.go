@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -86,32 +87,25 @@ func ProgressOnServer() ConsumerOption {
 
 // start is where a group begins that has not consumed yet.
 type start struct {
-	at   int // startDefault, …
+	at   origin.From
 	time time.Time
 	own  func(ctx context.Context, q Queue) (offset int64, known bool, err error)
 }
 
-const (
-	startDefault = iota // as RocketMQ: the oldest message of a young topic, else the end
-	startFirst
-	startLast
-	startTime
-)
-
 // FromFirst has a new group begin with the oldest message that there is.
 func FromFirst() ConsumerOption {
-	return named("FromFirst", func(o *consumerOptions) { o.start.at = startFirst })
+	return named("FromFirst", func(o *consumerOptions) { o.start.at = origin.First })
 }
 
 // FromLast has a new group begin with what is sent after the consumer was made, also to topics and queues that appear later. The call that makes it asks
 // where the queues end, for as long as [WithTimeout] says at most. Where that fails, the time of the call is compared with the broker's clock.
 func FromLast() ConsumerOption {
-	return named("FromLast", func(o *consumerOptions) { o.start.at = startLast })
+	return named("FromLast", func(o *consumerOptions) { o.start.at = origin.Last })
 }
 
 // FromTime has a new group begin with what was stored at a time or later.
 func FromTime(t time.Time) ConsumerOption {
-	return named("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = startTime, t })
+	return named("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = origin.Time, t })
 }
 
 // FromOwn has each queue begin where a function says, whenever it becomes ours: for those who keep the group's progress themselves, say in their

@@ -70,7 +70,7 @@ func (k *Consumer) settle(b *batch, i int, err error) {
 	l, d := b.lane, &b.msgs[i]
 	if err != nil {
 		k.complain(d, err)
-		if l.retry(d, levelOf(err)) != nil {
+		if l.sendBack(d, levelOf(err)) != nil {
 			return
 		}
 	}

@@ -26,7 +26,7 @@ func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protoc
 	case protocol.ReqGetConsumerStatusFromClient:
 		status := protocol.GetConsumerStatusBody{MessageQueueTable: map[protocol.MessageQueue]int64{}}
 		for _, l := range m.all() {
-			status.MessageQueueTable[l.key] = l.consumed()
+			status.MessageQueueTable[l.place.Key] = l.consumed()
 		}
 		reply.Body = protocol.AppendJSON(nil, &status)
 	case protocol.ReqGetConsumerRunningInfo:
@@ -48,12 +48,12 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	table := map[protocol.MessageQueue]queueInfo{}
 	for _, l := range m.all() {
 		l.mu.Lock()
-		q := queueInfo{CachedMsgCount: l.count, CachedMsgSizeInMiB: l.bytes >> 20, CommitOffset: l.committed, Locked: l.locked.Load() > time.Now().UnixNano(), Dropped: l.gone.Load()}
+		q := queueInfo{CachedMsgCount: l.count, CachedMsgSizeInMiB: l.bytes >> 20, CommitOffset: l.committed, Locked: l.lock.Held(time.Now()), Dropped: l.gone.Load()}
 		if len(l.batches) > 0 {
 			q.CachedMsgMinOffset, q.CachedMsgMaxOffset = l.batches[0].msgs[0].Offset, l.next-1
 		}
 		l.mu.Unlock()
-		table[l.key] = q
+		table[l.place.Key] = q
 	}
 	info.MqTable = protocol.AppendJSON(nil, table)
 	subs := m.describe().SubscriptionDataSet

@@ -8,17 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/message"
 )
 
 // lane is a queue that is ours: what was fetched of it and is not done yet.
 type lane struct {
 	m     *member
-	key   protocol.MessageQueue // as the servers know it
-	queue Queue                 // as the application does
-	b     *cluster.Broker
+	place group.Queue
+	queue Queue                      // as the application knows it
 	sub   *protocol.SubscriptionData // nil for all
 
 	ctx    context.Context //nolint:containedctx // ends when the queue is lost
@@ -26,7 +24,7 @@ type lane struct {
 	gone   atomic.Bool   // nothing new may begin
 	hands  atomic.Int64  // handlers that run
 	idle   chan struct{} // gets a value when the last one ends after gone
-	locked atomic.Int64  // of an ordered group: the queue is ours so long (unix ns)
+	lock   group.Lock    // of an ordered group
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
 	size   atomic.Int64  // of a message in the last answer, on average
 
@@ -56,10 +54,10 @@ type lane struct {
 	told      bool // that it is stuck
 }
 
-func newLane(m *member, key protocol.MessageQueue, b *cluster.Broker) *lane {
+func newLane(m *member, place group.Queue) *lane {
 	l := &lane{
-		m: m, key: key, b: b, sub: m.subs[key.Topic], idle: make(chan struct{}, 1), committing: make(chan struct{}, 1), committed: -1,
-		queue: Queue{Topic: m.c.o.ns.Unwrap(key.Topic), Broker: key.BrokerName, ID: int(key.QueueId)},
+		m: m, place: place, queue: Queue(place.Name), sub: m.subs[place.Key.Topic], lock: group.Lock{Queue: place},
+		idle: make(chan struct{}, 1), committing: make(chan struct{}, 1), committed: -1,
 	}
 	l.ctx, l.cancel = context.WithCancel(context.WithoutCancel(m.ctx))
 	return l
@@ -68,7 +66,7 @@ func newLane(m *member, key protocol.MessageQueue, b *cluster.Broker) *lane {
 // begin locks the queue if it has to be, and finds out where to go on.
 func (l *lane) begin(ctx context.Context) error {
 	if l.m.o.ordered {
-		if err := l.m.lock(ctx, l.b, []*lane{l}); err != nil {
+		if err := l.m.remote.Lock(ctx, &l.lock); err != nil {
 			return err
 		}
 		if !l.ours(time.Now()) {
@@ -80,8 +78,26 @@ func (l *lane) begin(ctx context.Context) error {
 	return err
 }
 
+// start finds out where to begin: where the application says, or else the member's origin.
+func (l *lane) start(ctx context.Context) (int64, error) {
+	if own := l.m.o.start.own; own != nil {
+		at, known, err := own(ctx, l.queue)
+		if err == nil && known && at < 0 {
+			err = invalid("FromOwn: offset %d is less than 0", at)
+		}
+		if known || err != nil {
+			return at, err
+		}
+	}
+	at, committed, err := l.m.origin.Start(ctx, l.place)
+	if committed {
+		l.committed = at
+	}
+	return at, err
+}
+
 // ours tells whether an ordered queue is locked for us.
-func (l *lane) ours(now time.Time) bool { return !l.m.o.ordered || now.UnixNano() < l.locked.Load() }
+func (l *lane) ours(now time.Time) bool { return !l.m.o.ordered || l.lock.Held(now) }
 
 // add takes what a pull has brought, which is over then. It is false when that is void, or has to be fetched again after a pause.
 func (l *lane) add(b *batch) bool {
@@ -261,6 +277,3 @@ func (l *lane) end() {
 	l.gone.Store(true)
 	l.cancel()
 }
-
-// retries tells whether this is the group's retry topic.
-func (l *lane) retries() bool { return message.IsRetryTopic(l.key.Topic) }

@@ -18,7 +18,7 @@ func (m *member) hold(l *lane) {
 	}
 	m.c.mu.Lock()
 	defer m.c.mu.Unlock()
-	m.c.held[heldQueue{m.group, l.key}] = l
+	m.c.held[heldQueue{m.group, l.place.Key}] = l
 }
 
 // held gives the lanes whose queues are held by m. The client's mu is held.
@@ -45,8 +45,8 @@ func (m *member) letGo(l *lane) {
 	if l.hands.Load() > 0 {
 		return
 	}
-	m.unlock(l) // first: afterwards we may begin with the queue again
-	c, id := m.c, heldQueue{m.group, l.key}
+	m.remote.Unlock(&l.lock) // first: afterwards we may begin with the queue again
+	c, id := m.c, heldQueue{m.group, l.place.Key}
 	c.mu.Lock()
 	if c.held[id] == l {
 		delete(c.held, id)

@@ -1,77 +1,16 @@
 package client
 
 import (
-	"context"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
-	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/client/internal/group"
 )
-
-// Locks of ordered queues: servers keep them for 60 s. We believe in one for half of that, and renew it three times meanwhile.
-const (
-	lockLife  = 30 * time.Second
-	lockRenew = 10 * time.Second
-)
-
-// lock takes or renews the locks of lanes, all on one broker. Which we got is seen by lane.ours.
-func (m *member) lock(ctx context.Context, b *cluster.Broker, lanes []*lane) error {
-	ctx, cancel := context.WithTimeout(ctx, m.c.o.timeout)
-	defer cancel()
-	k, err := b.Greeted(ctx)
-	if err != nil {
-		return err
-	}
-	asked := time.Now() // the server's time runs from when it answers: ours is over first
-	answer, err := m.c.links.Ask(ctx, k, protocol.ReqLockBatchMq, cluster.NoHeader{}, m.lockBody(lanes))
-	if err != nil {
-		b.FailsOver(err)
-		return err
-	}
-	var got protocol.LockBatchResponse
-	if err := protocol.ParseJSON(answer.Body, &got); err != nil {
-		return fmt.Errorf("read locks of %s: %w", b.Name, err)
-	}
-	for _, l := range lanes {
-		if slices.Contains(got.LockOKMQSet, l.key) {
-			l.locked.Store(asked.Add(lockLife).UnixNano())
-		} else {
-			l.locked.Store(0)
-		}
-	}
-	return nil
-}
-
-func (m *member) lockBody(lanes []*lane) []byte {
-	body := protocol.LockBatchRequest{ClientId: m.c.id, ConsumerGroup: m.group}
-	for _, l := range lanes {
-		body.MqSet = append(body.MqSet, l.key)
-	}
-	return protocol.AppendStandardJSON(nil, &body)
-}
-
-// unlock lets another member have a queue.
-func (m *member) unlock(l *lane) {
-	if l.locked.Swap(0) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout)
-	defer cancel()
-	k, err := l.b.Link(ctx)
-	if err == nil {
-		err = k.Oneway(m.c.links.Request(protocol.ReqUnlockBatchMq, cluster.NoHeader{}, m.lockBody([]*lane{l})))
-	}
-	if err != nil {
-		m.c.o.log.Debug("cannot unlock a queue; its lock ends by itself", "queue", l.queue, "error", err)
-	}
-}
 
 // keepLocks renews the locks of all queues until the member has left, and nobody works on them. A queue whose lock is lost is given up: its handler is
 // told by its context, and the next sharing begins with it anew.
 func (m *member) keepLocks() {
-	tick := time.NewTicker(lockRenew)
+	tick := time.NewTicker(group.LockRenew)
 	defer tick.Stop()
 	for {
 		select {
@@ -86,10 +25,14 @@ func (m *member) keepLocks() {
 		m.c.mu.Unlock()
 		byBroker := map[*cluster.Broker][]*lane{}
 		for _, l := range append(lanes, m.all()...) {
-			byBroker[l.b] = append(byBroker[l.b], l)
+			byBroker[l.place.Broker] = append(byBroker[l.place.Broker], l)
 		}
 		for b, lanes := range byBroker {
-			if err := m.lock(m.c.ctx, b, lanes); err != nil && m.c.ctx.Err() == nil {
+			locks := make([]*group.Lock, len(lanes))
+			for i, l := range lanes {
+				locks[i] = &l.lock
+			}
+			if err := m.remote.Lock(m.c.ctx, locks...); err != nil && m.c.ctx.Err() == nil {
 				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.Name, "error", err)
 			}
 			for _, l := range lanes {
@@ -105,10 +48,10 @@ func (m *member) keepLocks() {
 // lose gives up a queue whose lock is gone.
 func (m *member) lose(l *lane) {
 	m.mu.Lock()
-	mine := m.lanes[l.key] == l
+	mine := m.lanes[l.place.Key] == l
 	if mine {
 		m.hold(l)
-		delete(m.lanes, l.key)
+		delete(m.lanes, l.place.Key)
 	}
 	m.mu.Unlock()
 	l.end()

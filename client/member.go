@@ -11,7 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/group"
+	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/client/internal/progress"
+	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/client/internal/stacktag"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -28,28 +31,30 @@ type member struct {
 	find  func(context.Context) error           // what is ours to consume: share, unless nobody owns queues
 	subs  map[string]*protocol.SubscriptionData // by topic, as the servers know it
 
-	ctx      context.Context //nolint:containedctx // the member's own life
-	cancel   context.CancelFunc
-	grace    context.Context //nolint:containedctx // ends when Shutdown waits no longer
-	abort    context.CancelFunc
-	running  sync.WaitGroup
-	wake     chan struct{} // the queues have to be shared anew
-	jumped   chan struct{} // a queue goes on elsewhere, which has to be committed
-	owned    atomic.Int64  // queues that are ours, or about to be
-	vetted   sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
-	retrying sync.Map      // brokers that were asked whether they have retries for each broadcast member, and whether they do
-	paused   atomic.Bool
-	stopped  atomic.Bool  // Close was called: no handler begins
-	tag      stacktag.Tag // marks the goroutines that Close waits for, and that call the application
-	origin   origin
-	file     *progress.File // of a broadcast member, or nil
-	stats    consumerStats
-	pulls    joinedPulls
-	joined   time.Time
-	leaving  sync.Once
-	left     error // of leaving
-	alone    bool  // in the group, the last time that we asked; this and waited belong to who shares
-	waited   bool  // for others to finish
+	remote   *group.Member // asks the brokers
+	progress *progress.Store
+	origin   *origin.Origin
+	retries  *retry.Sender
+
+	ctx     context.Context //nolint:containedctx // the member's own life
+	cancel  context.CancelFunc
+	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	abort   context.CancelFunc
+	running sync.WaitGroup
+	wake    chan struct{} // the queues have to be shared anew
+	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
+	owned   atomic.Int64  // queues that are ours, or about to be
+	vetted  sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
+	paused  atomic.Bool
+	stopped atomic.Bool  // Close was called: no handler begins
+	tag     stacktag.Tag // marks the goroutines that Close waits for, and that call the application
+	stats   consumerStats
+	pulls   joinedPulls
+	joined  time.Time
+	leaving sync.Once
+	left    error // of leaving
+	alone   bool  // in the group, the last time that we asked; this and waited belong to who shares
+	waited  bool  // for others to finish
 
 	over     chan struct{} // closed when no queue is held any more
 	farewell bool          // guarded by the client's mu: the group is to be left when no queue is held any more
@@ -67,16 +72,16 @@ type sink interface {
 	add(l *lane, b *batch)
 }
 
-func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []ConsumerOption) (*member, error) {
+func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []ConsumerOption) (*member, error) {
 	o := newConsumerOptions(opts)
 	if err := o.check(kind); err != nil {
 		return nil, err
 	}
-	if err := message.ValidGroup(group); err != nil {
+	if err := message.ValidGroup(name); err != nil {
 		return nil, invalid("group: %w", err)
 	}
 	m := &member{
-		c: c, o: o, kind: kind, group: c.o.ns.Wrap(group), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
+		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
 		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
 		pulls: joinedPulls{by: map[pullTarget][]nextPull{}},
@@ -99,11 +104,8 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 		}
 		m.subs[topic] = sub
 	}
-	var err error
-	if o.progressFile != "" {
-		if m.file, err = progress.Open(o.progressFile); err != nil {
-			return nil, invalid("ProgressFile: %w", err)
-		}
+	if err := m.assemble(); err != nil {
+		return nil, err
 	}
 	if err := m.vet(); err != nil {
 		return nil, err
@@ -111,6 +113,21 @@ func (c *Client) newMember(group string, kind protocol.ConsumeType, opts []Consu
 	m.find = m.share
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(c.ctx))
 	return m, nil
+}
+
+// assemble makes the parts of m from its options.
+func (m *member) assemble() (err error) {
+	c, o := m.c, &m.o
+	m.remote = &group.Member{Links: c.links, Routes: c.routes, ClientID: c.id, Group: m.group, Namespace: c.o.ns, Timeout: c.o.timeout, Log: c.o.log}
+	m.progress = &progress.Store{Member: m.remote, OnServer: o.progressFile == "" && (!o.broadcast || o.progressServer), Check: m.vetBroker}
+	if o.progressFile != "" {
+		if m.progress.File, err = progress.Open(o.progressFile); err != nil {
+			return invalid("ProgressFile: %w", err)
+		}
+	}
+	m.origin = origin.New(m.remote, origin.Options{Progress: m.progress, From: o.start.at, At: o.start.time, Broadcast: o.broadcast, Joined: m.joined})
+	m.retries = &retry.Sender{Member: m.remote, MaxAttempts: o.attempts, Ordered: o.ordered, Broadcast: o.broadcast}
+	return nil
 }
 
 // subscribeRetries has m get what the group failed to consume before.
@@ -125,7 +142,7 @@ func (m *member) subscribeRetries() {
 func (m *member) join() error {
 	marked := make(chan struct{})
 	err := m.register(func() {
-		m.mark()
+		m.origin.Mark(m.ctx, maps.Keys(m.subs))
 		close(marked)
 		m.run()
 	})
@@ -319,7 +336,7 @@ func (m *member) leave() error {
 		leaving.Go(func() { errs[i] = l.leave() })
 	}
 	leaving.Wait()
-	errs = append(errs, m.file.Write())
+	errs = append(errs, m.progress.Flush())
 	m.c.mu.Lock()
 	if m.c.members[m.group] == m {
 		delete(m.c.members, m.group)

@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -154,7 +155,7 @@ type Queue struct {
 }
 
 // String is topic/broker/id.
-func (q Queue) String() string { return q.Topic + "/" + q.Broker + "/" + strconv.Itoa(q.ID) }
+func (q Queue) String() string { return group.Name(q).String() }
 
 // Sent tells where a message is.
 type Sent struct {

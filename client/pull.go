@@ -37,7 +37,7 @@ func (l *lane) pull() {
 	l.pulling = true
 	p := nextPull{l, l.next, l.epoch}
 	l.mu.Unlock()
-	switch k := l.b.Conn(); {
+	switch k := l.place.Broker.Conn(); {
 	case k == nil || !l.m.c.links.Greeted(k):
 		go p.reconnect()
 	case l.joins(k):
@@ -49,7 +49,7 @@ func (l *lane) pull() {
 
 // reconnect pulls when that has to wait for the broker first.
 func (p nextPull) reconnect() {
-	k, err := p.b.Greeted(p.ctx)
+	k, err := p.place.Broker.Greeted(p.ctx)
 	if err != nil {
 		p.failed(p.epoch, err)
 		return
@@ -74,7 +74,7 @@ func (p nextPull) ask(k *cluster.Link) {
 // part is what the request says of the queue.
 func (p nextPull) part() protocol.QueuePull {
 	n := min(max(p.m.portion()/max(p.size.Load(), 1), 1), int64(p.m.o.pull)) // servers do not heed MaxMsgBytes
-	q := protocol.QueuePull{QueueID: p.key.QueueId, Offset: p.from, Max: int32(n)}
+	q := protocol.QueuePull{QueueID: p.place.Key.QueueId, Offset: p.from, Max: int32(n)}
 	if p.commitsWithPulls() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -92,8 +92,8 @@ func (p nextPull) send(k *cluster.Link, code int32, body []byte, answered func(*
 	cmd.Ext.Reset()
 	l, q := p.lane, p.part()
 	h := protocol.PullMessageRequest{
-		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.key.Topic), QueueId: q.QueueID, QueueOffset: q.Offset, MaxMsgNums: q.Max, CommitOffset: q.Commit,
-		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.b.Name), Lo: true,
+		ConsumerGroup: []byte(l.m.group), Topic: []byte(l.place.Key.Topic), QueueId: q.QueueID, QueueOffset: q.Offset, MaxMsgNums: q.Max, CommitOffset: q.Commit,
+		SysFlag: pullMayWait, SuspendTimeoutMillis: holdPull.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(l.place.Broker.Name), Lo: true,
 	}
 	sub := cmp.Or(l.sub, everything) // an assigned queue is not subscribed
 	h.SubVersion, h.ExpressionType = sub.SubVersion, []byte(sub.ExpressionType)
@@ -194,7 +194,7 @@ func (l *lane) failed(epoch int, err error) {
 	if first {
 		l.m.c.o.log.Warn("cannot pull; it is tried again until it works", "queue", l.queue, "error", err)
 	}
-	l.b.FailsOver(err)
-	l.m.c.routes.Soon(l.key.Topic)
+	l.place.Broker.FailsOver(err)
+	l.m.c.routes.Soon(l.place.Key.Topic)
 	time.AfterFunc(backoff.Jitter(rest), l.pull)
 }

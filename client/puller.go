@@ -69,8 +69,8 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
 	for _, l := range m.all() {
-		if byTopic[l.key.Topic] == nil {
-			m.giveAway(l.key.Topic, nil)
+		if byTopic[l.place.Key.Topic] == nil {
+			m.giveAway(l.place.Key.Topic, nil)
 		}
 	}
 	m.owned.Store(int64(len(queues)))
@@ -210,7 +210,7 @@ func (p *Puller) Commit(ctx context.Context) error {
 			errs = append(errs, l.commit(ctx))
 		}
 	}
-	return errors.Join(append(errs, p.m.file.Write())...)
+	return errors.Join(append(errs, p.m.progress.Flush())...)
 }
 
 // Seek goes on from another offset of an own queue. Errors: as of [Consumer.Seek].
@@ -232,7 +232,7 @@ func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
 	if err != nil {
 		return err
 	}
-	at, err := l.at(ctx, t)
+	at, err := l.place.At(ctx, t)
 	if err != nil {
 		return err
 	}

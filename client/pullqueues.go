@@ -32,7 +32,7 @@ type joinedPulls struct {
 
 // join has a pull sent with others, without delay if the connection has no answers to dispatch.
 func (j *joinedPulls) join(k *cluster.Link, p nextPull) {
-	to := pullTarget{k, p.key.Topic, p.b.Name}
+	to := pullTarget{k, p.place.Key.Topic, p.place.Broker.Name}
 	j.mu.Lock()
 	j.by[to] = append(j.by[to], p)
 	first := len(j.by[to]) == 1

@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -140,7 +141,7 @@ func (r *Receiver) open(ctx context.Context, got []*Delivery) ([]*Delivery, erro
 			r.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
 		default:
 			problem = fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
-			r.giveBack(d.lease.from.Conn(), d, levels[min(d.Attempt+1, len(levels)-1)])
+			r.giveBack(d.lease.from.Conn(), d, retry.Levels[min(d.Attempt+1, len(retry.Levels)-1)])
 		}
 	}
 	if len(whole) > 0 {

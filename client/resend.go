@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -21,7 +22,7 @@ var history = []string{
 	message.PropertyPopReceipt, message.PropertyPopReceiptOffset, message.PropertyFirstPopTime, message.PropertyOriginGroup,
 	message.PropertyTimerEnqueueMs, message.PropertyTimerDequeueMs, message.PropertyTimerRollTimes, message.PropertyTimerDelayLevel,
 	message.PropertyDLQOriginTopic, message.PropertyDLQOriginMessageID, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient,
-	message.PropertyDLQAttempts, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME", propertyReadFrom, propertyApart,
+	message.PropertyDLQAttempts, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME", retry.PropertyReadFrom, propertyApart,
 }
 
 // Message gives a new message with what the producer of d has sent, to be changed or passed on. It has no id and no delay, and shares the body.
@@ -32,7 +33,7 @@ func (d *Delivery) Message() *Message {
 		m.Topic = cmp.Or(d.Property(message.PropertyRetryTopic), d.Property(message.PropertyDLQOriginTopic))
 	}
 	for name, value := range d.Properties() {
-		if _, isOwn := own[name]; !isOwn && !slices.Contains(spent, name) && !slices.Contains(history, name) {
+		if _, isOwn := own[name]; !isOwn && !slices.Contains(retry.Spent, name) && !slices.Contains(history, name) {
 			m.Properties[name] = value
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -176,7 +177,7 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 		ConsumerGroup: []byte(s.r.m.group), Topic: []byte(s.sub.Topic), QueueId: -1, MaxMsgNums: int32(n), InvisibleTime: o.invisible.Milliseconds(),
 		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.ordered, Bname: []byte(s.Name),
 	}
-	if o.start.at != startFirst {
+	if o.start.at != origin.First {
 		h.InitMode = 1
 	}
 	if o.ordered {

@@ -51,7 +51,7 @@ func (m *member) shareTopic(ctx context.Context, topic string) (*cluster.Route, 
 	}
 	queues := queuesOf(topic, r.Read)
 	if !m.o.broadcast {
-		m.pinAwaited(ctx, r)
+		m.origin.PinAwaited(ctx, r)
 		queues, err = m.mine(ctx, r, queues)
 	}
 	return r, queues, err
@@ -93,27 +93,9 @@ func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	return errors.Join(problems...)
 }
 
-// memberIDs asks a broker who is in the group.
-func (m *member) memberIDs(ctx context.Context, b *cluster.Broker) ([]string, error) {
-	k, err := b.Greeted(ctx)
-	if err != nil {
-		return nil, err
-	}
-	answer, err := m.c.links.Ask(ctx, k, protocol.ReqGetConsumerListByGroup, &protocol.GetConsumerListByGroupRequest{ConsumerGroup: m.group}, nil)
-	if err != nil {
-		return nil, err
-	}
-	var list protocol.ConsumerIdList
-	if err := protocol.ParseJSON(answer.Body, &list); err != nil {
-		return nil, fmt.Errorf("read members of group %s: %w", m.group, err)
-	}
-	slices.Sort(list.ConsumerIdList)
-	return list.ConsumerIdList, nil
-}
-
 // members has our rule choose, by the members that a broker knows.
 func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
-	ids, err := m.memberIDs(ctx, b)
+	ids, err := m.remote.Members(ctx, b)
 	if err != nil {
 		return nil, err
 	}
@@ -126,26 +108,10 @@ func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, q
 
 // assignment asks a broker which queues are ours.
 func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
-	k, err := b.Greeted(ctx)
-	if err != nil {
-		return nil, err
-	}
-	body := protocol.AppendStandardJSON(nil, &protocol.QueryAssignmentRequest{
-		ClientId: m.c.id, ConsumerGroup: m.group, MessageModel: m.o.model(), StrategyName: "AVG", Topic: topic,
-	})
-	answer, err := m.c.links.Ask(ctx, k, protocol.ReqQueryAssignment, cluster.NoHeader{}, body)
-	if err != nil {
-		return nil, err
-	}
-	var list protocol.QueryAssignmentResponse
-	if err := protocol.ParseJSON(answer.Body, &list); err != nil {
-		return nil, fmt.Errorf("read assignment of %s: %w", topic, err)
-	}
+	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.model())
 	return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
-		return !slices.ContainsFunc(list.MessageQueueAssignments, func(a protocol.MessageQueueAssignment) bool {
-			return a.MessageQueue.BrokerName == q.Broker && int(a.MessageQueue.QueueId) == q.ID && a.Mode != protocol.ModePop
-		})
-	}), nil
+		return !slices.ContainsFunc(assigned, func(a protocol.MessageQueue) bool { return a.BrokerName == q.Broker && int(a.QueueId) == q.ID })
+	}), err
 }
 
 // queuesOf are places as the application sees them.
@@ -184,8 +150,8 @@ func (m *member) giveAway(topic string, mine []Queue) {
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if m.parting[l.key] == l {
-				delete(m.parting, l.key)
+			if m.parting[l.place.Key] == l {
+				delete(m.parting, l.place.Key)
 			}
 		})
 	}
@@ -242,7 +208,7 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
 	}
-	l := newLane(m, key, m.c.routes.Broker(q.Broker))
+	l := newLane(m, m.remote.Queue(m.c.routes.Broker(q.Broker), key.Topic, key.QueueId))
 	err := l.begin(ctx)
 	m.mu.Lock()
 	if m.lanes == nil {

@@ -74,11 +74,8 @@ func (f *File) Set(key protocol.MessageQueue, at int64) {
 	f.dirty = true
 }
 
-// Write replaces the file as a whole, so that it is never half written. f may be nil.
+// Write replaces the file as a whole, so that it is never half written.
 func (f *File) Write() error {
-	if f == nil {
-		return nil
-	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.dirty {

@@ -78,7 +78,6 @@ var floors = []room{
 	{path: "internal/transport/peertls", floor: 2},
 	{path: "client/internal/inflight", floor: 2},
 	{path: "client/internal/merge", floor: 2},
-	{path: "client/internal/progress", floor: 2},
 	{path: "client/internal/receipt", floor: 2},
 	{path: "internal/storage/raftlog", floor: 2},
 	{path: "internal/storage/catalog", floor: 2},
@@ -86,7 +85,11 @@ var floors = []room{
 
 	{path: "internal/storage/shard", floor: 3},
 	{path: "internal/testing/xatest", floor: 3, onlyBy: "test"},
-	{path: "client/internal/cluster", floor: 3},
+	{path: "client/internal/cluster", floor: 3, step: 1},
+	{path: "client/internal/group", floor: 3, step: 2},
+	{path: "client/internal/progress", floor: 3, step: 3},
+	{path: "client/internal/retry", floor: 3, step: 3},
+	{path: "client/internal/origin", floor: 3, step: 4},
 	{path: "client/admin", floor: 3},
 	{path: "internal/tools/bench", floor: 3, onlyBy: "cmd"},
 	{path: "internal/tools/importer/source", floor: 4, onlyBy: "cmd internal/tools/importer"},
@@ -210,8 +213,9 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":       {"message", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
-	"client/admin": {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/compress", "internal/filter", "internal/filter/sql"},
+	"client":            {"message", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client/internal/*": {"message", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
+	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 
 // An owner is a big library and the packages that may import it.
@@ -375,8 +379,10 @@ func checkImport(from, to string, fromRoom, toRoom room) (problems []string) {
 	if by := strings.Fields(toRoom.onlyBy); len(by) > 0 && !slices.ContainsFunc(by, within) {
 		problems = append(problems, fmt.Sprintf("%s imports %s, which only %s may import", from, to, strings.Join(by, ", ")))
 	}
-	if allowed, limited := extra[from]; limited && !coversAny(allowed, to) {
-		problems = append(problems, fmt.Sprintf("%s imports %s: of ours it may import only %s", from, to, strings.Join(allowed, ", ")))
+	for pattern, allowed := range extra {
+		if covers(pattern, from) && !coversAny(allowed, to) {
+			problems = append(problems, fmt.Sprintf("%s imports %s: of ours it may import only %s", from, to, strings.Join(allowed, ", ")))
+		}
 	}
 	return problems
 }
