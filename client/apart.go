@@ -9,10 +9,9 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/fetch"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/largebody"
-	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // TopicBodies is where bodies lie that are too large for a message, in pieces. See [LargeBodies].
@@ -139,17 +138,5 @@ func (c *Client) pullPiece(ctx context.Context, at largebody.Piece) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, b.Patience())
-	defer cancel()
-	answer, err := b.Call(ctx, protocol.ReqPullMessage, &protocol.PullMessageRequest{
-		ConsumerGroup: []byte(admin.ConsumerGroup), Topic: []byte(topic), QueueId: at.Queue, QueueOffset: at.Offset, MaxMsgNums: 1, SysFlag: pullSubscription,
-		Subscription: []byte(protocol.SubscribeAll), ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(at.Broker), Lo: true,
-	})
-	switch {
-	case cluster.Answered(err, protocol.RespPullNotFound, protocol.RespPullOffsetMoved, protocol.RespPullRetryImmediately):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	}
-	return answer.Body, nil
+	return fetch.Record(ctx, b, admin.ConsumerGroup, topic, at.Queue, at.Offset)
 }

@@ -2,66 +2,42 @@ package client
 
 import (
 	"cmp"
-	"slices"
-	"sync/atomic"
+	"fmt"
+	"time"
 
+	"github.com/metaqio/metaq/client/internal/fetch"
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
-// batch is what one pull has brought.
-type batch struct {
-	lane  *lane
-	msgs  []Delivery
-	next  int64 // the offset behind what was looked at
-	bytes int64
-	epoch int
-	taken atomic.Int64     // messages that somebody has begun with, or more
-	left  atomic.Int64     // messages that are not done
-	done  []atomic.Uint64  // a bit for each message; not in the Delivery, which the application may copy meanwhile
-	bits  [1]atomic.Uint64 // done of a small batch
+type (
+	batch = fetch.Batch[Delivery]
+	item  = fetch.Item[Delivery]
+)
+
+// pulled is a batch with the lane that it is of.
+type pulled struct {
+	*batch
+	lane *lane
 }
 
-// take gives the index of the next message that nobody has begun with, or one that is too large.
-func (b *batch) take() int { return int(b.taken.Add(1) - 1) }
-
-// trim leaves the messages of an answer to the next pull that are beyond a portion, but never the first.
-func (b *batch) trim(body []byte) []byte {
-	most := b.lane.m.portion()
-	if int64(len(body)) <= most || message.IsLight(b.lane.place.Key.Topic) { // records of a light queue have the offsets of their topic
-		return body
-	}
-	var r message.Record
-	for at := 0; at < len(body); {
-		n, err := r.Parse(body[at:])
-		if err != nil {
-			break // parse tells it
-		}
-		if at > 0 && int64(at+n) > most {
-			b.next = int64(r.QueueOffset)
-			return body[:at]
-		}
-		at += n
-	}
-	return body
-}
-
-// parse takes the messages of an answer, and leaves out those that only had the hash of a wanted tag.
-func (b *batch) parse(body []byte) error {
-	body = slices.Clone(body) // the answer's memory is used again
-	b.bytes = int64(len(body))
-	msgs, err := parseDeliveries(body)
-	if err != nil {
-		return err
-	}
-	l := b.lane
-	l.size.Store(b.bytes / int64(max(len(msgs), 1)))
-	kept := 0
+// Parse implements fetch.Reader. It leaves out the messages that only had the hash of a wanted tag, and the retries of other broadcast members.
+func (l *lane) Parse(records []byte, count int) ([]Delivery, error) {
+	msgs, kept := make([]Delivery, count), 0
 	retries, dead := l.place.Retries(), message.IsDLQTopic(l.place.Key.Topic)
-	for i := range msgs {
-		d := &msgs[i]
-		if l.sub != nil && !wanted(l.sub, d) || retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
+	var r message.Record
+	for i := range count {
+		n, err := r.Parse(records)
+		if err != nil {
+			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)
+		}
+		records = records[n:]
+		d := &msgs[kept]
+		d.fill(&r)
+		if l.sub != nil && !group.Wanted(l.sub, d.props) ||
+			retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
 			continue
 		}
 		d.Queue = l.queue
@@ -71,19 +47,22 @@ func (b *batch) parse(body []byte) error {
 		case dead:
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
-		if kept++; kept <= i {
-			msgs[kept-1] = *d
-		}
+		kept++
 	}
-	b.msgs, b.done = msgs[:kept], b.bits[:]
-	if words := (kept + 63) / 64; words > len(b.done) {
-		b.done = make([]atomic.Uint64, words)
-	}
-	b.left.Store(int64(kept))
-	return nil
+	return msgs[:kept], nil
 }
 
-// wanted tells whether a message has a tag that was subscribed: servers look at hashes only.
-func wanted(sub *protocol.SubscriptionData, d *Delivery) bool {
-	return !sub.IsTag() || len(sub.TagsSet) == 0 || slices.Contains(sub.TagsSet, d.Tag())
+// Deliver implements fetch.Reader.
+func (l *lane) Deliver(b *batch) {
+	l.m.stats.received.Add(int64(len(b.Messages)))
+	l.m.sink.add(l, b)
 }
+
+// Owns implements fetch.Reader: it tells whether an ordered queue is locked for us.
+func (l *lane) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
+
+// Committed implements fetch.Reader.
+func (l *lane) Committed() int64 { return max(l.committed.Load(), l.began) }
+
+// Moved implements fetch.Reader: the new offset has to be committed.
+func (l *lane) Moved() { signal(l.m.jumped) }

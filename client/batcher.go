@@ -12,12 +12,6 @@ type batcher struct {
 	room chan struct{} // taken by handlers that run
 }
 
-// item is one message of a pull.
-type item struct {
-	*batch
-	i int
-}
-
 func (w *batcher) add(l *lane, _ *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -31,7 +25,7 @@ func (w *batcher) add(l *lane, _ *batch) {
 // run has the messages of a queue handled until it is not ours any more.
 func (w *batcher) run(l *lane) {
 	for l.awaitBatch() && w.enter(l) {
-		items := l.takeBatch() // only now: more may have come while all workers were busy
+		items := l.fetched.Take(l.m.o.batch) // only now: more may have come while all workers were busy
 		if !l.m.o.ordered {
 			l.m.tag.Go(func() { w.anyOrder(l, items) })
 			continue
@@ -68,7 +62,7 @@ func (w *batcher) anyOrder(l *lane, items []item) {
 	defer w.exit(l)
 	for len(items) > 0 {
 		for _, err := range w.consume(l, items) {
-			w.c.settle(items[0].batch, items[0].i, err)
+			w.c.settle(l, items[0], err)
 			items = items[1:]
 		}
 	}
@@ -82,7 +76,7 @@ func (w *batcher) inOrder(l *lane, items []item) []item {
 			period.Sleep(l.ctx, wait) // enter looks whether the queue is over
 		}
 	}()
-	if len(items) == 0 || l.void(items[0].batch) {
+	if len(items) == 0 || l.fetched.Void(items[0].Batch) {
 		return nil
 	}
 	done := 0
@@ -91,9 +85,9 @@ func (w *batcher) inOrder(l *lane, items []item) []item {
 		if n > done { // behind one that comes again
 			if err != nil {
 				w.c.m.stats.failed.Add(1)
-				it.msgs[it.i].Attempt++
+				it.Message().Attempt++
 			}
-		} else if wait, goOn = w.c.settleInOrder(it.batch, it.i, err); goOn && wait == 0 {
+		} else if wait, goOn = w.c.settleInOrder(l, it, err); goOn && wait == 0 {
 			done++
 		}
 	}
@@ -104,7 +98,7 @@ func (w *batcher) inOrder(l *lane, items []item) []item {
 func (w *batcher) consume(l *lane, items []item) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {
-		d := &it.msgs[it.i]
+		d := it.Message()
 		if err := w.c.open(l, d); err != nil {
 			if len(ds) == 0 {
 				return []error{err}
@@ -125,14 +119,8 @@ func (w *batcher) consume(l *lane, items []item) []error {
 func (l *lane) awaitBatch() bool {
 	var due <-chan time.Time
 	for {
-		l.mu.Lock()
-		n := l.count
-		for _, b := range l.batches {
-			n -= int(b.taken.Load())
-		}
-		enough := n >= l.m.o.batch || n > 0 && (l.m.o.batchWait == 0 || l.full())
-		l.mu.Unlock()
-		if enough {
+		n, full := l.fetched.Untaken()
+		if n >= l.m.o.batch || n > 0 && (l.m.o.batchWait == 0 || full) {
 			return true
 		}
 		if n > 0 && due == nil {
@@ -146,17 +134,4 @@ func (l *lane) awaitBatch() bool {
 			return false
 		}
 	}
-}
-
-// takeBatch takes the oldest messages that nobody has begun with. After a seek there may be none.
-func (l *lane) takeBatch() []item {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	items := make([]item, 0, min(l.m.o.batch, l.count))
-	for _, b := range l.batches {
-		for len(items) < cap(items) && int(b.taken.Load()) < len(b.msgs) {
-			items = append(items, item{b, b.take()})
-		}
-	}
-	return items
 }

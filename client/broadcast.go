@@ -27,7 +27,7 @@ func (m *member) shareRetries(ctx context.Context, routes map[*cluster.Route][]Q
 			return err
 		}
 		mine = slices.DeleteFunc(queues, func(q Queue) bool { return !m.retries.Retries(m.c.routes.Broker(q.Broker)) })
-		m.owned.Add(int64(len(m.unknown(mine))))
+		m.fetcher.AddOwned(len(m.unknown(mine)))
 		problems = append(problems, m.take(ctx, r, mine))
 	}
 	m.giveAway(topic, mine)

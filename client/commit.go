@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"fmt"
-	"time"
 )
 
 // Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a
@@ -18,7 +17,7 @@ func (m *member) commit(ctx context.Context) {
 		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not cut short by Close, whose commit could overtake it
 		err := l.commit(try)
 		cancel()
-		if err != nil && !l.gone.Load() {
+		if err != nil && !l.fetched.Stopped() {
 			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
 		}
 	}
@@ -53,13 +52,12 @@ func (l *lane) commitLast() error {
 
 // save stores how far we are, unless that is stored. committing is held.
 func (l *lane) save(ctx context.Context, last bool) error {
-	l.mu.Lock()
-	at, known, epoch, due := l.position(), l.committed, l.epoch, l.saved != l.epoch
-	l.mu.Unlock()
+	s := l.fetched.State()
+	at, known, due := s.Position, l.committed.Load(), l.saved != s.Epoch
 	switch ceded := l.ceded.Load(); {
 	case at == known && !due:
 		return nil
-	case l.gone.Load() && !last, !l.ours(time.Now()):
+	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
 	case last && !l.m.o.ordered && (ceded || !due): // a seek before Close counts in any case
 		theirs, err := l.m.progress.Get(ctx, l.place, false)
@@ -70,13 +68,11 @@ func (l *lane) save(ctx context.Context, last bool) error {
 			return nil
 		}
 	}
-	err := l.m.progress.Set(ctx, l.place, at)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err != nil {
+	if err := l.m.progress.Set(ctx, l.place, at); err != nil {
 		l.saved = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
-	l.committed, l.saved = at, epoch
+	l.committed.Store(at)
+	l.saved = s.Epoch
 	return nil
 }

@@ -32,9 +32,9 @@ func (m *member) queues() []Queue {
 }
 
 func (m *member) pause(paused bool) {
-	m.paused.Store(paused)
+	m.fetcher.SetPaused(paused)
 	for _, l := range m.all() {
-		l.pull()
+		l.fetched.Pull()
 	}
 }
 
@@ -56,16 +56,12 @@ func (m *member) seek(q Queue, offset int64) error {
 	if err != nil {
 		return err
 	}
-	l.mu.Lock()
-	unseen := offset > l.next
-	l.mu.Unlock()
-	if unseen { // a broker that does not answer now corrects the next pull
+	if offset > l.fetched.State().Next { // a broker that does not answer now corrects the next pull
 		if end, err := l.place.End(m.ctx); err == nil && offset > end {
 			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}
 	}
-	l.move(offset)
-	l.pull()
+	l.fetched.Move(offset)
 	return nil
 }
 
@@ -80,7 +76,7 @@ func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
 			mu.Lock()
 			defer mu.Unlock()
 			if problems = append(problems, err); err == nil {
-				lag[l.queue] = max(end-l.consumed(), 0)
+				lag[l.queue] = max(end-l.fetched.State().Position, 0)
 			}
 		})
 	}

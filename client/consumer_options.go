@@ -29,7 +29,6 @@ type consumerOptions struct {
 	batch          int
 	batchWait      time.Duration
 	span           int64
-	pull           int
 	balance        Balance
 	byServer       bool
 	commit         time.Duration
@@ -217,7 +216,7 @@ func Renew(limit time.Duration) ConsumerOption {
 
 func newConsumerOptions(opts []ConsumerOption) consumerOptions {
 	o := consumerOptions{
-		workers: 20, buffer: 4096, bufferBytes: 16 << 20, total: 256 << 20, span: 8192, pull: 1024, batch: 32, balance: Average, commit: 5 * time.Second,
+		workers: 20, buffer: 4096, bufferBytes: 16 << 20, total: 256 << 20, span: 8192, batch: 32, balance: Average, commit: 5 * time.Second,
 		stuck: 15 * time.Minute, grace: 30 * time.Second, invisible: 30 * time.Second,
 	}
 	for _, set := range opts {

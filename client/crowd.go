@@ -6,13 +6,13 @@ import "sync"
 type crowd struct {
 	c       *Consumer
 	mu      sync.Mutex
-	ready   []*batch // with messages that nobody has begun with
+	ready   []pulled // with messages that nobody has begun with
 	workers int
 }
 
-func (w *crowd) add(_ *lane, b *batch) {
+func (w *crowd) add(l *lane, b *batch) {
 	w.mu.Lock()
-	w.ready = append(w.ready, b)
+	w.ready = append(w.ready, pulled{b, l})
 	w.hire()
 	w.mu.Unlock()
 }
@@ -26,54 +26,53 @@ func (w *crowd) hire() {
 }
 
 // front gives the oldest batch that has something to do. The worker who finds none goes.
-func (w *crowd) front() *batch {
+func (w *crowd) front() (_ pulled, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.ready) > 0 {
 		b := w.ready[0]
-		if int(b.taken.Load()) < len(b.msgs) {
-			if len(w.ready) > 1 || int(b.taken.Load())+1 < len(b.msgs) {
+		if n := b.Untaken(); n > 0 {
+			if len(w.ready) > 1 || n > 1 {
 				w.hire() // one calls the next, as long as there is work
 			}
-			return b
+			return b, true
 		}
-		w.ready[0] = nil
+		w.ready[0] = pulled{}
 		w.ready = w.ready[1:]
 	}
 	w.workers--
-	return nil
+	return pulled{}, false
 }
 
 func (w *crowd) work() {
-	for b := w.front(); b != nil; b = w.front() {
-		for i := b.take(); i < len(b.msgs); i = b.take() {
-			w.one(b, i)
+	for b, found := w.front(); found; b, found = w.front() {
+		for i := b.Take(); i < len(b.Messages); i = b.Take() {
+			w.one(b.lane, item{Batch: b.batch, Index: i})
 		}
 	}
 }
 
 // one has a message handled.
-func (w *crowd) one(b *batch, i int) {
-	l, d := b.lane, &b.msgs[i]
+func (w *crowd) one(l *lane, it item) {
 	if !l.enter() {
 		return // whoever has the queue now gets it
 	}
 	defer l.exit()
-	if l.void(b) {
+	if l.fetched.Void(it.Batch) {
 		return
 	}
-	w.c.settle(b, i, w.c.consume(l, d))
+	w.c.settle(l, it, w.c.consume(l, it.Message()))
 }
 
 // settle ends the way of a message that needs no order: it is sent back if it failed.
-func (k *Consumer) settle(b *batch, i int, err error) {
-	l, d := b.lane, &b.msgs[i]
+func (k *Consumer) settle(l *lane, it item, err error) {
 	if err != nil {
+		d := it.Message()
 		k.complain(d, err)
 		if l.sendBack(d, levelOf(err)) != nil {
 			return
 		}
 	}
 	k.m.stats.consumed.Add(1)
-	l.did(b, i)
+	l.did(it)
 }

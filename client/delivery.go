@@ -9,37 +9,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// countRecords counts the stored records of an answer.
-func countRecords(b []byte) (count int, _ error) {
-	for ; len(b) > 0; count++ {
-		n, err := message.RecordSize(b)
-		if err != nil {
-			return 0, fmt.Errorf("read message %d of an answer: %w", count, err)
-		}
-		b = b[n:]
-	}
-	return count, nil
-}
-
-// parseDeliveries reads the stored records of an answer. They alias b.
-func parseDeliveries(b []byte) ([]Delivery, error) {
-	count, err := countRecords(b)
-	if err != nil {
-		return nil, err
-	}
-	all := make([]Delivery, count)
-	var r message.Record
-	for i := range all {
-		n, err := r.Parse(b)
-		if err != nil {
-			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)
-		}
-		all[i].fill(&r)
-		b = b[n:]
-	}
-	return all, nil
-}
-
 // parseDelivery reads a single record.
 func parseDelivery(b []byte) (*Delivery, error) {
 	var r message.Record

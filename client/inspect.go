@@ -26,7 +26,7 @@ func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protoc
 	case protocol.ReqGetConsumerStatusFromClient:
 		status := protocol.GetConsumerStatusBody{MessageQueueTable: map[protocol.MessageQueue]int64{}}
 		for _, l := range m.all() {
-			status.MessageQueueTable[l.place.Key] = l.consumed()
+			status.MessageQueueTable[l.place.Key] = l.fetched.State().Position
 		}
 		reply.Body = protocol.AppendJSON(nil, &status)
 	case protocol.ReqGetConsumerRunningInfo:
@@ -47,12 +47,13 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	}}
 	table := map[protocol.MessageQueue]queueInfo{}
 	for _, l := range m.all() {
-		l.mu.Lock()
-		q := queueInfo{CachedMsgCount: l.count, CachedMsgSizeInMiB: l.bytes >> 20, CommitOffset: l.committed, Locked: l.lock.Held(time.Now()), Dropped: l.gone.Load()}
-		if len(l.batches) > 0 {
-			q.CachedMsgMinOffset, q.CachedMsgMaxOffset = l.batches[0].msgs[0].Offset, l.next-1
+		s := l.fetched.State()
+		q := queueInfo{
+			CachedMsgCount: s.Messages, CachedMsgSizeInMiB: s.Bytes >> 20, CommitOffset: l.committed.Load(), Locked: l.lock.Held(time.Now()), Dropped: l.fetched.Stopped(),
 		}
-		l.mu.Unlock()
+		if s.Messages > 0 {
+			q.CachedMsgMinOffset, q.CachedMsgMaxOffset = s.First, s.Next-1
+		}
 		table[l.place.Key] = q
 	}
 	info.MqTable = protocol.AppendJSON(nil, table)
@@ -83,7 +84,7 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	reply := cmd.Reply(protocol.RespSuccess, "")
 	k, ok := m.owner.(*Consumer)
 	d, err := parseDelivery(append([]byte(nil), cmd.Body...))
-	if m.paused.Load() {
+	if m.fetcher.Paused() {
 		err = errors.New("the consumer is paused")
 	}
 	if m.stopped.Load() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -38,7 +39,7 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Delivery, erro
 		return nil, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	body := slices.Clone(cmd.Body) // the answer's memory is used again
-	count, err := countRecords(body)
+	count, err := group.CountRecords(body)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,7 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Delivery, erro
 		} else if !l.IsRetry() && message.IsDLQTopic(s.sub.Topic) {
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
-		if !wanted(s.sub, d) {
+		if !group.Wanted(s.sub, d.props) {
 			_ = k.Oneway(s.r.m.c.links.Request(protocol.ReqAckMessage, l.Ack(), nil)) // else it comes again, and is left out again
 			continue
 		}

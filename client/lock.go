@@ -36,10 +36,10 @@ func (m *member) keepLocks() {
 				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.Name, "error", err)
 			}
 			for _, l := range lanes {
-				if !l.ours(time.Now()) {
+				if !l.Owns() {
 					m.lose(l)
 				}
-				l.pull() // it does not while the lock is in doubt
+				l.fetched.Pull() // it does not while the lock is in doubt
 			}
 		}
 	}

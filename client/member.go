@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/fetch"
 	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/client/internal/progress"
@@ -35,6 +36,7 @@ type member struct {
 	progress *progress.Store
 	origin   *origin.Origin
 	retries  *retry.Sender
+	fetcher  *fetch.Fetcher[Delivery]
 
 	ctx     context.Context //nolint:containedctx // the member's own life
 	cancel  context.CancelFunc
@@ -43,13 +45,10 @@ type member struct {
 	running sync.WaitGroup
 	wake    chan struct{} // the queues have to be shared anew
 	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
-	owned   atomic.Int64  // queues that are ours, or about to be
 	vetted  sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
-	paused  atomic.Bool
-	stopped atomic.Bool  // Close was called: no handler begins
-	tag     stacktag.Tag // marks the goroutines that Close waits for, and that call the application
+	stopped atomic.Bool   // Close was called: no handler begins
+	tag     stacktag.Tag  // marks the goroutines that Close waits for, and that call the application
 	stats   consumerStats
-	pulls   joinedPulls
 	joined  time.Time
 	leaving sync.Once
 	left    error // of leaving
@@ -84,7 +83,6 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
 		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
 		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
-		pulls: joinedPulls{by: map[pullTarget][]nextPull{}},
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
@@ -127,6 +125,10 @@ func (m *member) assemble() (err error) {
 	}
 	m.origin = origin.New(m.remote, origin.Options{Progress: m.progress, From: o.start.at, At: o.start.time, Broadcast: o.broadcast, Joined: m.joined})
 	m.retries = &retry.Sender{Member: m.remote, MaxAttempts: o.attempts, Ordered: o.ordered, Broadcast: o.broadcast}
+	m.fetcher = &fetch.Fetcher[Delivery]{
+		Member: m.remote, Offset: func(d *Delivery) int64 { return d.Offset }, Messages: o.buffer, Bytes: o.bufferBytes, Span: o.span, Total: o.total,
+		SendsSubscription: m.kind == protocol.ConsumeActively, Commits: o.progressServer && o.broadcast,
+	}
 	return nil
 }
 

@@ -32,8 +32,7 @@ func (c *Client) offsetsReset(cmd *protocol.Command) {
 	for _, l := range m.all() {
 		if to, ok := body.OffsetTable[l.place.Key]; ok && to != math.MaxInt64 {
 			c.o.log.Info("an administrator has reset the offset of a queue", "queue", l.queue, "to", to)
-			l.move(to)
-			l.pull()
+			l.fetched.Move(to)
 		}
 	}
 }

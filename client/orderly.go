@@ -18,7 +18,7 @@ func (o *orderly) add(l *lane, _ *batch) { o.schedule(l) }
 // schedule has a queue worked on, unless somebody does.
 func (o *orderly) schedule(l *lane) {
 	l.mu.Lock()
-	begin := !l.busy && len(l.batches) > 0 && !l.gone.Load()
+	begin := !l.busy && l.fetched.Oldest().Batch != nil && !l.fetched.Stopped()
 	if begin {
 		l.busy = true
 	}
@@ -29,21 +29,20 @@ func (o *orderly) schedule(l *lane) {
 }
 
 // first is the oldest message that is not done.
-func (l *lane) first() (*batch, int) {
+func (l *lane) first() item {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.batches) == 0 {
+	it := l.fetched.Oldest()
+	if it.Batch == nil {
 		l.busy = false
-		return nil, 0
 	}
-	b := l.batches[0]
-	return b, len(b.msgs) - int(b.left.Load())
+	return it
 }
 
 // work handles what is there of a queue, until it has to wait.
 func (o *orderly) work(l *lane) {
-	for b, i := l.first(); b != nil; b, i = l.first() {
-		wait, goOn := o.one(l, b, i)
+	for it := l.first(); it.Batch != nil; it = l.first() {
+		wait, goOn := o.one(l, it)
 		if !goOn {
 			return
 		}
@@ -61,7 +60,7 @@ func (o *orderly) work(l *lane) {
 
 // still waits until it is certain whether the queue is ours, and tells.
 func (l *lane) still() bool {
-	for !l.ours(time.Now()) {
+	for !l.Owns() {
 		if !period.Sleep(l.ctx, minSuspend) {
 			return false
 		}
@@ -77,7 +76,7 @@ const (
 )
 
 // one has a message handled. It tells how long the queue has to wait then, or that it is over.
-func (o *orderly) one(l *lane, b *batch, i int) (wait time.Duration, goOn bool) {
+func (o *orderly) one(l *lane, it item) (wait time.Duration, goOn bool) {
 	select {
 	case o.room <- struct{}{}:
 		defer func() { <-o.room }()
@@ -88,25 +87,25 @@ func (o *orderly) one(l *lane, b *batch, i int) (wait time.Duration, goOn bool) 
 		return 0, false
 	}
 	defer l.exit()
-	if l.void(b) {
+	if l.fetched.Void(it.Batch) {
 		return 0, true
 	}
-	if !l.ours(time.Now()) {
+	if !l.Owns() {
 		return minSuspend, true // it is being renewed, or the queue lost
 	}
-	return o.c.settleInOrder(b, i, o.c.consume(l, &b.msgs[i]))
+	return o.c.settleInOrder(l, it, o.c.consume(l, it.Message()))
 }
 
 // settleInOrder does what the result of a handler asks for. It tells how long the queue has to wait for the next attempt, 0 if the message is done,
 // or that the queue is over.
-func (k *Consumer) settleInOrder(b *batch, i int, err error) (wait time.Duration, goOn bool) {
-	l, d := b.lane, &b.msgs[i]
+func (k *Consumer) settleInOrder(l *lane, it item, err error) (wait time.Duration, goOn bool) {
+	d := it.Message()
 	if !l.still() {
 		return 0, false // somebody else may have the queue: it is for them to say what becomes of the message
 	}
 	if err == nil {
 		k.m.stats.consumed.Add(1)
-		l.did(b, i)
+		l.did(it)
 		return 0, true
 	}
 	k.complain(d, err)
@@ -114,7 +113,7 @@ func (k *Consumer) settleInOrder(b *batch, i int, err error) (wait time.Duration
 		if l.sendBack(d, -1) != nil {
 			return 0, false
 		}
-		l.did(b, i)
+		l.did(it)
 		return 0, true
 	}
 	d.Attempt++

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -92,6 +93,6 @@ func (s *source) giveUp(until time.Time) {
 	})
 	s.r.mu.Unlock()
 	for _, d := range old {
-		s.r.giveBack(s.Conn(), d, holdPull)
+		s.r.giveBack(s.Conn(), d, group.Hold)
 	}
 }

@@ -18,14 +18,14 @@ type Puller struct {
 	m *member
 
 	mu      sync.Mutex
-	ready   []*batch // with messages that were not handed out
+	ready   []pulled // with messages that were not handed out
 	arrived chan struct{}
 	out     []span // what was handed out and is not done yet
 }
 
 // span is some messages of a batch. It names them, and not their offsets: after a seek or a reset these are fetched, and have to be done, anew.
 type span struct {
-	*batch
+	pulled
 	from, to int
 }
 
@@ -73,7 +73,7 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 			m.giveAway(l.place.Key.Topic, nil)
 		}
 	}
-	m.owned.Store(int64(len(queues)))
+	m.fetcher.SetOwned(len(queues))
 	for topic, mine := range byTopic {
 		m.giveAway(topic, mine)
 		if err := m.take(ctx, routes[topic], mine); err != nil {
@@ -96,9 +96,9 @@ func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	return r, err
 }
 
-func (p *Puller) add(_ *lane, b *batch) {
+func (p *Puller) add(l *lane, b *batch) {
 	p.mu.Lock()
-	p.ready = append(p.ready, b)
+	p.ready = append(p.ready, pulled{b, l})
 	p.mu.Unlock()
 	signal(p.arrived)
 }
@@ -134,16 +134,14 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
-		if !b.lane.gone.Load() && !b.lane.void(b) {
-			from := int(b.taken.Load())
-			to := from + min(len(b.msgs)-from, n-count)
-			b.taken.Store(int64(to))
+		if !b.lane.fetched.Stopped() && !b.lane.fetched.Void(b.batch) {
+			from, to := b.TakeUpTo(n - count)
 			spans, count = append(spans, span{b, from, to}), count+to-from
-			if to < len(b.msgs) {
+			if to < len(b.Messages) {
 				break
 			}
 		}
-		p.ready[0] = nil
+		p.ready[0] = pulled{}
 		p.ready = p.ready[1:]
 	}
 	return spans, count
@@ -154,7 +152,7 @@ func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery
 	whole := make([]*Delivery, 0, count)
 	for _, s := range spans {
 		for i := s.from; i < s.to; i++ {
-			d := &s.msgs[i]
+			d := &s.Messages[i]
 			switch err := d.open(ctx, p.m.c); {
 			case err == nil:
 				whole = append(whole, d)
@@ -176,9 +174,7 @@ func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery
 // giveBack has messages come again that were taken and not handed out.
 func giveBack(spans []span) {
 	for _, s := range spans { // the first of a queue makes its others void
-		if s.lane.moveSince(s.epoch, s.msgs[s.from].Offset) {
-			s.lane.pull()
-		}
+		s.lane.fetched.Rewind(s.batch, s.from)
 	}
 }
 
@@ -189,7 +185,7 @@ func (p *Puller) settle() (lanes []*lane) {
 	p.out = nil
 	p.mu.Unlock()
 	for _, s := range out {
-		s.lane.didAll(s.batch, s.from, s.to)
+		s.lane.fetched.Done(s.batch, s.from, s.to)
 		if !slices.Contains(lanes, s.lane) {
 			lanes = append(lanes, s.lane)
 		}
@@ -220,8 +216,8 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	defer p.mu.Unlock()
 	p.out = slices.DeleteFunc(p.out, func(s span) bool {
 		// A lost queue may still make its last commit, which must not pass messages that the caller wants again.
-		wanted := errors.Is(err, ErrLost) && s.lane.queue == q && s.msgs[s.to-1].Offset >= offset
-		return wanted || s.lane.void(s.batch) // who never commits would keep them for ever
+		wanted := errors.Is(err, ErrLost) && s.lane.queue == q && s.Messages[s.to-1].Offset >= offset
+		return wanted || s.lane.fetched.Void(s.batch) // who never commits would keep them for ever
 	})
 	return err
 }

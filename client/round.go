@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -84,7 +85,7 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 	}
 	switch len(good) {
 	case len(all):
-		return good, holdPull
+		return good, group.Hold
 	case 0:
 		return all, backoff.Max
 	}

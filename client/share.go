@@ -29,7 +29,7 @@ func (m *member) share(ctx context.Context) error {
 		fresh[r] = m.unknown(mine)
 		count += len(fresh[r])
 	}
-	m.owned.Store(int64(len(m.all()) + count)) // before the first new one fills its buffer
+	m.fetcher.SetOwned(len(m.all()) + count) // before the first new one fills its buffer
 	for r, queues := range fresh {
 		missing = append(missing, m.take(ctx, r, queues))
 	}
@@ -134,7 +134,7 @@ func (m *member) giveAway(topic string, mine []Queue) {
 	for key, l := range m.lanes {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
 			lost = append(lost, l)
-			l.gone.Store(true) // who cannot seek any more must not get what is behind, either
+			l.fetched.Stop() // who cannot seek any more must not get what is behind, either
 			l.ceded.Store(true)
 			m.parting[key] = l
 			delete(m.lanes, key)
@@ -220,6 +220,6 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 		l.end()
 	}
 	m.mu.Unlock()
-	l.pull()
+	l.fetched.Pull()
 	return err
 }

@@ -1,5 +1,5 @@
-// Package group makes the requests of one member of a consumer group that need no message: who else is in the group, which queues the servers assign,
-// the locks of ordered queues, and the bounds of a queue.
+// Package group is what the parts of a consumer have in common. A [Member] asks brokers who else is in the group, which queues they assign, and for
+// the locks of ordered queues. A [Queue] asks for its offsets.
 //
-// The packages fetch, pop, progress, origin and retry work for a [Member].
+// The packages fetch, pop, progress, origin and retry each do one job for a Member.
 package group

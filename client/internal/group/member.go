@@ -13,6 +13,9 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
+// Hold is how long a server may hold a request for messages when there are none yet.
+const Hold = 15 * time.Second
+
 // Member is a client in a consumer group, with its way to the servers. It does not change.
 type Member struct {
 	Links     *cluster.Links

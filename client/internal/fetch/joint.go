@@ -1,4 +1,4 @@
-package client
+package fetch
 
 import (
 	"slices"
@@ -8,12 +8,9 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Busy queues whose answers arrive together are pulled with one request, which does not wait. A queue that gets nothing by it has a long poll of
-// its own next, so idle queues cost nothing.
-
 // nextPull is a pull that is about to be sent.
-type nextPull struct {
-	*lane
+type nextPull[M any] struct {
+	*Queue[M]
 	from  int64
 	epoch int
 }
@@ -25,15 +22,18 @@ type pullTarget struct {
 }
 
 // joinedPulls are a member's pulls that wait until a connection has dispatched the answers that it has read.
-type joinedPulls struct {
+type joinedPulls[M any] struct {
 	mu sync.Mutex
-	by map[pullTarget][]nextPull
+	by map[pullTarget][]nextPull[M]
 }
 
 // join has a pull sent with others, without delay if the connection has no answers to dispatch.
-func (j *joinedPulls) join(k *cluster.Link, p nextPull) {
+func (j *joinedPulls[M]) join(k *cluster.Link, p nextPull[M]) {
 	to := pullTarget{k, p.place.Key.Topic, p.place.Broker.Name}
 	j.mu.Lock()
+	if j.by == nil {
+		j.by = map[pullTarget][]nextPull[M]{}
+	}
 	j.by[to] = append(j.by[to], p)
 	first := len(j.by[to]) == 1
 	j.mu.Unlock()
@@ -51,7 +51,7 @@ func (j *joinedPulls) join(k *cluster.Link, p nextPull) {
 	})
 }
 
-func askTogether(k *cluster.Link, pulls []nextPull) {
+func askTogether[M any](k *cluster.Link, pulls []nextPull[M]) {
 	if len(pulls) == 1 {
 		pulls[0].ask(k)
 		return
@@ -63,7 +63,7 @@ func askTogether(k *cluster.Link, pulls []nextPull) {
 	pulls[0].send(k, protocol.ReqPullQueues, body, func(answer *protocol.Command, err error) { answeredTogether(pulls, answer, err) })
 }
 
-func answeredTogether(pulls []nextPull, answer *protocol.Command, err error) {
+func answeredTogether[M any](pulls []nextPull[M], answer *protocol.Command, err error) {
 	var rest []byte
 	if err == nil && answer.Code == protocol.RespSuccess { // a refusal is repeated for each queue, and handled there
 		rest = answer.Body
@@ -90,6 +90,6 @@ const (
 )
 
 // joins reports whether the next pull is likely to find messages at once.
-func (l *lane) joins(k *cluster.Link) bool {
-	return k.PullsQueues.Load() && l.joinable.Load() && (l.alone.Load() <= 0 || l.alone.Add(-1) < 0)
+func (q *Queue[M]) joins(k *cluster.Link) bool {
+	return k.PullsQueues.Load() && q.joinable.Load() && (q.alone.Load() <= 0 || q.alone.Add(-1) < 0)
 }
