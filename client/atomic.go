@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 
-	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/retry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -24,7 +22,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 		return fmt.Errorf("producer: %w", ErrClosed)
 	}
 	defer p.gate.Depart()
-	var work protocol.XAWork
+	var messages []protocol.XAMessage
 	var parcels []*parcel
 	defer func() { abandon(parcels, err) }() // which tells the observers of a success too
 	for i, m := range ms {
@@ -33,20 +31,13 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 			return fmt.Errorf("message %d: %w", i, err)
 		}
 		pc.sent.ID, parcels = pc.id, append(parcels, pc)
-		work.Messages = append(work.Messages, protocol.XAMessage{
+		messages = append(messages, protocol.XAMessage{
 			Topic: []byte(pc.topic), Queue: -1, SysFlag: pc.sysFlag, Flag: m.Flag, Born: pc.born, Properties: pc.props, Body: pc.body,
 		})
 	}
-	defer r.hold(ctx, ds)()
-	r.mu.Lock()
-	for _, d := range ds {
-		work.Receipts = append(work.Receipts, d.lease.XA())
-	}
-	r.mu.Unlock()
-	if err = r.commitOnePhase(ctx, p, ds[0].lease, work.Append(nil)); err == nil || errors.Is(err, ErrExpired) && len(ds) == 1 {
-		for _, d := range ds {
-			r.over(d.lease, err)
-		}
+	uncertain, err := r.pop.Commit(ctx, leasesOf(ds), p.group, messages)
+	if uncertain {
+		err = fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	if err != nil {
 		return fmt.Errorf("acknowledge %d messages and send %d: %w", len(ds), len(ms), err)
@@ -68,22 +59,6 @@ func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
 		}
 	}
 	return nil
-}
-
-// commitOnePhase repeats one request, which the server knows by its ID, until that is answered.
-func (r *Receiver) commitOnePhase(ctx context.Context, p *Producer, l *lease, body []byte) error {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // it never fails
-	header, uncertain := protocol.OnePhaseHeader{XID: fmt.Sprintf("0:%x:", id), Producer: p.group}, false
-	err := r.insist(ctx, l, func(ctx context.Context, k *cluster.Link) error {
-		_, err := r.m.c.links.Ask(ctx, k, protocol.ReqXaCommit, header, body)
-		uncertain = uncertain || err != nil && cluster.MayBeStored(err)
-		return err
-	})
-	if err != nil && uncertain && !errors.Is(err, ErrExpired) {
-		return fmt.Errorf("%w: %w", ErrUncertain, err)
-	}
-	return err
 }
 
 // Transform receives messages until ctx ends, and for each sends what f returns, exactly once: see [Receiver.AckAndSend]. f may be called again for
@@ -109,7 +84,7 @@ func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Co
 		if level <= 0 {
 			level = ds[0].Attempt + 2 // as the server chooses for a Consumer
 		}
-		r.giveBack(ds[0].lease.from.Conn(), ds[0], retry.Levels[min(level, len(retry.Levels))-1])
-		r.over(ds[0].lease, err)
+		r.pop.GiveBack(ds[0].lease, retry.Levels[min(level, len(retry.Levels))-1])
+		r.pop.End(ds[0].lease, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/client/internal/group"
+	"github.com/metaqio/metaq/client/internal/pop"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -187,8 +188,8 @@ type Delivery struct {
 	position int64 // in the broker's log
 	born     int64 // ms
 	stored   int64
-	raw      []byte // what is stored in place of Body, if that was compressed or kept apart, once it is open
-	lease    *lease // of a Receiver
+	raw      []byte     // what is stored in place of Body, if that was compressed or kept apart, once it is open
+	lease    *pop.Lease // of a Receiver
 }
 
 // String names the message and its place, for logs. Of the body it gives only the size.

@@ -6,6 +6,15 @@ type producerStats struct{ sent, failed, retried atomic.Int64 }
 
 type consumerStats struct{ received, consumed, failed, stuck atomic.Int64 }
 
+// count counts the outcome of a message.
+func (s *consumerStats) count(err error) {
+	if err == nil {
+		s.consumed.Add(1)
+	} else {
+		s.failed.Add(1)
+	}
+}
+
 // Stats are counters since the start, of a client's producers and consumers together. They feed any system of metrics.
 type Stats struct {
 	Sent     int64 // messages that a server has

@@ -89,6 +89,7 @@ var floors = []room{
 	{path: "client/internal/group", floor: 3, step: 2},
 	{path: "client/internal/progress", floor: 3, step: 3},
 	{path: "client/internal/fetch", floor: 3, step: 3},
+	{path: "client/internal/pop", floor: 3, step: 3},
 	{path: "client/internal/retry", floor: 3, step: 3},
 	{path: "client/internal/origin", floor: 3, step: 4},
 	{path: "client/admin", floor: 3},

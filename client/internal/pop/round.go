@@ -1,4 +1,4 @@
-package client
+package pop
 
 import (
 	"cmp"
@@ -11,7 +11,6 @@ import (
 	"github.com/metaqio/metaq/client/internal/backoff"
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/group"
-	"github.com/metaqio/metaq/client/internal/origin"
 	"github.com/metaqio/metaq/client/internal/receipt"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
@@ -31,21 +30,21 @@ type source struct {
 	lost    string  // names a pop in order whose answer did not come: who names it again gets the same messages
 }
 
-// find finds out where the topics are. An error says that some are missing, so that it has to be done again soon.
-func (r *Receiver) find(ctx context.Context) error {
+// Find finds out where the topics are. An error says that some are missing, so that it has to be done again soon.
+func (r *Receiver) Find(ctx context.Context) error {
 	var before, found []*source
 	if known := r.sources.Load(); known != nil {
 		before = *known
 	}
 	var missing []error
-	for topic, sub := range r.m.subs {
-		to, err := r.m.c.routes.Existing(ctx, topic)
+	for topic, sub := range r.o.Subscriptions {
+		to, err := r.m.Routes.Existing(ctx, topic)
 		switch {
 		case err != nil:
 			missing = append(missing, err)
 			continue
 		case len(to.Read) == 0:
-			missing = append(missing, fmt.Errorf("receive from %s: %w", r.m.c.o.ns.Unwrap(topic), ErrNoQueue))
+			missing = append(missing, fmt.Errorf("receive from %s: %w", r.m.Namespace.Unwrap(topic), cluster.ErrNoQueue))
 		}
 		for i, p := range to.Read {
 			if i > 0 && p.Broker == to.Read[i-1].Broker {
@@ -55,13 +54,13 @@ func (r *Receiver) find(ctx context.Context) error {
 			if at >= 0 {
 				found = append(found, before[at])
 			} else {
-				found = append(found, &source{Broker: p.Broker, r: r, sub: sub, names: receipt.Source{Group: r.m.group, Topic: sub.Topic, Broker: p.Name}})
+				found = append(found, &source{Broker: p.Broker, r: r, sub: sub, names: receipt.Source{Group: r.m.Group, Topic: sub.Topic, Broker: p.Name}})
 			}
 		}
 	}
 	r.sources.Store(&found)
 	if len(found) > 0 {
-		r.m.found() // the others may come
+		r.o.Found() // the others may come
 	}
 	if len(found) > len(before) {
 		r.mu.Lock()
@@ -94,15 +93,15 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 
 // round asks for messages, and waits for some if there are none. If there is one source only, it is told to wait with its answer. Of several none
 // is: each might answer, and the application would have more than it wants. So they tell when there is something, and the next round gets it.
-func (r *Receiver) round(ctx context.Context, n int) ([]*Delivery, error) {
+func (r *Receiver) round(ctx context.Context, n int) ([]*Lease, error) {
 	r.mu.Lock()
 	news := r.news // first: a source may be found while the others are asked
 	r.mu.Unlock()
 	sources, hold := r.usable()
 	switch {
 	case len(sources) == 0:
-		return nil, fmt.Errorf("the topics are gone: %w", ErrNoQueue)
-	case len(sources) == 1 && len(r.m.subs) == 1:
+		return nil, fmt.Errorf("the topics are gone: %w", cluster.ErrNoQueue)
+	case len(sources) == 1 && len(r.o.Subscriptions) == 1:
 		return r.pop(ctx, sources[0], n, hold)
 	}
 	var answering []*source
@@ -136,7 +135,7 @@ func popWithin(ctx context.Context, hold time.Duration) time.Duration {
 }
 
 // pop asks a source for messages, or takes what comes for calls that were cancelled.
-func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration) ([]*Delivery, error) {
+func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration) ([]*Lease, error) {
 	p, news := s.takeUp(true)
 	if p == nil {
 		k, err := s.Greeted(ctx)
@@ -145,7 +144,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 		}
 		p = s.begin(k, n, popWithin(ctx, hold))
 	}
-	for !isClosed(p.done) {
+	for !p.answered() {
 		select {
 		case <-p.done:
 		case <-news:
@@ -159,7 +158,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 			return nil, ctx.Err()
 		}
 	}
-	if _, refused := errors.AsType[*ServerError](p.err); p.err != nil && !refused || errors.Is(p.err, cluster.ErrLeaderless) {
+	if p.err != nil && !errors.Is(p.err, cluster.ErrRefused) || errors.Is(p.err, cluster.ErrLeaderless) {
 		return nil, s.trouble(ctx, p.err)
 	}
 	s.Works()
@@ -173,15 +172,15 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 
 // request is what a pop asks for.
 func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest {
-	o := &s.r.m.o
+	o := &s.r.o
 	h := &protocol.PopMessageRequest{
-		ConsumerGroup: []byte(s.r.m.group), Topic: []byte(s.sub.Topic), QueueId: -1, MaxMsgNums: int32(n), InvisibleTime: o.invisible.Milliseconds(),
-		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.ordered, Bname: []byte(s.Name),
+		ConsumerGroup: []byte(s.r.m.Group), Topic: []byte(s.sub.Topic), QueueId: -1, MaxMsgNums: int32(n), InvisibleTime: o.Invisible.Milliseconds(),
+		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.Ordered, Bname: []byte(s.Name),
 	}
-	if o.start.at != origin.First {
+	if !o.FromFirst {
 		h.InitMode = 1
 	}
-	if o.ordered {
+	if o.Ordered {
 		s.r.mu.Lock()
 		h.AttemptId = []byte(cmp.Or(s.lost, message.NewUniqueKey()))
 		s.lost = ""
@@ -195,7 +194,7 @@ func (s *source) trouble(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		s.FailsOver(err)
 		s.Failed(time.Now())
-		s.r.m.c.routes.Soon(s.sub.Topic)
+		s.r.m.Routes.Soon(s.sub.Topic)
 	}
 	return err
 }
@@ -237,20 +236,20 @@ func (s *source) ask(ctx context.Context, hold time.Duration) {
 		s.told(s.trouble(ctx, err))
 		return
 	}
-	cmd := m.c.links.Request(protocol.ReqNotification, &protocol.NotificationRequest{
-		ConsumerGroup: []byte(m.group), Topic: []byte(s.sub.Topic), QueueId: -1, PollTime: hold.Milliseconds(), Order: m.o.ordered,
+	cmd := m.Links.Request(protocol.ReqNotification, &protocol.NotificationRequest{
+		ConsumerGroup: []byte(m.Group), Topic: []byte(s.sub.Topic), QueueId: -1, PollTime: hold.Milliseconds(), Order: s.r.o.Ordered,
 		ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Bname: []byte(s.Name),
 	}, nil)
-	k.GoWithin(hold+m.c.o.timeout, cmd, func(a *protocol.Command, err error) {
+	k.GoWithin(hold+m.Timeout, cmd, func(a *protocol.Command, err error) {
 		var h protocol.NotificationResponse
 		switch {
 		case err != nil:
-			err = s.trouble(m.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, cluster.Unanswered(err)))
+			err = s.trouble(s.r.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, cluster.Unanswered(err)))
 		case a.Code != protocol.RespSuccess:
-			err = serverError(protocol.ReqNotification, k.Addr, a)
+			err = m.Links.Refusal(protocol.ReqNotification, k.Addr, a)
 		default:
 			if err = h.Decode(&a.Ext); err == nil && h.PollingFull {
-				err = fmt.Errorf("%s: %w: too many clients wait for messages", k.Addr, ErrBusy)
+				err = fmt.Errorf("%s: %w: too many clients wait for messages", k.Addr, s.r.o.ErrBusy)
 			}
 		}
 		s.told(err)

@@ -1,4 +1,4 @@
-package client
+package pop
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ import (
 // messages would go where nobody waits, and each time would count as an attempt.
 type poll struct {
 	done chan struct{} // closed when the following are set
-	got  []*Delivery
+	got  []*Lease
 	err  error
 	at   time.Time
 }
@@ -24,7 +24,7 @@ func (s *source) begin(k *cluster.Link, n int, hold time.Duration) *poll {
 	m := s.r.m
 	p := &poll{done: make(chan struct{})}
 	h := s.request(n, hold)
-	k.GoWithin(hold+m.c.o.timeout, m.c.links.Request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
+	k.GoWithin(hold+m.Timeout, m.Links.Request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
 		if err == nil {
 			p.got, err = s.read(k, cmd)
 		} else {
@@ -38,7 +38,7 @@ func (s *source) begin(k *cluster.Link, n int, hold time.Duration) *poll {
 		s.r.mu.Lock()
 		s.tell(p)
 		s.r.mu.Unlock()
-		if m.ctx.Err() != nil {
+		if s.r.ctx.Err() != nil {
 			s.giveUp(p.at)
 		}
 	})
@@ -51,14 +51,14 @@ func (s *source) leave(p *poll) {
 	s.left = append(s.left, p)
 	s.tell(p)
 	s.r.mu.Unlock()
-	if s.r.m.ctx.Err() != nil { // there are none
+	if s.r.ctx.Err() != nil { // there are none
 		s.giveUp(time.Now())
 	}
 }
 
 // tell has calls look that wait, if a poll was left and has brought something. The receiver's mu is held.
 func (s *source) tell(p *poll) {
-	if slices.Contains(s.left, p) && isClosed(p.done) && len(p.got) > 0 { // whoever has it may change it
+	if slices.Contains(s.left, p) && p.answered() && len(p.got) > 0 { // whoever has it may change it
 		s.r.wake()
 	}
 }
@@ -67,8 +67,8 @@ func (s *source) tell(p *poll) {
 func (s *source) takeUp(waiting bool) (p *poll, news <-chan struct{}) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
-	s.left = slices.DeleteFunc(s.left, func(p *poll) bool { return isClosed(p.done) && len(p.got) == 0 })
-	at := slices.IndexFunc(s.left, func(p *poll) bool { return isClosed(p.done) })
+	s.left = slices.DeleteFunc(s.left, func(p *poll) bool { return p.answered() && len(p.got) == 0 })
+	at := slices.IndexFunc(s.left, func(p *poll) bool { return p.answered() })
 	if at < 0 && waiting && len(s.left) > 0 {
 		at = 0
 	}
@@ -82,17 +82,26 @@ func (s *source) takeUp(waiting bool) (p *poll, news <-chan struct{}) {
 // giveUp has messages come again that came until a time and that no call has taken. They do so when servers hold no poll any more that was left by now, for
 // that might get them again.
 func (s *source) giveUp(until time.Time) {
-	var old []*Delivery
+	var old []*Lease
 	s.r.mu.Lock()
 	s.left = slices.DeleteFunc(s.left, func(p *poll) bool {
-		if !isClosed(p.done) || p.at.After(until) {
+		if !p.answered() || p.at.After(until) {
 			return false
 		}
 		old = append(old, p.got...)
 		return true
 	})
 	s.r.mu.Unlock()
-	for _, d := range old {
-		s.r.giveBack(s.Conn(), d, group.Hold)
+	for _, l := range old {
+		s.r.GiveBack(l, group.Hold)
+	}
+}
+
+func (p *poll) answered() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
 	}
 }
