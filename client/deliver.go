@@ -24,6 +24,8 @@ var elsewhere = []int32{
 const noQueue = protocol.RespInvalidParameter
 
 // deliver sends a parcel until it has arrived, may not be sent again, or the time is over. tried is how often it was sent before.
+//
+// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait: see start.
 func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, error) {
 	var cause error // of the last attempt that ctx did not cut short
 	for away := false; ; p.stats.retried.Add(1) {

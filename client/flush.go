@@ -13,7 +13,7 @@ import (
 func (p *Producer) Flush(ctx context.Context) error {
 	cohorts := p.gate.Seal()
 	if p.linger != nil {
-		p.linger.flush()
+		p.linger.Flush()
 	}
 	for _, c := range cohorts {
 		select {

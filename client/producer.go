@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/inflight"
+	"github.com/metaqio/metaq/client/internal/linger"
 	"github.com/metaqio/metaq/client/internal/merge"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -23,7 +24,7 @@ type Producer struct {
 	group  string // as the servers know it
 	gate   *inflight.Gate
 	picker *cluster.Picker
-	linger *lingerer // nil without option Linger
+	linger *linger.Collector[*parcel] // nil without option Linger
 	merger *merge.Merger[mergedSend]
 	large  sync.Map  // topics with large messages that were warned of
 	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
@@ -74,7 +75,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.picker = cluster.NewPicker(p.o.fastest)
 	if p.o.linger > 0 {
-		p.linger = newLingerer(p)
+		p.linger = linger.New(p.o.linger, p.o.batchBytes, p.sendCollected)
 	}
 	return p, nil
 }
@@ -85,7 +86,7 @@ func (p *Producer) Close() { p.closing.Do(p.close) }
 
 func (p *Producer) close() {
 	if p.linger != nil {
-		p.linger.close()
+		p.linger.Close()
 	}
 	p.gate.Close()
 	p.abort()
@@ -140,7 +141,7 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 	}
 	done := make(chan outcome, 1)
 	pc.notify = func(s Sent, err error) { done <- outcome{s, err} }
-	p.linger.add(ctx, pc)
+	p.collect(ctx, pc)
 	select {
 	case o := <-done:
 		return o.sent, o.err
@@ -168,7 +169,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	}
 	pc.done = done
 	if p.lingers(m) {
-		p.linger.add(ctx, pc)
+		p.collect(ctx, pc)
 		return
 	}
 	p.start(ctx, pc)

@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/client/internal/trace"
@@ -76,29 +74,23 @@ func (t *tracer) sent(p *Producer, pc *parcel, s Sent, err error, start time.Tim
 	if b := p.c.routes.Broker(s.Queue.Broker); b != nil {
 		host = b.Address()
 	}
-	keys := strings.Join(pc.m.Keys, " ")
-	t.Add(append([]string{pc.id}, pc.m.Keys...), "Pub", trace.Stamp(start), trace.Region, p.o.group, pc.m.Topic, pc.id, pc.m.Tag, keys, host,
-		strconv.Itoa(len(pc.m.Body)), trace.Millis(time.Since(start)), strconv.Itoa(kind), s.OffsetID, strconv.FormatBool(err == nil))
+	t.Sent(pc.traced(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
+}
+
+func (pc *parcel) traced(host string, kind int) trace.Message {
+	return trace.Message{Group: pc.p.o.group, Topic: pc.m.Topic, ID: pc.id, Tag: pc.m.Tag, Keys: pc.m.Keys, Host: host, Kind: kind}
 }
 
 // ended tells how a transaction was decided.
-func (t *tracer) ended(p *Producer, half *parcel, d Decision) {
-	if t == nil {
-		return
+func (t *tracer) ended(half *parcel, d Decision) {
+	if t != nil {
+		t.Ended(half.traced(half.to.Address(), trace.Half), d != Rollback)
 	}
-	state := "COMMIT_MESSAGE"
-	if d == Rollback {
-		state = "ROLLBACK_MESSAGE"
-	}
-	t.Add(append([]string{half.id}, half.m.Keys...), "EndTransaction", trace.Stamp(time.Now()), trace.Region, p.o.group, half.m.Topic, half.id, half.m.Tag,
-		strings.Join(half.m.Keys, " "), half.to.Address(), strconv.Itoa(trace.Half), half.id, state, "false")
 }
 
 // handling tells that a handler gets a message, and, by what it returns, what the handler said.
 func (t *tracer) handling(m *member, d *Delivery) func(error) {
-	id, request, start := d.ID(), message.NewUniqueKey(), time.Now()
-	keys, group := d.Property(message.PropertyKeys), m.c.o.ns.Unwrap(m.group)
-	t.Add(append([]string{id}, d.Keys()...), "SubBefore", trace.Stamp(start), trace.Region, group, request, id, strconv.Itoa(d.Attempt-1), keys)
+	h := t.Begin(m.c.o.ns.Unwrap(m.group), d.ID(), d.Property(message.PropertyKeys), d.Attempt-1)
 	return func(err error) {
 		code := trace.Done
 		if _, thrown := errors.AsType[*panicked](err); thrown {
@@ -106,7 +98,6 @@ func (t *tracer) handling(m *member, d *Delivery) func(error) {
 		} else if err != nil {
 			code = trace.Failed
 		}
-		t.Add(append([]string{id}, d.Keys()...), "SubAfter", request, id, trace.Millis(time.Since(start)), strconv.FormatBool(err == nil), keys, strconv.Itoa(code),
-			trace.Stamp(time.Now()), group)
+		t.Handled(h, code)
 	}
 }

@@ -121,7 +121,7 @@ func (p *Producer) end(ctx context.Context, half *parcel, sent Sent, d Decision)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.Patience()) // what was decided is told, even if nobody waits any more
 	defer cancel()
-	p.c.tracer.ended(p, half, d)
+	p.c.tracer.ended(half, d)
 	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
 		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),

@@ -2,7 +2,6 @@ package trace
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -14,31 +13,6 @@ const (
 	maxBytes   = 64 << 10
 	maxWait    = time.Second
 )
-
-// Kinds of messages in traces.
-const (
-	Normal = iota
-	Half
-	_
-	Delayed
-	Ordered
-)
-
-// Outcomes of a consumption in traces.
-const (
-	Done      = 0
-	Exception = 2
-	Failed    = 4
-)
-
-// Region is what RocketMQ's clients call a region that nobody has named.
-const Region = "DefaultRegion"
-
-// Millis formats a duration as a field.
-func Millis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-
-// Stamp formats a time as a field.
-func Stamp(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }
 
 // Batcher collects records into messages.
 type Batcher struct {
@@ -56,8 +30,8 @@ type Batcher struct {
 // escape keeps what separates records out of them.
 var escape = strings.NewReplacer("\x01", " ", "\x02", " ")
 
-// Add takes a record, whose last fields may be missing.
-func (b *Batcher) Add(keys []string, fields ...string) {
+// add takes a record, whose last fields may be missing.
+func (b *Batcher) add(keys []string, fields ...string) {
 	b.mu.Lock()
 	for i, f := range fields {
 		if i > 0 {

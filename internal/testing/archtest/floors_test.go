@@ -50,7 +50,6 @@ var floors = []room{
 	{path: "client/internal/backoff", floor: 0},
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
-	{path: "client/internal/trace", floor: 0},
 	{path: "internal/tools/localcluster", floor: 0, onlyBy: "cmd test"},
 	{path: "internal/testing/testenv", floor: 0, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
@@ -60,6 +59,7 @@ var floors = []room{
 	{path: "internal/base/place", floor: 1},
 	{path: "internal/base/orderkey", floor: 1},
 	{path: "client/internal/namespace", floor: 1},
+	{path: "client/internal/trace", floor: 1},
 	{path: "internal/storage/entry", floor: 1},
 	{path: "internal/transport/protocol", floor: 1},
 	{path: "internal/storage/commitlog", floor: 1},
@@ -85,6 +85,7 @@ var floors = []room{
 
 	{path: "internal/storage/shard", floor: 3},
 	{path: "internal/testing/xatest", floor: 3, onlyBy: "test"},
+	{path: "client/internal/linger", floor: 3},
 	{path: "client/internal/cluster", floor: 3, step: 1},
 	{path: "client/internal/group", floor: 3, step: 2},
 	{path: "client/internal/progress", floor: 3, step: 3},
