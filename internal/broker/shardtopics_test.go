@@ -209,10 +209,12 @@ func TestDeletingAGroupOnOneShardKeepsItsOffsetsOnTheOthers(t *testing.T) {
 	}
 }
 
-func TestWithAnOlderNodeChangesAreForAllShardsAndDeletionsOnOneAreRefused(t *testing.T) {
+func TestChangesOnOneShardWaitUntilAllNodesReadTheirFormat(t *testing.T) {
 	s := newShardSet(t)
 	s.format--
-	require.Equal(t, admin.NoteOlderMember, s.put("b", "T", 2))
+	s.put("", "T", 2)
+	_, err := s.admin.PutTopicOn(t.Context(), entry.Topic{Name: "T", ReadQueues: 3, WriteQueues: 3, Perm: 6}, "b")
+	require.ErrorIs(t, err, shard.ErrOlderMember)
 	require.ErrorContains(t, s.admin.DeleteTopicOn(t.Context(), "T", "b"), "cannot be deleted on b alone")
 	require.ErrorContains(t, s.admin.DeleteGroupOn(t.Context(), "G", "b", true), "cannot be deleted on b alone")
 	s.settle()

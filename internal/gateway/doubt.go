@@ -35,7 +35,7 @@ func (g *Gateway) markOf(shard string) *mark {
 	return m.(*mark)
 }
 
-// bound says where the record of a send to a leader will be. Its Term is 0 if the leader's release cannot tell.
+// bound says where the record of a send to a leader will be.
 func (m *mark) bound(ctx context.Context, r *leader.Router, to leader.Target, l broker.Leader) (sending.Doubt, error) {
 	m.mu.Lock()
 	doubt, fresh := m.doubt, m.doubt.Term == l.Term && time.Since(m.at) < markAge
@@ -45,8 +45,6 @@ func (m *mark) bound(ctx context.Context, r *leader.Router, to leader.Target, l 
 	}
 	from, err := markOp.Attempt(ctx, r, to, l, none{})
 	switch {
-	case unsupported(err):
-		return sending.Doubt{}, nil
 	case refusal.OutcomeUnknown(err):
 		return sending.Doubt{}, leader.NotSent(err)
 	case err != nil:

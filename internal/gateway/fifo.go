@@ -8,7 +8,6 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 )
 
-// receiveFIFOOp has a name that older releases refuse. Under the other name they would deliver out of order.
 var receiveFIFOOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-fifo", Repeatable: true, Large: true}
 
 func receiveOpOf(r *popping.Request) leader.Op[*popping.Request, broker.Received] {

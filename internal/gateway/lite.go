@@ -24,8 +24,7 @@ type groupTopic struct{ Group, Topic string }
 var (
 	syncLiteOp     = leader.Op[*lite.Request, none]{Name: "sync-lite", Repeatable: true}
 	consumesLiteOp = leader.Op[groupTopic, bool]{Name: "consumes-lite", Repeatable: true}
-	// Under the name of a plain receive, an older leader would deliver the messages of all lite topics.
-	receiveLiteOp = leader.Op[*popping.Request, broker.Received]{Name: "receive-lite", Repeatable: true, Large: true}
+	receiveLiteOp  = leader.Op[*popping.Request, broker.Received]{Name: "receive-lite", Repeatable: true, Large: true}
 )
 
 func (g *Gateway) handleLite() {
@@ -187,11 +186,7 @@ func (s *Session) SubscribesLite(clientID, group, topic string) bool {
 // ConsumesLite reports whether any shard sees a sign that a group receives lite topics of a topic: see [lite.Service.Consumes].
 func (s *Session) ConsumesLite(ctx context.Context, group, topic string) (bool, error) {
 	answers, errs := leader.Each(s.router.Led(), func(shard string) (bool, error) {
-		yes, err := call(ctx, s, consumesLiteOp, shard, groupTopic{group, topic})
-		if unsupported(err) {
-			return false, nil
-		}
-		return yes, err
+		return call(ctx, s, consumesLiteOp, shard, groupTopic{group, topic})
 	})
 	if slices.Contains(errs, nil) {
 		return slices.Contains(answers, true), nil

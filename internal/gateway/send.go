@@ -103,7 +103,7 @@ type clusterSend struct {
 	request *sending.Request
 	mark    *mark
 
-	doubt   sending.Doubt // where its record is, if the first unanswered attempt has stored one; Term 0: not known
+	doubt   sending.Doubt // where its record is, if the first unanswered attempt has stored one
 	unknown error         // of the last unanswered attempt; nil while there was none
 	until   uint64        // the term of that attempt
 }
@@ -116,12 +116,10 @@ func (c *clusterSend) attempt(ctx context.Context, l broker.Leader) (sent sendin
 			return sent, err
 		}
 		sent, err = sendOp.Attempt(ctx, c.router, c.to, l, c.request)
-	case l.Term <= c.until || c.doubt.Term == 0:
+	case l.Term <= c.until:
 		return sent, c.unknown
 	default:
-		if sent, err = resendOp.Attempt(ctx, c.router, c.to, l, resendRequest{c.request, c.doubt}); unsupported(err) {
-			err = c.unknown
-		}
+		sent, err = resendOp.Attempt(ctx, c.router, c.to, l, resendRequest{c.request, c.doubt})
 	}
 	if err == nil {
 		c.mark.answered(l.Term, sent.Positions)
@@ -130,5 +128,3 @@ func (c *clusterSend) attempt(ctx context.Context, l broker.Leader) (sent sendin
 	}
 	return sent, err
 }
-
-func unsupported(err error) bool { return err != nil && refusal.Of(err).Reason == refusal.Unsupported }

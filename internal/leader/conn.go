@@ -272,9 +272,9 @@ func (c *conn) execute(ctx context.Context, f frame) (out any, err error) {
 			return c.call(ctx, request{Parent: f.id}, question, answer)
 		}}
 		if r.Reserves {
-			return c.serveHeld(ctx, &r.Header, decode)
+			return c.serveHeld(ctx, &r.header, decode)
 		}
-		return c.router.Serve(ctx, &r.Header, decode)
+		return c.router.serve(ctx, &r.header, decode)
 	}
 	if r.Reserve > 0 {
 		c.reserve(r.Parent, r.Reserve)

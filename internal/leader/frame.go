@@ -31,7 +31,7 @@ const (
 
 // request begins the payload of a call.
 type request struct {
-	Header
+	header
 	Parent  uint64 `cbor:",omitempty"` // set for a question: the ID of the call whose callback answers
 	Reserve int64  `cbor:",omitempty"` // makes the question a request for so many bytes of memory
 }

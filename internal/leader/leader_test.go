@@ -226,7 +226,7 @@ func TestAnOperationAsksItsCallerAndEndsWithTheCall(t *testing.T) {
 }
 
 func FuzzFrames(f *testing.F) {
-	call, _ := encodeFrame(kindCall, 1, &request{Header: Header{Op: echo.Name, Target: onShard}}, values{Text: "x"})
+	call, _ := encodeFrame(kindCall, 1, &request{header: header{Op: echo.Name, Target: onShard}}, values{Text: "x"})
 	question, _ := encodeFrame(kindCall, 2, &request{Parent: 1}, 0)
 	refused, _ := encodeFrame(kindRefusal, 1, &refusal.Error{Reason: 200})
 	for _, seed := range [][]byte{call, question, refused} {

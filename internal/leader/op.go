@@ -40,31 +40,24 @@ type Shard struct {
 	Callback *Callback
 }
 
-// Header is the part of a call that precedes its input.
-type Header struct {
+// header is the part of a call that precedes its input.
+type header struct {
 	Op       string
 	Term     uint64 // in which the caller knows the leader; 0: any
-	Reserves bool   `cbor:",omitempty" json:"-"` // the caller wants to be asked before a large result is sent
+	Reserves bool   `cbor:",omitempty"` // the caller wants to be asked before a large result is sent
 	Target
 }
 
-// Call is an operation on its way to a node.
-type Call struct {
-	Header
-	In  any
-	Out any // a pointer
-}
-
-// A Decoder stores an input in what its argument points to.
-type Decoder func(in any) error
+// A decoder stores an input in what its argument points to.
+type decoder func(in any) error
 
 // handler is an operation without its types.
 type handler struct {
-	decode func(Decoder) (any, error)
+	decode func(decoder) (any, error)
 	run    func(context.Context, Shard, any) (any, error)
 }
 
-func decodeAs[In any](decode Decoder) (any, error) {
+func decodeAs[In any](decode decoder) (any, error) {
 	var in In
 	err := decode(&in)
 	return in, err
@@ -91,10 +84,10 @@ func (op Op[In, Out]) Call(ctx context.Context, r *Router, to Target, in In) (ou
 
 // Attempt runs the operation once, at a leader that [Router.Do] has named. Without Target.Shard, l names any node.
 func (op Op[In, Out]) Attempt(ctx context.Context, r *Router, to Target, l broker.Leader, in In) (out Out, err error) {
-	h := Header{Op: op.Name, Term: l.Term, Target: to}
+	h := header{Op: op.Name, Term: l.Term, Target: to}
 	if !l.Here {
 		h.Reserves = op.Large
-		err = r.callNode(ctx, l.ID, &Call{Header: h, In: in, Out: &out})
+		err = r.callNode(ctx, l.ID, h, in, &out)
 		return out, err
 	}
 	result, err := r.run(ctx, &h, in)
@@ -117,11 +110,11 @@ func Each[K, Out any](keys []K, f func(K) (Out, error)) ([]Out, []error) {
 	return outs, errs
 }
 
-// Serve runs a call of another node. It believes the identity in the header.
-func (r *Router) Serve(ctx context.Context, h *Header, decode Decoder) (any, error) {
+// serve runs a call of another node. It believes the identity in the header.
+func (r *Router) serve(ctx context.Context, h *header, decode decoder) (any, error) {
 	op, ok := r.handlers[h.Op]
 	if !ok {
-		return nil, Unsupported(h.Op)
+		return nil, refusal.New(refusal.Unsupported, "a node does not know the operation %s: run the same release of metaq everywhere", h.Op)
 	}
 	in, err := op.decode(decode)
 	if err != nil {
@@ -130,15 +123,10 @@ func (r *Router) Serve(ctx context.Context, h *Header, decode Decoder) (any, err
 	return r.run(ctx, h, in)
 }
 
-// Unsupported is the error of a node whose release lacks an operation.
-func Unsupported(op string) error {
-	return refusal.New(refusal.Unsupported, "a node does not know the operation %s: run the same release of metaq everywhere", op)
-}
-
 var errPanic = errors.New("the request failed in the server: see its log")
 
 // run runs an operation on this node, if the node leads the shard in the term of the call.
-func (r *Router) run(ctx context.Context, h *Header, in any) (out any, err error) {
+func (r *Router) run(ctx context.Context, h *header, in any) (out any, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			r.opts.Log.Error("an operation has panicked", "operation", h.Op, "shard", h.Shard, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
@@ -167,7 +155,7 @@ func (r *Router) run(ctx context.Context, h *Header, in any) (out any, err error
 
 // Callback takes the questions that a running operation asks its caller.
 type Callback struct {
-	decode func(Decoder) (any, error) // nil where the caller is on another node
+	decode func(decoder) (any, error) // nil where the caller is on another node
 	ask    func(ctx context.Context, question, answer any) error
 }
 

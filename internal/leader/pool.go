@@ -24,8 +24,8 @@ func (d *dial) stale() bool {
 	}
 }
 
-// callNode makes a call at another node.
-func (r *Router) callNode(ctx context.Context, node uint64, c *Call) error {
+// callNode makes a call at another node, and stores the result in out.
+func (r *Router) callNode(ctx context.Context, node uint64, h header, in, out any) error {
 	d := r.dialOf(node)
 	if d == nil {
 		return NotSent(net.ErrClosed)
@@ -35,13 +35,10 @@ func (r *Router) callNode(ctx context.Context, node uint64, c *Call) error {
 	case <-ctx.Done():
 		return NotSent(context.Cause(ctx))
 	}
-	switch fallback := r.opts.Cluster.Fallback; {
-	case d.err == nil:
-		return d.conn.call(ctx, request{Header: c.Header}, c.In, c.Out)
-	case fallback != nil:
-		return fallback(ctx, node, d.err, c)
+	if d.err != nil {
+		return NotSent(d.err)
 	}
-	return NotSent(d.err)
+	return d.conn.call(ctx, request{header: h}, in, out)
 }
 
 // dialOf returns the connection to a node, which may still be opening; nil if the router is closed.

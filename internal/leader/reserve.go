@@ -21,9 +21,9 @@ type heldResult struct {
 }
 
 // serveHeld runs an operation within this node's memory for the caller's client.
-func (c *conn) serveHeld(ctx context.Context, h *Header, decode Decoder) (any, error) {
+func (c *conn) serveHeld(ctx context.Context, h *header, decode decoder) (any, error) {
 	held := c.router.Memory().Begin(ctx, h.Identity.Addr.Addr(), nil)
-	out, err := c.router.Serve(held, h, decode)
+	out, err := c.router.serve(held, h, decode)
 	return heldResult{out, held}, err
 }
 

@@ -29,8 +29,6 @@ type Cluster struct {
 	Borrow func(shard string) (b *broker.Broker, release func()) // this node's broker, or nil
 	// Dial opens an authenticated stream to [Router.Accept] of another node.
 	Dial func(ctx context.Context, node uint64) (net.Conn, error)
-	// Fallback gets the calls for a node that Dial has failed to reach. It returns [NotSent] unless it knows another way. It may be nil.
-	Fallback func(ctx context.Context, node uint64, dialErr error, c *Call) error
 }
 
 // Router carries operations to leaders, and serves those of other nodes. Any goroutine may use it.

@@ -16,7 +16,7 @@ var authentications = map[daemon.Authentication]config.Authentication{
 	daemon.AuthenticationObserved: config.AuthenticationObserved, daemon.AuthenticationRequired: config.AuthenticationRequired,
 }
 
-// prepareAuthentication refuses a change of settings that would lock everybody out, or that a node of an older release would ignore.
+// prepareAuthentication refuses a change of settings that would lock everybody out, and raises the data format for authentication.
 func (n *Server) prepareAuthentication(ctx context.Context, values map[string]string) error {
 	switch mode := authentications[daemon.Authentication(values[daemon.RequireAuthentication])]; {
 	case mode == config.AuthenticationOff:

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
@@ -17,7 +16,6 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
-	"github.com/metaqio/metaq/internal/server/legacy"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -68,8 +66,6 @@ func (n *Server) openAPI() {
 		Config: n.apiConfig(n.opts.Settings), Version: n.opts.Version, Log: log,
 	})
 	if n.cluster != nil {
-		older := legacy.New(n.cluster, n.router, http.HandlerFunc(n.api.ServeHere), log)
-		o.Cluster.Fallback, n.closers = older.Call, append(n.closers, older.Close)
 		n.cluster.Handle(leaderStreams, func(_ uint64, c net.Conn) { n.router.Accept(c) })
 	}
 }

@@ -32,7 +32,6 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
-	"github.com/metaqio/metaq/internal/server/legacy"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -295,7 +294,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 func (n *Server) doorOptions(shard string) classic.Options {
 	o := classic.Options{NameServer: nameDoor{n.names}, Log: n.log}
 	o.Admin.SetOnShard, o.Admin.Started = n.setOnShard, n.started
-	o.Proxy.Memory, o.Proxy.OlderDetail = n.memory, legacy.Detail
+	o.Proxy.Memory = n.memory
 	o.Access = func() *access.Service { return n.access } // the door is made first
 	o.Admin.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {

@@ -3,20 +3,17 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // shardSettings are the settings that a request to one broker changes for that shard only: see config.ShardSettings.
@@ -159,9 +156,7 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 	}
 	ctx, cancel := n.broker.Audit.Outlast(ctx)
 	defer cancel()
-	if err := n.overrideShards(ctx, values, by.Actor(), only); errors.Is(err, shard.ErrOlderMember) {
-		return admin.NoteOlderMember, n.set(ctx, changes, by)
-	} else if err != nil {
+	if err := n.overrideShards(ctx, values, by.Actor(), only); err != nil {
 		return "", invalidSettings(err)
 	}
 	after := n.settingsOf(only).Settings

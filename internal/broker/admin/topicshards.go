@@ -16,9 +16,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// NoteOlderMember tells the caller that a change for one shard was made on all.
-const NoteOlderMember = "the change applies to all shards, because a node of the cluster still runs an older release"
-
 // TopicEdit returns the configuration that a shard is to have, or nil to leave the shard as it is. old is nil if the shard does not have the topic.
 // The attributes of the result are changes: "+name" sets one, and "-name" removes one.
 type TopicEdit func(old *entry.Topic) (*entry.Topic, error)
@@ -94,10 +91,6 @@ func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, 
 		change, err = a.editShards(ctx, name, old, only, edit)
 	case HomeOf(old) == only:
 		change, err = a.editUniform(ctx, name, old, false, edit)
-	}
-	if errors.Is(err, shard.ErrOlderMember) {
-		change, err = a.editUniform(ctx, name, old, false, edit)
-		return change, NoteOlderMember, err
 	}
 	t := old
 	if change != nil {

@@ -32,7 +32,7 @@ type Flags uint16
 //
 //	shard, kind, queue, time, invisible time, base, bits, order, flags, lite topic (if there is one), check value
 //
-// Older releases write the first eight and ignore the rest, so receipts hold on all nodes during an upgrade. The check value detects altered
+// Older releases wrote only the first eight, and a client may still hold such a receipt after an upgrade. The check value detects altered
 // receipts and those of other groups and topics. It is no signature: access rules protect a group.
 const (
 	oldReceiptFields, receiptFields, liteReceiptFields = 8, 10, 11

@@ -115,7 +115,7 @@ func AtLimit(setting, format string, args ...any) error {
 	return &Error{Reason: Internal, Setting: setting, Text: fmt.Sprintf(format, args...)}
 }
 
-// Follower is in the text of a follower's refusal. Nodes of older releases recognize such a refusal by it.
+// Follower is in the text of a follower's refusal.
 const Follower = "this node does not lead the shard"
 
 // Refusals of a replica.

@@ -36,7 +36,7 @@ func TestEveryRequestCodeIsAdmittedByItsRule(t *testing.T) {
 		leader := c.leader()
 		require.NoError(t, leader.b.Records.Write(t.Context(), records.Table[admission.Policy](admission.Policies).Put("access", admission.Policy{Secured: true})))
 		require.Subset(t, slices.Collect(maps.Keys(leader.door.table)), leader.door.opts.NameServer.Codes())
-		for _, id := range []*broker.Identity{nil, {Protocol: admission.Classic, Addr: remoteClient}} { // older followers send none
+		for _, id := range []*broker.Identity{nil, {Protocol: admission.Classic, Addr: remoteClient}} {
 			ask := c.forwarded(id)
 			for code, h := range leader.door.table {
 				name, remark := protocol.ReqName(code), ask(code)

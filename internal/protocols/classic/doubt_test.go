@@ -1,9 +1,7 @@
 package classic
 
 import (
-	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -428,8 +426,7 @@ func TestAnAcknowledgementInFlightIsRepeated(t *testing.T) {
 func TestASendThatNobodySettlesEndsItsConnection(t *testing.T) {
 	t.Parallel()
 	for name, prevent := range map[string]func(*flight, *testNode){
-		"no leader":       func(_ *flight, n *testNode) { n.cut(true) },
-		"an older leader": func(_ *flight, n *testNode) { n.older.Store(true) },
+		"no leader": func(_ *flight, n *testNode) { n.cut(true) },
 		"another write": func(f *flight, _ *testNode) {
 			f.send(command(protocol.ReqConsumerSendMsgBack, "", "group", "nobody", "offset", "0", "delayLevel", "0"))
 		},
@@ -452,29 +449,4 @@ func TestASendThatNobodySettlesEndsItsConnection(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestOlderReleasesShareHops(t *testing.T) {
-	withTrio(t, func(t *testing.T, c *trio) {
-		next, via := c.follower(), c.nodes[c.follower().id%3]
-		next.older.Store(true)
-		c.moveTo(next)
-		f := flight{r: c.raw(via)}
-		f.send(sendOf("T", "one"))
-		answers := f.land()
-		next.taciturn.Store(true)
-		f.send(sendOf("T", "two"))
-		next.kill()
-		c.requireTrue(f.r, append(answers, f.land()...))
-
-		leader := c.leader()
-		conn, err := c.streams(c.outsider())(t.Context(), leader.id)
-		require.NoError(t, err)
-		defer conn.Close()
-		greet(t, conn, json.RawMessage(fmt.Sprintf(`{"term":%d,"remote":"127.0.0.9:999","local":"127.0.0.4:10911"}`, leader.b.Leader().Term)))
-		conn.Write(sendOf("T", "three").AppendRequest(nil, 1, 0))
-		_, err = io.ReadFull(conn, make([]byte, 8))
-		require.NoError(t, err)
-		require.Equal(t, []string{"one", "two", "three"}, c.bodies("T"))
-	})
 }

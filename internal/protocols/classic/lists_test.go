@@ -78,7 +78,7 @@ func TestAGroupListWithARefusedEntryChangesNothing(t *testing.T) {
 	}
 }
 
-// Replicas of older releases read only Go's durations and plain numbers.
+// The log holds only Go's durations and plain numbers.
 func TestAttributesWithUnitsAreStoredInThePlainForm(t *testing.T) {
 	r := start(t, rigOptions{})
 	c := r.client(t)

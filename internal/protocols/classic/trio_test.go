@@ -3,10 +3,8 @@ package classic
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -59,7 +57,6 @@ type testNode struct {
 	frozen      atomic.Bool // towards clients
 	unconfirmed atomic.Bool // it gets no messages of raft, but its streams work
 	taciturn    atomic.Bool // its answers on hops are lost
-	older       atomic.Bool // it reads greetings as the releases do that settle no sends
 	behind      atomic.Bool // of raft it gets only the heartbeats of a leader
 }
 
@@ -165,16 +162,7 @@ func (c *trio) streams(n *testNode) func(context.Context, uint64) (net.Conn, err
 			return nil, syscall.ECONNREFUSED
 		}
 		near, far := line(n.addr, to.addr, func() bool { return n.reaches(to) && to.reaches(n) })
-		go func() {
-			end := streamEnd{far, far, to}
-			if to.older.Load() {
-				var g greeting
-				json.NewDecoder(far).Decode(&g)
-				known, _ := json.Marshal(greeting{Term: g.Term, Remote: g.Remote, Local: g.Local})
-				end.in = io.MultiReader(bytes.NewReader(known), far)
-			}
-			to.door.Accept(end, to.srv)
-		}()
+		go to.door.Accept(streamEnd{far, to}, to.srv)
 		return near, nil
 	}
 }
@@ -182,11 +170,8 @@ func (c *trio) streams(n *testNode) func(context.Context, uint64) (net.Conn, err
 // streamEnd is the leader's end of a stream.
 type streamEnd struct {
 	net.Conn
-	in io.Reader
-	n  *testNode
+	n *testNode
 }
-
-func (e streamEnd) Read(b []byte) (int, error) { return e.in.Read(b) }
 
 func (e streamEnd) Write(b []byte) (int, error) {
 	if e.n.taciturn.Load() && len(b) > 8 { // marks, and the answers to greetings, are shorter than frames

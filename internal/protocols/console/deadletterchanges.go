@@ -121,7 +121,7 @@ func (v *view) dismissDeadLetters() (*action, error) {
 // resendLetter describes the resend of one dead letter, from its own page. It counts only in the state that the confirmation has shown.
 func (v *view) resendLetter(a *action, group string, m *manage.Message) {
 	a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", group)
-	if m.State == "" { // an older release leads the shard, or the queue does not list the letter any more
+	if m.State == "" { // the queue does not list the letter any more
 		a.do = func() error { return v.Manage.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
 		return
 	}

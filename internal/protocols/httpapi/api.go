@@ -108,13 +108,6 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// ServeHere answers a request that another node has checked and passed on over HTTP.
-func (a *API) ServeHere(w http.ResponseWriter, r *http.Request) {
-	if !a.dropAbandoned(w, r, a.ruleOf(r)) {
-		a.serve(w, r)
-	}
-}
-
 // serve answers a request at this node.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // requests without an address share one part of the memory

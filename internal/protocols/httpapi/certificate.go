@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// ClientCertificate is what the node that a client has reached found in its certificate. It travels beside the headers, because older nodes pass
-// on any header that a client sends.
+// ClientCertificate is what the node that a client has reached found in its certificate. It travels beside the headers, because a client can
+// send any header.
 type ClientCertificate struct {
 	Name    string // the common name, if the certificate is valid
 	Problem string // why it is not

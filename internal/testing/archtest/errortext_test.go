@@ -19,7 +19,6 @@ import (
 // mayReadErrorTexts are the files below internal that search the text of an error.
 var mayReadErrorTexts = map[string]string{
 	"internal/tools/importer/source/cluster.go": "RocketMQ 4.9 has no code for a denial",
-	"internal/server/legacy/legacy.go":          "older nodes tell nothing else",
 	"internal/transport/protocol/replicated.go": "for clients, which also talk to RocketMQ's servers",
 }
 

@@ -199,7 +199,6 @@ var floors = []room{
 	{path: "internal/protocols/console", floor: 6, step: 16},
 
 	{path: "internal/server/shards", floor: 7, step: 30, onlyBy: "internal/server internal/tools/restore"},
-	{path: "internal/server/legacy", floor: 7, step: 30, onlyBy: "internal/server"},
 	{path: "internal/tools/restore", floor: 7, step: 31, onlyBy: "cmd test"},
 	{path: "internal/server", floor: 7, step: 31},
 	{path: "internal/testing/testcluster", floor: 7, step: 32, onlyBy: "metaqtest"}, // and tests

@@ -27,7 +27,7 @@ var mayNameRoles = map[string]string{
 }
 
 func checkRoles(shown string, src []byte) []string {
-	if isTest(shown) || mayNameRoles[shown] != "" || path.Base(shown) == "legacy.go" || strings.HasPrefix(shown, "internal/broker/admission/") {
+	if isTest(shown) || mayNameRoles[shown] != "" || strings.HasPrefix(shown, "internal/broker/admission/") {
 		return nil
 	}
 	if found := roleInCode.Find(src); found != nil {

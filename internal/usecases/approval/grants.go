@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// grants are derived from the applications. Writing them needs no newer data format: an older release ignores the table, and reconcile repairs it.
+// grants are derived from the applications. The folder of an older release may lack them, and reconcile adds them.
 const grants = records.Table[bool](admission.Grants)
 
 // Rights says whether an approved application lets its owner's services use the topic or group.
@@ -61,7 +61,7 @@ func grantChanges(before, after Application) (changes []records.Change) {
 	return changes
 }
 
-// reconcile makes the grants and the bans of broadcast match the applications, which a leader of an older release may have changed. REQUIRES: changing.
+// reconcile makes the grants and the bans of broadcast match the applications, which an older release may have stored without them. REQUIRES: changing.
 func (s *Service) reconcile(ctx context.Context) error {
 	missing := map[string]bool{}
 	for r := range applications.Ascend(s.records, "") {

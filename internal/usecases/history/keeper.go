@@ -108,7 +108,7 @@ func (k *Keeper) synchronize(ctx context.Context) {
 	k.loadFiles(ctx, now)
 	for _, peer := range k.opts.Peers() {
 		if err := k.exchange(ctx, peer, now); err != nil {
-			k.opts.Log.Debug("a node takes no part in the history", "error", err) // it is down, or runs an older release
+			k.opts.Log.Debug("a node takes no part in the history", "error", err)
 		}
 	}
 	k.History.age(now) // only now, because a merged point would cover the points that other nodes have in its gaps

@@ -36,7 +36,7 @@ func (d Denial) key() string {
 type Denials struct {
 	Items   []Denial `json:"items" doc:"The latest first; at most 1000."`
 	Total   int      `json:"total"`
-	Missing []string `json:"missing,omitempty" doc:"Shards that did not answer, or whose leader runs an older release."`
+	Missing []string `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
 var denialsOp = Define("denials", func(_ context.Context, s Shard, _ struct{}) (list []Denial, _ error) {
@@ -58,7 +58,7 @@ func (m *Service) Denials(ctx context.Context, c *broker.Caller) (out Denials, e
 	shards := m.shards()
 	parts, errs := denialsOp.each(ctx, m, c, shards, struct{}{})
 	for i, err := range errs {
-		if is(err, refusal.Unavailable, refusal.NotLeading, refusal.Unsupported) {
+		if is(err, refusal.Unavailable, refusal.NotLeading) {
 			out.Missing = append(out.Missing, shards[i])
 		} else if err != nil {
 			return Denials{}, err
@@ -168,7 +168,7 @@ func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error 
 	switch listed := strings.Join(slices.Sorted(maps.Keys(addresses)), ", "); {
 	case len(missing) > 0:
 		return &refusal.Error{Reason: refusal.Conflict, Next: "see `metaq cluster status`" + force,
-			Text: "the clients of shard " + missing[0] + " are unknown, because it does not answer or runs an older release"}
+			Text: "the clients of shard " + missing[0] + " are unknown, because it does not answer"}
 	case listed == "":
 		return nil
 	case m.catalog.Config().Authentication == config.AuthenticationOff:

@@ -58,7 +58,7 @@ func (f *bodyFilter) matches(r *message.Record) bool {
 // spent reports whether a scan has decompressed as much as it may.
 func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
 
-// searchBodiesOp is scanOp under a name that older releases refuse: they would ignore the text.
+// searchBodiesOp is scanOp for a search in bodies.
 var searchBodiesOp = Define("search-bodies", scanShard)
 
 // aheadOp counts the messages that a scan has still to examine: from its beginning, and from its cursor.

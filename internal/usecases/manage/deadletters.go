@@ -42,7 +42,7 @@ func stateOrNew(state string) (string, error) {
 	return "", invalid("state is %.20q: it is new, resent, dismissed or all", state)
 }
 
-// inState is the input of deadGroupsOp. Older releases leave it empty, which stands for all states.
+// inState is the input of deadGroupsOp.
 type inState struct{ State letters.State }
 
 var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard, in inState) (groups []string, _ error) {
@@ -66,16 +66,8 @@ var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard,
 type deadCounts struct {
 	Shard         string
 	End           int64
-	Count, Newest []int64          // Count includes all states
-	States        []letters.Counts // older releases have none
-}
-
-// of returns the counts of the group with an index.
-func (d *deadCounts) of(i int) letters.Counts {
-	if len(d.States) == 0 {
-		return letters.Counts{New: d.Count[i]}
-	}
-	return d.States[i]
+	Count, Newest []int64 // Count includes all states
+	States        []letters.Counts
 }
 
 var deadCountsOp = Define("dead-letter-counts", func(_ context.Context, s Shard, groups []string) (deadCounts, error) {
@@ -113,7 +105,7 @@ func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q Dead
 	parts, page.Missing, err = deadCountsOp.All(ctx, m, c, names.Items)
 	for _, p := range parts {
 		for i := range page.Items {
-			d, n := &page.Items[i], p.of(i)
+			d, n := &page.Items[i], p.States[i]
 			d.Count, d.Resent, d.Dismissed = d.Count+n.New, d.Resent+n.Resent, d.Dismissed+n.Dismissed
 			d.Newest = moment(max(d.Newest.UnixMilli(), p.Newest[i]))
 		}
@@ -209,7 +201,7 @@ type DeadLetter struct {
 	Client      string `json:"client,omitempty" doc:"Who had it last."`
 }
 
-// deadLetters describes what a scan has found. An older release knows no states and reports all letters, which then count as new.
+// deadLetters describes what a scan has found. A letter without a state counts as new.
 func (q *scan) deadLetters(found []Message) []DeadLetter {
 	list := make([]DeadLetter, 0, len(found))
 	for _, m := range found {
@@ -295,7 +287,7 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 		if total += p.Count[0]; s.Before != nil {
 			p.End = min(p.End, s.Before[p.Shard][0])
 		}
-		if p.End > 0 && p.of(0).Of(s.onlyState()) > 0 {
+		if p.End > 0 && p.States[0].Of(s.onlyState()) > 0 {
 			ends[p.Shard] = mark{p.End}
 		}
 	}
@@ -322,13 +314,7 @@ func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string
 		s.Letters = append(s.Letters, ref)
 	}
 	for _, p := range parts {
-		if len(p.States) == 0 {
-			return nil, 0, &refusal.Error{
-				Reason: refusal.Unsupported, Text: "the leader of shard " + p.Shard + " runs an older release, which keeps no states of dead letters",
-				Next: "finish the upgrade; until then, `metaq message resend` sends dead letters one by one",
-			}
-		}
-		total += p.of(0).Of(s.onlyState())
+		total += p.States[0].Of(s.onlyState())
 	}
 	if len(s.Letters) > 0 {
 		total = int64(len(s.Letters))

@@ -74,11 +74,6 @@ func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, 
 		return page, invalid("without a topic, from and until are times or ages")
 	}
 	parts, missing, err := findOp.All(ctx, m, c, s)
-	if is(err, refusal.Unsupported) {
-		err = &refusal.Error{
-			Reason: refusal.Unsupported, Text: "a shard's leader runs an older release, which finds an ID or key only in one topic", Next: "name the topic",
-		}
-	}
 	return Page[Message]{Items: newest(slices.Concat(parts...), s.limit()), Missing: missing}, err
 }
 
@@ -117,7 +112,7 @@ func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string
 	return page, err
 }
 
-// findAnywhere tries an ID as an offset ID first, which needs no index, and which older releases serve too.
+// findAnywhere tries an ID as an offset ID first, which needs no index.
 func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
 	id := q.ID
 	if id == "" {

@@ -147,8 +147,7 @@ func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (cha
 				j.finish()
 			}
 		}, len(shards), nil
-	case is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy, refusal.Unsupported), errors.Is(err, context.DeadlineExceeded):
-		// Unsupported: an older release leads the shard during an upgrade.
+	case is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy), errors.Is(err, context.DeadlineExceeded):
 		return func(j *resendJob) {
 			if j.State == ResendRunning && j.Waiting == "" {
 				j.Waiting = shard + ": " + err.Error()

@@ -232,8 +232,8 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ erro
 }
 
 var (
-	resetOp = Define("reset-offsets", resetShard)
-	// These have names that older releases refuse. Under the other name they would ignore fields, and set wrong offsets.
+	// One function has three names, because nodes of 52fa6c68 call all three.
+	resetOp          = Define("reset-offsets", resetShard)
 	extendedResetOp  = Define("reset-offsets-extended", resetShard)
 	broadcastResetOp = Define("reset-offsets-broadcast", resetShard)
 )
@@ -290,14 +290,10 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 	checked.DryRun = true
 	moves, err := checked.run(ctx, m, c)
 	if err == nil && r.Member == "" && len(moves.Members) > 0 { // a shard that has just changed its leader may not know every member
-		all := checked
 		for _, member := range moves.Members {
-			all.Broadcasters = append(all.Broadcasters, member.Member)
+			checked.Broadcasters = append(checked.Broadcasters, member.Member)
 		}
-		// During an upgrade, each shard resets the members that it knows.
-		if counted, refused := all.run(ctx, m, c); !is(refused, refusal.Unsupported) {
-			checked, moves, err = all, counted, refused
-		}
+		moves, err = checked.run(ctx, m, c)
 	}
 	if err != nil || r.DryRun {
 		return moves, err

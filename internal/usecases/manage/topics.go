@@ -34,7 +34,7 @@ type TopicSummary struct {
 // TopicUsage is the space that a topic takes, and the warnings about its sends.
 type TopicUsage struct {
 	sample.Size
-	ShardSizes map[string]sample.Size `json:"shard_sizes,omitempty" doc:"By shard. A shard whose leader runs an older release is missing, here and in bytes."`
+	ShardSizes map[string]sample.Size `json:"shard_sizes,omitempty" doc:"By shard."`
 	Warnings   sample.SendWarnings    `json:"warnings" doc:"Counted by the leaders of the shards since their start."`
 }
 
@@ -50,7 +50,6 @@ func (u *TopicUsage) add(shard TopicUsage) {
 	maps.Copy(u.ShardSizes, shard.ShardSizes)
 	u.Add(shard.Size)
 	u.Warnings.Add(shard.Warnings)
-	u.Estimated = u.Estimated || shard.ShardSizes == nil // an older release
 }
 
 func stored(queues []admin.QueueStats) (messages int64) {

@@ -18,7 +18,7 @@ type Consumption struct {
 	Group      string `json:"group"`
 	State      string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting"`
 	Members    int    `json:"members" doc:"That are connected."`
-	Committed  *int64 `json:"committed,omitempty" doc:"The group's offset in the message's queue. A shard that an older release leads gives only the state."`
+	Committed  *int64 `json:"committed,omitempty" doc:"The group's offset in the message's queue."`
 	Pulled     int64  `json:"pulled" doc:"The offset of the next message that members get there."`
 	Expression string `json:"expression,omitempty" doc:"What the members subscribe of the topic."`
 }

@@ -75,9 +75,6 @@ func (s *Service) ServeShared(ctx context.Context, by *broker.Caller, frame []by
 	if !codes.Has(c.Code, codes.Shared) {
 		return nil, refusal.New(refusal.Unsupported, "request type %d is not for the control shard: run the same release of metaq everywhere", c.Code)
 	}
-	if _, ok := c.Ext.Get(protocol.FieldShard); !ok { // an older release does not say which shard was asked
-		c.Ext.Set(protocol.FieldShard, protocol.AllShards)
-	}
 	a := s.Serve(ctx, nil, by, c)
 	if codes.Bounces(a) {
 		return nil, refusal.ErrFollower

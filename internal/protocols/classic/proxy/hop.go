@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"math"
 	"net"
@@ -44,13 +43,12 @@ type greeting struct {
 	Remote netip.AddrPort `json:"remote"` // the client
 	Local  netip.AddrPort `json:"local"`  // by which it has reached the follower
 
-	// Older releases ignore these, and answer helloReady.
 	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
 	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
-	Revokes bool `json:"revokes,omitempty"` // the follower takes unregistrations: see hop.revoke
+	Revokes bool `json:"revokes,omitempty"` // always set on a hop: without it, a leader of 52fa6c68 sends no unregistrations
 	Replica bool `json:"replica,omitempty"` // with Marks: the follower's own log tells it when a mark is overdue
 
-	// Identity is the client's. Older releases neither send nor read it; the leader then knows the client by Remote alone.
+	// Identity is the client's.
 	Identity *broker.Identity `json:"identity,omitempty"`
 	// Beat is the identity of the first request, a replayed heartbeat, which has no signature. The follower has verified the original.
 	Beat *broker.Identity `json:"beat,omitempty"`
@@ -61,8 +59,6 @@ const (
 	helloReady      = 1 // frames may come
 	helloUnderstood = 2 // InDoubt or Marks
 )
-
-var errOlder = errors.New("the leader's release does not settle sends in doubt")
 
 const (
 	maxGreeting = 1 << 10
@@ -93,7 +89,7 @@ func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
 	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
 		return
 	}
-	client := &guest{term: g.Term, identity: g.Identity, beat: g.Beat, entry: g.Local, revokes: g.Revokes, inDoubt: g.InDoubt, earlier: earlier}
+	client := &guest{term: g.Term, identity: g.Identity, beat: g.Beat, entry: g.Local, inDoubt: g.InDoubt, earlier: earlier}
 	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
@@ -123,23 +119,19 @@ func (n *Node) greet(ctx context.Context, node uint64, g greeting) (net.Conn, er
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	answer, err := say(conn, g)
-	if err == nil && (g.Marks || g.InDoubt > 0) && answer != helloUnderstood {
-		err = errOlder
-	}
-	return conn, err
+	return conn, say(conn, g)
 }
 
-// say writes JSON, and reads the byte that answers it.
-func say(conn net.Conn, v any) (byte, error) {
+// say writes JSON, and waits for the byte that answers it.
+func say(conn net.Conn, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	if _, err = conn.Write(b); err == nil {
 		_, err = io.ReadFull(conn, b[:1])
 	}
-	return b[0], err
+	return err
 }
 
 // serves waits until it is known whether this node serves in a term.
@@ -168,10 +160,7 @@ func (p *proxy) dial(in *inquiry, beat *broker.Identity) *hop {
 		n.log.Debug("a client's stream to the leader has ended", "client", p.s.Remote(), "error", err)
 		h.tell(func() {
 			h.open = false
-			if p.spend(); errors.Is(err, errOlder) {
-				p.giveUp(errFateUnknown)
-				return
-			}
+			p.spend()
 			p.advance()
 		})
 	})
@@ -197,7 +186,7 @@ func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry, beat *brok
 	}
 	conn, err := n.greet(ctx, to.ID, g)
 	if err == nil && in != nil {
-		_, err = say(conn, in.doubt)
+		err = say(conn, in.doubt)
 	}
 	if err != nil || !slow.Stop() {
 		return err
@@ -270,12 +259,9 @@ type hopAnswer struct {
 }
 
 // verdictOf is that of an answer. Its positions are appended to room.
-func (n *Node) verdictOf(a *protocol.Command, room *[]message.Position) Verdict {
+func verdictOf(a *protocol.Command, room *[]message.Position) Verdict {
 	if a.Code != protocol.RespSuccess {
 		detail := a.Ext.Text(protocol.FieldDetail)
-		if detail == "" && n.opts.OlderDetail != nil {
-			detail = n.opts.OlderDetail(a)
-		}
 		return Verdict{Bounce: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
 	}
 	ids, _ := a.Ext.Get("msgId")
@@ -297,7 +283,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		switch {
 		case err != nil:
 		case c.IsResponse():
-			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, h.p.w.node.verdictOf(&c, &positions)}), bytes+len(frame)
+			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
 		case c.Code == protocol.ReqUnregisterClient:
 			h.revoke(&c)
 		case c.IsOneway():

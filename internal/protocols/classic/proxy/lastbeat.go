@@ -74,12 +74,10 @@ func (p *proxy) localRelay(l *Link) *clients.Relay {
 // relay is that of a connection that another node forwards. Unregistrations travel back as one-way requests, which [hop.revoke] takes.
 func (g *guest) relay(s *remoting.Session) *clients.Relay {
 	return &clients.Relay{Entry: g.entry, Forwarded: true, Unregister: func(clientID, producer, consumer string) {
-		if g.revokes {
-			n := &protocol.Command{Code: protocol.ReqUnregisterClient, Version: protocol.ServerVersion}
-			h := protocol.UnregisterClientRequest{ClientID: clientID, ProducerGroup: producer, ConsumerGroup: consumer}
-			h.Encode(&n.Ext)
-			s.Notify(n)
-		}
+		n := &protocol.Command{Code: protocol.ReqUnregisterClient, Version: protocol.ServerVersion}
+		h := protocol.UnregisterClientRequest{ClientID: clientID, ProducerGroup: producer, ConsumerGroup: consumer}
+		h.Encode(&n.Ext)
+		s.Notify(n)
 	}}
 }
 
@@ -116,7 +114,7 @@ func (p *proxy) replay() (beat *protocol.Command, user *broker.Identity) {
 	return beat, user
 }
 
-// replayAgeField has the age of a replayed heartbeat in microseconds. Older releases ignore it.
+// replayAgeField has the age of a replayed heartbeat in microseconds.
 const replayAgeField = "metaqReplayAge"
 
 // ReplayTime is when the client sent a replayed heartbeat; zero for any other.

@@ -3,7 +3,6 @@ package proxy
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"io"
 	"net"
 	"time"
@@ -22,7 +21,7 @@ const markPeriod = 100 * time.Millisecond
 
 // keepMark keeps the door's mark fresh, until it is closed. own says that its broker is a replica of its shard.
 func (n *Node) keepMark(own bool) {
-	for older := uint64(0); ; {
+	for {
 		leader, moved := n.opts.Leader(), n.b.Shard().Progressed()
 		if own && (leader.Here || int64(n.b.Shard().Applied()) > n.mark.Load()) {
 			n.mark.Store(int64(n.b.Shard().Applied()))
@@ -30,10 +29,8 @@ func (n *Node) keepMark(own bool) {
 		switch {
 		case leader.Here:
 			n.settles.Store(leader.Term)
-		case leader.ID != 0 && leader.Term != older:
-			if errors.Is(n.hearMarks(leader, own), errOlder) {
-				older = leader.Term
-			}
+		case leader.ID != 0:
+			n.hearMarks(leader, own)
 		}
 		select {
 		case <-leader.Changed:
@@ -54,7 +51,7 @@ func (n *Node) keepMark(own bool) {
 }
 
 // hearMarks takes the marks of a leader until it is silent or replaced.
-func (n *Node) hearMarks(leader broker.Leader, own bool) error {
+func (n *Node) hearMarks(leader broker.Leader, own bool) {
 	ctx, cancel := context.WithCancel(n.ctx)
 	defer cancel()
 	n.running.Go(func() {
@@ -68,7 +65,7 @@ func (n *Node) hearMarks(leader broker.Leader, own bool) error {
 	defer silent.Stop()
 	conn, err := n.greet(ctx, leader.ID, greeting{Term: leader.Term, Marks: true, Replica: own})
 	if err != nil {
-		return err
+		return
 	}
 	n.settles.Store(leader.Term)
 	if own {
@@ -80,7 +77,7 @@ func (n *Node) hearMarks(leader broker.Leader, own bool) error {
 	}
 	for mark := make([]byte, 8); ; {
 		if _, err := io.ReadFull(conn, mark); err != nil {
-			return err
+			return
 		}
 		n.mark.Store(int64(binary.BigEndian.Uint64(mark)))
 		if !own {

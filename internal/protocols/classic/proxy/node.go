@@ -12,7 +12,6 @@ import (
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/spooled"
-	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 // defaultHold is longer than an election, and shorter than the 3 s that clients wait.
@@ -25,8 +24,6 @@ type Options struct {
 	// Leader is set where the node has no replica of the door's shard, and never names this node. The broker is then any other, and serves nothing.
 	Leader func() broker.Leader
 	Memory *memory.Budget // of the node's requests; may be nil
-	// OlderDetail finds protocol.FieldDetail for a refusal of a leader whose release sets none; may be nil.
-	OlderDetail func(*protocol.Command) string
 	// Spool takes the sends to available topics for Shard, the door's, while no leader is in reach; may be nil.
 	Spool spooled.Keeper
 	Shard string
@@ -47,7 +44,7 @@ type Node struct {
 	running sync.WaitGroup
 
 	mark    atomic.Int64  // the newest
-	settles atomic.Uint64 // the last term whose leader is known to settle sends in doubt; older releases do not
+	settles atomic.Uint64 // the last term whose leader is known to settle sends in doubt
 
 	mu      sync.Mutex // guards proxies
 	proxies map[*proxy]struct{}

@@ -36,8 +36,7 @@ type guest struct {
 	identity *broker.Identity // see greeting
 	beat     *broker.Identity // see greeting; until the first request
 
-	entry   netip.AddrPort // by which the client has reached the other node
-	revokes bool           // see greeting
+	entry netip.AddrPort // by which the client has reached the other node
 
 	inDoubt int              // so many of its next sends
 	earlier *sending.Earlier // for them
