@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var update = flag.Bool("update", false, "write what the public packages declare into docs/api.txt")
+var update = flag.Bool("update", false, "write what the public packages declare into docs/api.txt, and add new fields and operations to "+operationsFile)
 
 // TestPublicPackagesDeclareWhatIsWrittenDown shows each change of the public packages as a change of docs/api.txt, where a reviewer sees it.
 func TestPublicPackagesDeclareWhatIsWrittenDown(t *testing.T) {

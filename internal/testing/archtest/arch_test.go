@@ -16,7 +16,7 @@ import (
 
 // pkg is what `go list -json` tells of a package.
 type pkg struct {
-	Dir, ImportPath, Name                        string
+	Dir, ImportPath, Name, Export                string
 	GoFiles, CgoFiles, TestGoFiles, XTestGoFiles []string
 	IgnoredGoFiles                               []string
 	Imports, TestImports, XTestImports, Deps     []string
@@ -36,12 +36,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func goList(pattern string) ([]pkg, error) {
+func goList(args ...string) ([]pkg, error) {
 	root, err := filepath.Abs("../../..")
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("go", "list", "-e", "-json", pattern)
+	cmd := exec.Command("go", append([]string{"list", "-e", "-json"}, args...)...)
 	cmd.Dir = root
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	out, err := cmd.Output()

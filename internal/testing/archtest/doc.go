@@ -10,6 +10,7 @@
 //   - a file is longer than 500 lines (tests 1,000) or a function than 70 (tests 100); generated code and tables are excepted;
 //   - a test calls time.Sleep, or a comment promises work instead of doing it;
 //   - a public package declares something else than docs/api.txt says (-update writes that);
+//   - an operation between nodes is encoded otherwise than testdata/operations.txt says (-update adds lines, and removes none);
 //   - testdata/cases.md names a test that is not there, or lacks one that replays a case.
 //
 // What it does not do: judge style (golangci-lint does, `make lint`) or look into modules outside go.work (tools, official clients).
@@ -18,5 +19,5 @@
 // The rules are plain functions over a list of packages, and are tested themselves against a made-up house (rules_test.go).
 // To add a package: give it a line in the table of floors_test.go, a doc.go, and a line in docs/ARCHITECTURE.md.
 //
-// Goroutines: none. Files: reads the module's sources; writes docs/api.txt when it is told to.
+// Goroutines: none. Files: reads the module's sources; writes docs/api.txt and testdata/operations.txt when it is told to.
 package archtest
