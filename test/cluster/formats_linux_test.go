@@ -25,43 +25,65 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// TestFoldersOfLaterFormatsOpenWhole looks at all that testdata/README.md lists.
+// TestFoldersOfLaterFormatsOpenWhole looks at all that testdata/README.md lists for the formats.
 func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 	t.Parallel()
-	first := newNode(t)
-	unpack(t, "../../internal/server/testdata/34f9de6/stopped.tar.zst", first.path("data"))
-	first.start()
+	first := firstContents(t)
 	for format := 2; format <= daemon.FormatVersion; format++ {
-		g := unpackFormat(t, format)
-		if len(g) == 1 {
-			g[0].start()
-			g[0].awaitReady()
-		} else {
-			g.start()
-		}
-		for _, n := range g {
-			if len(g) > 1 {
-				n.lead()
-			}
-			n.awaitLock("owner", "other")
-			require.Equal(t, first.contents(), n.contents(), "format %d", format)
-			if format >= 3 {
-				n.awaitAnswer("54321", "cluster", "config")
-				a := n.call(protocol.ReqQueryTopicsByConsumer, nil, "group", "last")
-				require.NotContains(t, string(a.Body), "orders")
-			}
-			if format >= 5 {
-				n.requireRecords(format)
-			}
-		}
+		requireWhole(t, fmt.Sprint("format", format), format, first)
 	}
 }
 
+func TestFoldersOfReleasedClustersOpenWhole(t *testing.T) {
+	t.Parallel()
+	first := firstContents(t)
+	requireWhole(t, "e55e5b8", 5, first)
+	n := requireWhole(t, "52fa6c68", 11, first)[0]
+	eventually(t, func() error { return errorUnless(len(n.read("available")) >= 3, "the spool is not delivered") })
+	in := func(offset int64) place { return place{queue{"broker-a", 0}, offset} }
+	require.Equal(t, map[place]string{in(0): "kept 0", in(1): "kept 1", in(2): "kept 2"}, n.read("available"))
+}
+
+// firstContents is those of the folder of format 1, from which all others were made.
+func firstContents(t *testing.T) map[string]any {
+	n := newNode(t)
+	unpack(t, "../../internal/server/testdata/34f9de6/stopped.tar.zst", n.path("data"))
+	n.start()
+	return n.contents()
+}
+
+// requireWhole starts nodes on the folders with a name, and looks at their contents with each node as the leader.
+func requireWhole(t *testing.T, name string, format int, first map[string]any) group {
+	g := unpackFolders(t, name, format)
+	if len(g) == 1 {
+		g[0].start()
+		g[0].awaitReady()
+	} else {
+		g.start()
+	}
+	for _, n := range g {
+		if len(g) > 1 {
+			n.lead()
+		}
+		n.awaitLock("owner", "other")
+		require.Equal(t, first, n.contents(), name)
+		if format >= 3 {
+			n.awaitAnswer("54321", "cluster", "config")
+			a := n.call(protocol.ReqQueryTopicsByConsumer, nil, "group", "last")
+			require.NotContains(t, string(a.Body), "orders")
+		}
+		if format >= 5 {
+			n.requireRecords(name, format)
+		}
+	}
+	return g
+}
+
 // requireRecords looks at the further shards, and signs in to see the records.
-func (n *node) requireRecords(format int) {
+func (n *node) requireRecords(name string, format int) {
 	t := n.t
 	require.Equal(t, onEachShard("spread", "spread"), n.read("spread"))
-	password, err := os.ReadFile(fmt.Sprintf("testdata/format%d.password", format))
+	password, err := os.ReadFile("testdata/" + name + ".password")
 	require.NoError(t, err)
 	n.login(string(password))
 	for line, text := range map[string]string{
@@ -159,9 +181,9 @@ func (n *node) requireKeysAndRules() {
 	}
 }
 
-// unpackFormat gives nodes with the folders of a format.
-func unpackFormat(t *testing.T, format int) (g group) {
-	prefix := fmt.Sprintf("testdata/format%d-", format)
+// unpackFolders gives nodes with the folders that have a name.
+func unpackFolders(t *testing.T, name string, format int) (g group) {
+	prefix := "testdata/" + name + "-"
 	archives, _ := filepath.Glob(prefix + "*.tar.zst")
 	require.NotEmpty(t, archives, "a new data format needs a folder that its first commit has written")
 	for _, archive := range archives {

@@ -3,67 +3,46 @@ package cluster_test
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/metaqio/metaq/internal/cluster/operator"
 )
 
 const lettersPerShard = 5
 
-// letterCounts has the counts of a group's dead letters. An older release reports all of them in Count.
+// letterCounts has the counts of a group's dead letters.
 type letterCounts struct{ Count, Resent, Dismissed int }
 
 func TestDeadLettersKeepTheirStatesInAMixedCluster(t *testing.T) {
-	release := os.Getenv("METAQ_SHARDS_BIN")
-	if release == "" {
-		t.Skip("METAQ_SHARDS_BIN names no build of commit e55e5b8")
-	}
+	release := released(t, previousVariable)
 	t.Parallel()
-	g, api, total := newGroup(t), newAPIClient(t, ""), lettersPerShard*len(shardNames)
-	for _, n := range g {
-		n.program = []string{release}
-	}
-	g.form(len(shardNames))
+	g, api, total := newGroup(t).running(release).form(len(shardNames)), newAPIClient(t, ""), lettersPerShard*len(shardNames)
 	upgrade := func(n *node) {
 		n.kill()
 		n.program = []string{binary}
 		n.start(g.join())
 		g.awaitWhole()
 	}
-	current, older := g[0], g[2]
+	current, previous := g[0], g[2]
 	api.makeDeadLetters(current)
 	upgrade(current)
 
 	current.lead()
 	api.await(current, http.MethodPost, "/dead-letters/http/dismiss", object{"key": "k0"}, nil)
-	var job struct{ ID, State, Waiting string }
+	var job struct{ ID, State string }
 	api.await(current, http.MethodPost, "/dead-letters/http/resend", object{"rate": 2}, &job)
-	awaitJob := func(is func() bool) {
-		eventually(t, func() error {
-			if api.await(current, http.MethodGet, "/resends/"+job.ID, nil, &job); !is() {
-				return fmt.Errorf("the resend is %+v", job)
-			}
-			return nil
-		})
-	}
 
-	older.lead()
-	api.awaitLetters(current, "", letterCounts{Count: total})
+	previous.lead() // it continues the resend
 	eventually(t, func() error {
-		_, err := operator.Client{Address: current.address, Secret: secret, Shard: shardNames[0]}.MoveLeader(t.Context(), current.address, false)
-		return err
+		api.await(current, http.MethodGet, "/resends/"+job.ID, nil, &job)
+		return errorUnless(job.State == "done", "the resend is "+job.State)
 	})
-	awaitJob(func() bool { return job.Waiting != "" || job.State == "done" })
-	older.awaitAnswer("name the topic", "message", "get", "--key", "k1")
-	older.awaitAnswer("may have been sent again", "message", "resend", "--group", "http", "--from", "earliest", "--dry-run")
+	want := letterCounts{Resent: total - len(shardNames), Dismissed: len(shardNames)}
+	api.awaitLetters(current, "?state=all", want)
 
-	upgrade(older) // its replicas were written by the older release
-	older.lead()
-	awaitJob(func() bool { return job.State == "done" })
-	api.awaitLetters(current, "?state=all", letterCounts{Resent: total - len(shardNames), Dismissed: len(shardNames)})
+	upgrade(previous) // its replicas were written by the previous release
+	previous.lead()
+	api.awaitLetters(current, "?state=all", want)
 	var copies page[apiMessage]
 	api.await(current, http.MethodGet, "/topics/%25RETRY%25http+orders/messages", nil, &copies)
 	bodies := map[string]bool{}
@@ -72,6 +51,19 @@ func TestDeadLettersKeepTheirStatesInAMixedCluster(t *testing.T) {
 	}
 	require.Len(t, bodies, total-len(shardNames))
 	require.Len(t, copies.Items, len(bodies))
+}
+
+func TestDeadLettersOfAnOlderReleaseAreNewAfterAnUpgrade(t *testing.T) {
+	release := released(t, olderVariable)
+	t.Parallel()
+	g, api := newGroup(t).running(release).form(len(shardNames)), newAPIClient(t, "")
+	api.makeDeadLetters(g[0])
+	g[0].awaitAnswer("may have been sent again", "message", "resend", "--group", "http", "--from", "earliest", "--dry-run") // a new command
+	for _, n := range g {
+		n.kill()
+	}
+	g.running(binary).start()
+	api.awaitLetters(g[0], "?state=all", letterCounts{Count: lettersPerShard * len(shardNames)})
 }
 
 // await repeats a request until it succeeds: an election may come between at any time.

@@ -223,11 +223,8 @@ func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
 	g[0].awaitAnswer(fmt.Sprintf(`"position": %d`, losses[0].Position), "cluster", "status", "--output=json")
 }
 
-func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
-	old := os.Getenv("METAQ_OLD_BIN")
-	if old == "" {
-		t.Skip("METAQ_OLD_BIN names no release with data format 4")
-	}
+func TestARollingUpgradeCopiesSnapshotsAndHasAWayBack(t *testing.T) {
+	old := released(t, previousVariable)
 	t.Parallel()
 	t.Run("leaders are stopped", func(t *testing.T) { upgradeInTurn(t, old, false) })
 	t.Run("leads are moved first", func(t *testing.T) { upgradeInTurn(t, old, true) })
@@ -235,12 +232,7 @@ func TestARollingUpgradeWaitsWithNewFormats(t *testing.T) {
 
 // upgradeInTurn has the Java client too if leads are moved: with one shard, its retries all go to the leader in its route.
 func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
-	g := newGroup(t)
-	for _, n := range g {
-		n.program = []string{old}
-		n.start(g.join())
-	}
-	g[0].awaitAnswer("3 of 3", "cluster", "status")
+	g := newGroup(t).running(old).form(1)
 	l := startLoad(g)
 	if moveLeads {
 		l.addJava(g, true)
@@ -263,7 +255,6 @@ func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
 	restart(g[0], binary, true) // snapshots in both directions
 	restart(g[2], old, true)
 	restart(g[1], binary, false)
-	g[1].awaitAnswer(g[2].address+" reads only up to 4", "cluster", "rebalance", "--shards=2", "--yes")
 	g[1].admin(func(ctx context.Context, a *admin.Client) error {
 		return a.PutTopic(ctx, "meanwhile", admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead})
 	})
@@ -279,8 +270,4 @@ func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
 		require.NoError(t, err)
 		require.Equal(t, 5, folder.Format)
 	}
-	late := newNode(t)
-	late.program = []string{old}
-	late.start(append(g, late).join())
-	late.requireExit(1, "data format is 5, not 4")
 }

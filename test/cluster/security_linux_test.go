@@ -28,7 +28,7 @@ const (
 	enforceNodeTLS = "--set=cluster-tls-mode=enforcing"
 )
 
-// security switches TLS and authentication on in a cluster under load. The clients of the load sign from the start, which older releases ignore.
+// security switches TLS and authentication on in a cluster under load. The clients of the load sign from the start.
 type security struct {
 	g                    group
 	certFile, secretFile string

@@ -21,47 +21,103 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Upgrades from the first release with shards. That program itself writes the data, so timers, transactions and pop receipts are live.
+// Upgrades from released programs. The program itself writes the data, so timers, transactions and pop receipts are live.
+
+// The variables that name builds of releases.
+const (
+	previousVariable = "METAQ_PREVIOUS_BIN" // commit 52fa6c68, from which a cluster is upgraded node by node
+	olderVariable    = "METAQ_E55E5B8_BIN"  // the release before that
+)
 
 var shardNames = []string{"broker-a", "broker-b", "broker-c"}
 
 const quickSamples = "--set=sample-interval=500ms"
 
-// withRelease runs a test with each durability, on three nodes and three shards of the program that METAQ_SHARDS_BIN names.
-func withRelease(t *testing.T, test func(g group, release, durability string)) {
-	release := os.Getenv("METAQ_SHARDS_BIN")
-	if release == "" {
-		t.Skip("METAQ_SHARDS_BIN names no build of commit e55e5b8")
+// released is the program that a variable names. Without one the test is skipped.
+func released(t *testing.T, variable string) string {
+	t.Helper()
+	program := os.Getenv(variable)
+	if program == "" {
+		t.Skip(variable + " names no build of that release")
 	}
+	return program
+}
+
+// running gives all nodes a program for their next start.
+func (g group) running(program string) group {
+	for _, n := range g {
+		n.program = []string{program}
+	}
+	return g
+}
+
+// withRelease runs a test with each durability, on three nodes and three shards of the program that a variable names.
+func withRelease(t *testing.T, variable string, test func(g group, release, durability string)) {
+	release := released(t, variable)
 	t.Parallel()
 	for _, durability := range []string{"sync", "async"} {
 		t.Run("durability="+durability, func(t *testing.T) {
 			t.Parallel()
-			g := newGroup(t)
-			for _, n := range g {
-				n.program = []string{release}
-			}
+			g := newGroup(t).running(release)
 			test(g.form(len(shardNames), "--durability="+durability, quickSamples), release, "--durability="+durability)
 		})
 	}
 }
 
-func TestFoldersOfAReleasedClusterOpenWhole(t *testing.T) {
-	withRelease(t, func(g group, _, durability string) {
+func TestAnOlderClusterIsUpgradedWithAllNodesStopped(t *testing.T) {
+	withRelease(t, olderVariable, func(g group, _, durability string) {
 		state := writeState(g[0])
 		g[1].kill() // its views have to be recovered from the log
 		g[0].stop()
 		g[2].stop()
-		for _, n := range g {
-			n.program = []string{binary}
-		}
-		g.start(durability)
+		g.running(binary).start(durability)
 		state.check(g)
 	})
 }
 
+func TestAnOlderClusterIsRefusedUntilItRunsThePreviousRelease(t *testing.T) {
+	const bothWays = " runs a release older than 52fa6c68, which cannot share a cluster with this one: upgrade all nodes to 52fa6c68 first, " +
+		"or stop all nodes and upgrade them together"
+	older, previous := released(t, olderVariable), released(t, previousVariable)
+	t.Parallel()
+	g := newGroup(t).running(older).form(1)
+	g[0].putTopic("orders", admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead | admin.PermWrite})
+	g[0].sendTo(shardNames[0], "orders", "before", 0)
+	restart := func(n *node, program string) {
+		n.stop()
+		n.program = []string{program}
+		n.start(g.join())
+	}
+
+	restart(g[0], binary)
+	for _, n := range g[1:] {
+		g[0].awaitLog(n.address + bothWays)
+		g[0].awaitAnswer(n.address+bothWays, "cluster", "status", "--output=json")
+	}
+	g[1].sendTo(shardNames[0], "orders", "meanwhile", 0)
+	require.NotContains(t, g[0].said(), `"msg":"ready"`)
+
+	for _, program := range []string{previous, binary} {
+		for _, n := range g {
+			restart(n, program)
+			g.awaitWhole()
+		}
+	}
+	g[0].lead()
+	require.Subset(t, slices.Collect(maps.Values(g[0].read("orders"))), []string{"before", "meanwhile"})
+
+	late := newNode(t)
+	late.program = []string{older}
+	late.start(append(g, late).join())
+	late.awaitLog(late.address + bothWays)
+	late.kill()
+	g[0].program = []string{older} // its commands still work
+	require.Contains(t, g[0].runOwn("", "cluster", "status"), g[2].address)
+	require.Contains(t, g[0].runOwn("", "topic", "list"), "orders")
+}
+
 func TestARollingUpgradeOfShardsLosesNothing(t *testing.T) {
-	withRelease(t, func(g group, release, durability string) {
+	withRelease(t, previousVariable, func(g group, release, durability string) {
 		control := g.awaitWhole() // first, so that the steps give its shard and the others leaders of both programs
 		g = append(group{control}, g.without(control)...)
 		state := writeState(g[0])

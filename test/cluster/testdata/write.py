@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Usage: write.py PROGRAM FORMAT. Has a program write the folders of a data format: see README.md."""
+"""Usage: write.py PROGRAM FORMAT [COMMIT]. Has a program write the folders of a data format, or of a release: see README.md."""
 
 import json
 import os
@@ -89,8 +89,8 @@ def add_imports(program: str, host: str, folder: Path) -> None:
         names.wait()
 
 
-def add_records(program: str, host: str, number: int, folder: Path) -> None:
-    """Adds what came with formats 5 to 11, and keeps the administrator's password."""
+def add_records(program: str, host: str, number: int, name: str, spools: bool, folder: Path) -> str:
+    """Adds what came with formats 5 to 11, keeps the administrator's password, and returns the session."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
@@ -109,11 +109,13 @@ def add_records(program: str, host: str, number: int, folder: Path) -> None:
             receive_by_grpc(host, attempt)
     if number >= 9:
         add_imports(program, host, folder)
+    if spools:
+        run("topic create available --queues 1 --broker broker-a --attribute consistency=available")
     if number >= 11:
         prepare_branches(host)
         run("txn branch rollback 1:bb: --yes")
     password = run("access init")
-    (HERE / f"format{number}.password").write_text(password)
+    (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
     for command in (
         "access user add ada --role developer --email ada@example.com",
@@ -126,11 +128,27 @@ def add_records(program: str, host: str, number: int, folder: Path) -> None:
         run("access user add shop --role service --owner ada --pub spread --secret-stdin", stdin="the secret of format 7", token=session)
         run("access rule set shop Cluster:* --actions get", token=session)
         run("access rule set shop Topic:partial --actions all --deny --policy default --from 127.0.0.0/8", token=session)
+    return session
 
 
-def write(program: str, number: int, folder: Path) -> None:
+def fill_spool(host: str, session: str, others: list[subprocess.Popen]) -> None:
+    """Ends the other nodes, and sends three messages that the remaining node keeps in its spool."""
+    for server in others:
+        server.kill()
+        server.wait()
+    time.sleep(15)  # until the node knows that it reaches no leader
+    headers = {"Content-Type": "text/plain", "Authorization": f"Bearer {session}"}
+    for i in range(3):
+        request = urllib.request.Request(f"http://{host}:{PORT}/api/v1/topics/available/messages", f"kept {i}".encode(), headers)
+        with urllib.request.urlopen(request) as answer:
+            assert json.load(answer)["spooled"]
+
+
+def write(program: str, number: int, commit: str, folder: Path) -> None:
     """Raises the folder of format 1, and packs what each node leaves."""
-    hosts = [f"127.251.{number}.{i + 1}" for i in range(3 if number >= 4 else 1)]
+    name, network = (commit, 100 + number) if commit else (f"format{number}", number)
+    spools = bool(commit) and number >= 10
+    hosts = [f"127.251.{network}.{i + 1}" for i in range(3 if number >= 4 else 1)]
     join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
     sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
     (folder / hosts[0]).mkdir()
@@ -143,14 +161,16 @@ def write(program: str, number: int, folder: Path) -> None:
             for command in ("cluster config maxMessageSize=54321", "offset delete --group last --topic orders --yes"):
                 subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
         if number >= 5:
-            add_records(program, hosts[0], number, folder)
+            session = add_records(program, hosts[0], number, name, spools, folder)
+        if spools:
+            fill_spool(hosts[0], session, servers[1:])
     finally:
         for i, server in enumerate(servers):
             (server.kill if i == 1 else server.terminate)()
             server.wait()
     for host in hosts:
-        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"format{number}-{host}.tar.zst", "-C", folder / host, "."], check=True)
+        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}-{host}.tar.zst", "-C", folder / host, "."], check=True)
 
 
 with tempfile.TemporaryDirectory() as temporary:
-    write(sys.argv[1], int(sys.argv[2]), Path(temporary))
+    write(sys.argv[1], int(sys.argv[2]), "".join(sys.argv[3:]), Path(temporary))
