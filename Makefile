@@ -13,16 +13,13 @@ VERSION  ?= $(shell scripts/version)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
-# What the tests and race look at; "work" is every package of the modules in go.work.
-PACKAGES ?= work
-LISTED    = $(filter-out %/internal/testing/archtest,$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $(PACKAGES)))
-# These mostly wait, so they start first, while the others are compiled.
-WAITING  := %/test/ops
-TESTED    = $(filter $(WAITING),$(LISTED)) $(filter-out $(WAITING),$(LISTED))
-# make test leaves these to make test-slow, so that it ends within ten minutes on two cores, with empty caches.
 MODULE   := github.com/metaqio/metaq
-SLOW     := $(addprefix $(MODULE)/,test/% examples/% client $(addprefix internal/,server testing/conformance storage/shard \
-	transport/remoting protocols/classic protocols/console protocols/grpcapi))
+# The packages that a pattern lists, less WITHOUT: paths in the repository, with % for any text. archtest has a target of its own.
+packages  = $(filter-out $(addprefix $(MODULE)/,internal/testing/archtest $(WITHOUT)),$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $1))
+# What make race looks at; "work" is every package of the modules in go.work.
+PACKAGES ?= work
+# Many tests wait for elections and timers, so one package more runs than there are processors.
+TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
@@ -40,11 +37,11 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data
 
-test: format arch ## formatting, architecture rules and most Go tests (needs only Go)
-	@$(GO) test -vet=off $(filter-out $(SLOW),$(TESTED))
+test: format arch ## formatting, architecture rules and all tests of the main module (needs only Go)
+	@$(TEST) $(call packages,./...)
 
-test-slow: generated ## generated files and the other Go tests: Go client, protocols, console, clusters, examples
-	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(GO) test -vet=off $(filter $(SLOW),$(TESTED))
+test-slow: generated ## generated files, and the tests of the other modules: real processes, database drivers, examples
+	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) $(call packages,./test/... ./examples/...)
 
 check: test test-slow ## both
 
@@ -70,10 +67,10 @@ generated:
 # and more, and other tests of their packages have it look at the same code. `make race HISTORIES=none` runs them with it.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
 
-# RACE_SKIP is a pattern for further tests to leave out, and RACE_WITHOUT lists packages.
+# RACE_SKIP is a pattern for further tests to leave out.
 # The detector needs C; by the tag Pebble does without, as in the program.
 race: ## the Go tests with the race detector (needs a C compiler)
-	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(filter-out $(RACE_WITHOUT),$(TESTED))
+	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(call packages,$(PACKAGES))
 
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
