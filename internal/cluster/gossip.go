@@ -135,9 +135,9 @@ func (n *Node) serveWatch(_ uint64, c net.Conn) {
 		published, v := *n.published.Load(), n.view.Load()
 		var err error
 		c.SetWriteDeadline(time.Now().Add(publishTimeout))
-		switch s := v.peers[n.Self().ID].state; {
-		case s == nil:
-		case s == told:
+		switch s := v.peers[n.Self().ID].state; s {
+		case nil:
+		case told:
 			_, err = c.Write(make([]byte, 4))
 		default:
 			told, err = s, wire.WriteJSON(c, s)
