@@ -70,7 +70,7 @@ HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCu
 # RACE_SKIP is a pattern for further tests to leave out.
 # The detector needs C; by the tag Pebble does without, as in the program.
 race: ## the Go tests with the race detector (needs a C compiler)
-	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(GO) test -race -timeout 30m -vet=off -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(call packages,$(PACKAGES))
+	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(TEST) -race -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(call packages,$(PACKAGES))
 
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
