@@ -4,6 +4,7 @@
 // the reason when
 //
 //   - a package imports its own floor or a higher one (table floors), or is missing in the table;
+//   - a top-level folder of internal imports a later one (list folders);
 //   - a big library is imported by another package than its owner (table owners), or reaches the public packages at all;
 //   - go.mod requires what the product does not need, or a file of tests is outside the workspace;
 //   - a package has no doc.go with a package comment;
