@@ -187,6 +187,7 @@ var floors = []room{
 	{path: "internal/usecases/alarm", floor: 6, step: 14},
 	{path: "internal/usecases/limiting", floor: 6, step: 14},
 	{path: "internal/usecases/spooling", floor: 6, step: 14},
+	{path: "internal/usecases/spooling/integration", floor: 9, onlyBy: "nobody"}, // tests only
 	{path: "internal/usecases/removal", floor: 6, step: 14},
 	{path: "internal/usecases/history", floor: 6, step: 14},
 	{path: "internal/usecases/signon", floor: 6, step: 14},

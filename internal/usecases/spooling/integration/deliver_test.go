@@ -1,4 +1,4 @@
-package spooling_test
+package integration_test
 
 import (
 	"fmt"

@@ -1,4 +1,5 @@
-package spooling_test
+// Package integration_test tests spools on whole servers. Beside the internal tests of package spooling, it would make Go compile the server again.
+package integration_test
 
 import (
 	"context"
