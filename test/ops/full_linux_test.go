@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -156,11 +157,23 @@ func TestC199C200DiskFullerThanAllowed(t *testing.T) {
 	s.stop()
 }
 
+// Retention is switched on only when the disk is full, because a sender may be too slow to fill a disk while retention runs.
 func TestRetentionMakesRoomOnAFullDisk(t *testing.T) {
-	disk := smallDisk(t, "48m")
-	s := start(t, disk, "--set", "segment-bytes=4MiB", "--set", "max-message-bytes=256KiB", "--set", "checkpoint-bytes=1MiB", "--set", "disk-max-use=60", "--set", "disk-stop-use=100")
+	config := filepath.Join(t.TempDir(), "metaq.yaml")
+	setMaxUse := func(percent int) {
+		text := "max-message-bytes: 256KiB\ncheckpoint-bytes: 1MiB\ndisk-stop-use: 100\ndisk-max-use: %d\n"
+		require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, text, percent), 0o600))
+	}
+	setMaxUse(100)
+	s := start(t, smallDisk(t, "48m"), "--config", config, "--set", "segment-bytes=4MiB")
 	c := s.dial()
 	n := fill(t, c, 0)
-	resumed(t, c, n)
+
+	setMaxUse(60)
+	s.signal(syscall.SIGHUP)
+	s.awaitLog("old messages are given up")
+	for i := range n { // as much again as the disk holds
+		resumed(t, c, n+i)
+	}
 	s.stop()
 }
