@@ -129,7 +129,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	if err := p.choose(ctx, pc, time.Now()); err != nil {
 		return Sent{}, err
 	}
-	k, err := pc.to.Link(ctx)
+	k, err := pc.to.SendLink(ctx)
 	if err != nil {
 		p.trouble(pc)
 		return Sent{}, err
@@ -190,7 +190,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		p.merger.Learn(pc.target(), allowed)
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
-	if pc.makes || spooled { // after a spooled send, another node may know a leader
+	if pc.to.NoteSpool(k, spooled); pc.makes || spooled { // after a spooled send, another node may know a leader
 		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse
@@ -222,7 +222,7 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 		p.finish(pc, Sent{}, p.fail(pc, err))
 		return
 	}
-	if pc.link = pc.to.Conn(); pc.link == nil {
+	if pc.link = pc.to.SendConn(); pc.link == nil {
 		go p.rest(ctx, pc, 0)
 		return
 	}

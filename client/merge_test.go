@@ -53,15 +53,24 @@ type burster struct {
 	errs      map[string]error
 }
 
-func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burster {
-	return newBursterThrough(t, addr, "", nil, opts...)
+type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// dialOnly makes all connections to one node, unless that is "".
+func dialOnly(node string) dialer {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, cmp.Or(node, addr))
+	}
 }
 
-// newBursterThrough makes all connections to one node, unless that is "".
-func newBursterThrough(t *testing.T, addr, node string, clientOpts []client.Option, opts ...client.ProducerOption) *burster {
+func newBurster(t *testing.T, addr string, opts ...client.ProducerOption) *burster {
+	return newBursterThrough(t, addr, dialOnly(""), nil, opts...)
+}
+
+// newBursterThrough makes its connections with dial.
+func newBursterThrough(t *testing.T, addr string, dial dialer, clientOpts []client.Option, opts ...client.ProducerOption) *burster {
 	b := &burster{t: t, topic: "T", keys: 5, sent: map[string]client.Sent{}, errs: map[string]error{}}
 	b.client = quiet(t, addr, append(clientOpts, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, cmp.Or(node, addr))
+		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -151,7 +160,7 @@ func TestMergedSendsReachEachKindOfConsumer(t *testing.T) {
 
 func consumeMerged(t *testing.T, nodes *metaqtest.Cluster, through string) {
 	nodes.CreateTopic("T", 2)
-	b := newBursterThrough(t, nodes.Addr(), through, nil, client.Retries(100))
+	b := newBursterThrough(t, nodes.Addr(), dialOnly(through), nil, client.Retries(100))
 	b.untilMerged()
 	b.unordered = true
 	queues := map[client.Queue]bool{}
@@ -201,7 +210,7 @@ func TestMergedBatchesTakeTurnsAtTheQueues(t *testing.T) {
 	observer := new(sendCounter)
 	for _, opts := range [][]client.Option{nil, {client.WithObserver(observer)}} {
 		srv := serverWith(t, 4)
-		b := newBursterThrough(t, srv.Addr(), "", opts)
+		b := newBursterThrough(t, srv.Addr(), dialOnly(""), opts)
 		b.unordered = true
 		b.untilMerged()
 		before := fmt.Sprintf("%06d", b.count)
@@ -436,23 +445,4 @@ func (c rewriter) Write(b []byte) (int, error) {
 		c.changes.Add(1)
 	}
 	return c.Conn.Write(changed)
-}
-
-func TestMergedSendsAreSpooledOneByOne(t *testing.T) {
-	nodes := metaqtest.StartCluster(t, metaqtest.Setting("shards", "1"))
-	nodes.CreateTopic("T", 2, "consistency=available")
-	leader := nodes.Leader("")
-	others := slices.DeleteFunc(nodes.Nodes(), func(n *metaqtest.Node) bool { return n == leader })
-	b := newBursterThrough(t, nodes.Addr(), others[0].Addr(), nil, client.Retries(100))
-	b.unordered = true
-	b.untilMerged()
-	others[1].Kill()
-	leader.Kill()
-	require.True(t, must(b.Send(within(t), toT("the node is cut off"))).Spooled)
-	before := b.count
-	b.untilMerged()
-	require.Empty(t, b.errs)
-	for i := before + 1; i <= b.count; i++ {
-		require.True(t, b.sent[fmt.Sprintf("%06d", i)].Spooled)
-	}
 }

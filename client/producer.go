@@ -197,7 +197,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	if err := p.choose(ctx, pc, time.Now()); err != nil {
 		return err
 	}
-	k, err := pc.to.Link(ctx)
+	k, err := pc.to.SendLink(ctx)
 	if err != nil {
 		pc.to.Failed(time.Now())
 		return err

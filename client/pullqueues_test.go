@@ -127,7 +127,7 @@ func TestJointPullsOutliveALeader(t *testing.T) {
 			if shards == "1" {
 				through = slices.DeleteFunc(nodes.Nodes(), func(n *metaqtest.Node) bool { return n == leader })[0].Addr()
 			}
-			b := newBursterThrough(t, nodes.Addr(), through, nil, client.Retries(100))
+			b := newBursterThrough(t, nodes.Addr(), dialOnly(through), nil, client.Retries(100))
 			b.keys = 50
 			var all []*follower
 			for _, start := range followers {

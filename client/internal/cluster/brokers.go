@@ -12,6 +12,7 @@ type Broker struct {
 	links *Links
 	addr  atomic.Pointer[string] // of its master, or "" while it has none
 	conn  atomic.Pointer[Link]
+	spool atomic.Pointer[Link] // on which the last message was spooled; nil: it was not
 
 	failover atomic.Pointer[failover] // nil: it is not replicated
 	movedAt  atomic.Int64             // when its address changed last (unix ns)
@@ -34,6 +35,35 @@ func (b *Broker) Conn() *Link {
 		return k
 	}
 	return nil
+}
+
+// SendConn is Conn for messages. A node that spools them keeps its connection while the leader is looked for, because that search waits for an
+// election.
+func (b *Broker) SendConn() *Link {
+	if k := b.Conn(); k != nil {
+		return k
+	}
+	if k := b.spool.Load(); k != nil && k.Err() == nil && k.Addr == b.Address() {
+		return k
+	}
+	return nil
+}
+
+// SendLink is Link for messages: see SendConn.
+func (b *Broker) SendLink(ctx context.Context) (*Link, error) {
+	if k := b.SendConn(); k != nil {
+		return k, nil
+	}
+	return b.Link(ctx)
+}
+
+// NoteSpool notes whether a message that was sent on a connection is spooled.
+func (b *Broker) NoteSpool(k *Link, spooled bool) {
+	if spooled {
+		b.spool.Store(k)
+	} else if b.spool.Load() != nil {
+		b.spool.Store(nil)
+	}
 }
 
 // Latency is the moving mean of what Took was told.
@@ -78,6 +108,7 @@ func (b *Broker) moved(addr string) {
 // Failed has b left alone for a while.
 func (b *Broker) Failed(now time.Time) {
 	pause := min(max(2*b.pause.Load(), int64(firstPause)), int64(maxPause))
+	b.spool.Store(nil)
 	b.pause.Store(pause)
 	b.until.Store(now.UnixNano() + pause)
 }
