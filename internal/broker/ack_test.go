@@ -24,7 +24,7 @@ func newLeased(t *testing.T) *leased {
 	b.mustSend(t, &send)
 	p := b.testPass()
 	p.Begin(passBatch())
-	got, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 1, Invisible: hour})
+	got, err := p.pop.Pop(p.b.admittedRead(), &popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 1, Invisible: hour})
 	batch := p.finish()
 	require.NoError(t, err)
 	require.NoError(t, b.store.Shard.Do(t.Context(), batch))

@@ -1,11 +1,12 @@
 package broker
 
 import (
+	"context"
+	"crypto/subtle"
 	"strings"
 
-	"crypto/subtle"
-
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -13,7 +14,7 @@ import (
 
 // Admit is [admission.Check] for a request without messages. It works on any replica, and must not be called in a pass.
 func (b *Broker) Admit(c *Caller, action admission.Action, on admission.Resource) error {
-	return b.store.Admit(&c.Identity, action, on, 0)
+	return b.store.Admit(&c.Identity, action, on)
 }
 
 // Permits is Admit for a question that is no request, such as whether to show a button.
@@ -24,21 +25,12 @@ func (b *Broker) Permits(c *Caller, action admission.Action, on admission.Resour
 
 // Admit is [Broker.Admit] in a pass.
 func (l *Loop) Admit(c *Caller, action admission.Action, on admission.Resource) error {
-	return l.pass.tx.Admit(&c.Identity, action, on, 0)
-}
-
-// admitSend asks whether a caller may send messages of a size to a topic.
-func (l *Loop) admitSend(c *Caller, topic []byte, bytes int) error {
-	return l.pass.tx.Admit(&c.Identity, admission.Send, admission.Resource{Kind: admission.Topic, Name: topic}, bytes)
+	return l.pass.tx.Admit(&c.Identity, action, on)
 }
 
 // admitConsume asks whether a caller may consume a topic as a member of a group.
 func (l *Loop) admitConsume(c *Caller, group, topic []byte) error {
-	return l.Admit(c, admission.Consume, consumption(group, topic))
-}
-
-func consumption(group, topic []byte) admission.Resource {
-	return admission.Resource{Kind: admission.Group, Name: group, Topic: topic}
+	return l.Admit(c, admission.Consume, admission.Consumption(group, topic))
 }
 
 // Secured says whether there are users. It may be called in a pass.
@@ -131,3 +123,17 @@ func (b *Broker) DenialCounts(c admission.Cause) (refused, observed int64) {
 
 // Denials lists the clients that this node has refused for this shard, or would have.
 func (b *Broker) Denials() []admission.Denial { return b.store.Denials.List() }
+
+// AdmitBodies is [admission.CheckBodies].
+func (b *Broker) AdmitBodies(c *Caller, topic string) (err error) {
+	b.store.WithAdmission(func(s *admission.State) { err = admission.CheckBodies(s, &c.Identity, []byte(topic)) })
+	return err
+}
+
+// noteLook is the work of auditing that a tool reads the messages of a topic.
+func (b *Broker) noteLook(c *Caller, topic []byte) Rest {
+	return func(ctx context.Context) error {
+		b.Audit.Note(ctx, c, audit.Look(string(topic), nil))
+		return nil
+	}
+}

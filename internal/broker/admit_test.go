@@ -28,7 +28,7 @@ func controlledSend(tb testing.TB) func(producer []byte) error {
 	tb.Cleanup(func() { p.End() })
 	return func(producer []byte) error {
 		r.Producer = producer
-		_, err := p.send.Send(&r)
+		_, err := p.send.Send(admittedSend, &r)
 		batch.Msgs, batch.Records, batch.Keys = batch.Msgs[:0], batch.Records[:0], batch.Keys[:0]
 		return err
 	}
@@ -59,6 +59,7 @@ func BenchmarkEncodeControlled(b *testing.B) {
 
 // notAdmitted are the methods that take a caller and ask no admission, with the reason.
 var notAdmitted = map[string]string{
+	"Broker.AdmitBodies":             "it only adds to the admission of a look, and only with restrict-bodies",
 	"Broker.Disconnect":              "it reports a closed connection",
 	"Broker.AuthenticateSecret":      "it finds out who the caller is",
 	"Broker.Permits":                 "it is Admit without an error",

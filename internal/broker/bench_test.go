@@ -80,7 +80,7 @@ func benchmarkSend(b *testing.B, n int) {
 			p.Begin(batch)
 		}
 		r.QueueID = int32(sent & 3)
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		if sent++; sent%n == 0 {
@@ -102,7 +102,7 @@ func BenchmarkEncode(b *testing.B) {
 		if len(batch.Msgs) == 64 {
 			batch.Msgs, batch.Records, batch.Keys = batch.Msgs[:0], batch.Records[:0], batch.Keys[:0]
 		}
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -116,7 +116,7 @@ func BenchmarkPull32(b *testing.B) {
 	p, batch, r := br.testPass(), passBatch(), benchSend()
 	p.Begin(batch)
 	for range 2048 {
-		_, err := p.send.Send(&r)
+		_, err := p.send.Send(admittedSend, &r)
 		require.NoError(b, err)
 	}
 	p.End()
@@ -127,7 +127,7 @@ func BenchmarkPull32(b *testing.B) {
 		batch.Reset()
 		p.Begin(batch)
 		pull.Commit = pull.Offset
-		res, err := p.pull.Pull(&pull)
+		res, err := p.pull.Pull(p.b.admittedRead(), &pull)
 		if err != nil || res.Count != 32 {
 			b.Fatal(res, err)
 		}
@@ -161,7 +161,7 @@ func benchmarkFilteredPull(b *testing.B, s clients.Subscription, want int) {
 	p.Begin(batch)
 	for i := range 2048 {
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01C00002020BB04E0E2F2A93FBE0940000\x02WAIT\x01true\x02n\x01%d\x02TAGS\x01Tag%c\x02", i, 'A'+i%2)
-		_, err := p.send.Send(&r)
+		_, err := p.send.Send(admittedSend, &r)
 		require.NoError(b, err)
 	}
 	p.End()
@@ -175,7 +175,7 @@ func benchmarkFilteredPull(b *testing.B, s clients.Subscription, want int) {
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.pull.Pull(&pull)
+		res, err := p.pull.Pull(p.b.admittedRead(), &pull)
 		if err != nil || res.Count != want {
 			b.Fatal(res, err)
 		}
@@ -202,7 +202,7 @@ func BenchmarkScanByTag(b *testing.B) {
 			tag = "A"
 		}
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01C00002020BB04E0E2F2A93FBE0940000\x02WAIT\x01true\x02TAGS\x01%s\x02", tag)
-		_, err := p.send.Send(&r)
+		_, err := p.send.Send(admittedSend, &r)
 		require.NoError(b, err)
 		if i%1000 == 999 {
 			p.End()
@@ -215,7 +215,7 @@ func BenchmarkScanByTag(b *testing.B) {
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.pull.Pull(&pull)
+		res, err := p.pull.Pull(p.b.admittedRead(), &pull)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -241,7 +241,7 @@ func BenchmarkTransaction(b *testing.B) {
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
@@ -264,7 +264,7 @@ func BenchmarkCommit(b *testing.B) {
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		if _, err := p.send.Send(&r); err != nil { // so that there is something to commit
+		if _, err := p.send.Send(admittedSend, &r); err != nil { // so that there is something to commit
 			b.Fatal(err)
 		}
 		if _, err := p.pull.Commit(&commit); err != nil {
@@ -284,7 +284,7 @@ type benchPoll struct {
 }
 
 func (w *benchPoll) Retry(due bool) {
-	if got, _ := w.p.pull.Again(&w.pull, due); got != nil {
+	if got, _ := w.p.pull.Again(w.p.b.admittedRead(), &w.pull, due); got != nil {
 		*w.next = got.Next
 		w.polls.Remove(&w.pull.Poll)
 	}
@@ -300,7 +300,7 @@ func BenchmarkParkAndWake(b *testing.B) {
 	for b.Loop() {
 		batch.Reset()
 		p.Begin(batch)
-		res, err := p.pull.Pull(&pull)
+		res, err := p.pull.Pull(p.b.admittedRead(), &pull)
 		if err != nil || res.Status != pulling.OffsetOverflowOne && res.Status != pulling.NoMessageInQueue {
 			b.Fatal(res, err)
 		}
@@ -309,7 +309,7 @@ func BenchmarkParkAndWake(b *testing.B) {
 			b.Fatal("not parked")
 		}
 		p.pull.Park(&w.pull, &pull)
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		p.End()
@@ -340,7 +340,7 @@ func benchmarkTimedSend(b *testing.B, properties string) {
 			batch.Reset()
 			p.Begin(batch)
 		}
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		if sent++; sent%64 == 0 {
@@ -368,7 +368,7 @@ func BenchmarkDeliver(b *testing.B) {
 			batch.Reset()
 			p.Begin(batch)
 			for range min(64, n-sent) {
-				if _, err := p.send.Send(&r); err != nil {
+				if _, err := p.send.Send(admittedSend, &r); err != nil {
 					b.Fatal(err)
 				}
 				sent++

@@ -82,7 +82,7 @@ func pullSlowly(t *testing.T, meanwhile func(*Broker)) (got *pulling.Pulled, err
 	}
 	slow.Store(true)
 	var reading sync.WaitGroup
-	reading.Go(func() { got, err = b.pulling.Pull(t.Context(), pull, nil) })
+	reading.Go(func() { got, err = b.pulling.Pull(t.Context(), b.admittedRead(), pull, nil) })
 	synctest.Wait()
 	require.False(t, slow.Load(), "it waits for the disk")
 	meanwhile(b)

@@ -92,7 +92,7 @@ func TestAPreparedBranchOutlastsRetentionTimeAndAFullDisk(t *testing.T) {
 		}
 		r.crash(rng)
 		for range 30 {
-			_, err := r.b.sending.Send(t.Context(), &sending.Request{Topic: []byte("Filler"), DefaultTopic: []byte(message.TopicAutoCreate), Body: make([]byte, 60<<10)})
+			_, err := r.b.sending.Send(t.Context(), admittedSend, &sending.Request{Topic: []byte("Filler"), DefaultTopic: []byte(message.TopicAutoCreate), Body: make([]byte, 60<<10)})
 			require.NoError(t, err)
 		}
 		r.drop()

@@ -228,6 +228,7 @@ func (b *Broker) assemble(o *Options) {
 	st.Gates.Add(b.Breakers)
 	b.throttle = throttle.New(st, b.node)
 	st.Gates.Add(b.throttle)
+	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.In(tx) }
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
 	b.sending.Held = b.Breakers.Holds
 	b.Spooled = spooled.New(st, reg, b.Records, b.sending, m)
@@ -241,7 +242,7 @@ func (b *Broker) assemble(o *Options) {
 	b.delays = timers.New(st, reg, b.sending, find, m, b.timers)
 	b.transactions = transactions.New(st, b.Clients, b.senders, b.sending, m, b.txns)
 	b.Branches = branches.New(branches.Sources{
-		Store: st, Sending: b.sending, Popping: b.popping, Throttle: b.throttle, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
+		Store: st, Sending: b.sending, Popping: b.popping, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
 	})
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(st, b.Records, reg, b.sending)

@@ -23,7 +23,7 @@ func TestAMessageWithoutRoomIsNotStuck(t *testing.T) {
 		r.Properties = append(benchSend().Properties, "MSG_REGION\x01DefaultRegion\x02TRACE_ON\x01true\x02CLUSTER\x01DefaultCluster\x02"...)
 		big := strings.Repeat("v", message.MaxProperties-free-len(r.Properties)-len("big\x01\x02"))
 		r.Properties = message.AppendProperty(r.Properties, "big", big)
-		sent, err := b.sending.Send(t.Context(), &r)
+		sent, err := b.sending.Send(t.Context(), admittedSend, &r)
 		require.NoError(t, err)
 		require.NoError(t, b.retries.SendBack(t.Context(), &retries.Request{Group: "G", Position: sent.Positions[0], DelayLevel: 1, MaxReconsume: -1}))
 		key, _ := message.Property(r.Properties, message.PropertyUniqueKey)
@@ -49,7 +49,7 @@ func TestAMessageThatIsTooLargeForASmallerRingWaitsAlone(t *testing.T) {
 		}
 		p := b.testPass()
 		p.Begin(passBatch())
-		_, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 2})
+		_, err := p.pop.Pop(p.b.admittedRead(), &popping.Request{Group: []byte("G"), Topic: []byte("T"), Max: 2})
 		batch := p.finish()
 		require.NoError(t, err)
 		require.NoError(t, b.store.Shard.Do(t.Context(), batch))

@@ -35,14 +35,14 @@ func TestC028EachCauseHasItsOwnText(t *testing.T) {
 	c.DiskStopUse = -1
 	b.Configure(c)
 	b.retention.WatchDisk()
-	_, err := b.sending.Send(t.Context(), &sending.Request{Topic: []byte("T"), MaxReconsume: -1})
+	_, err := b.sending.Send(t.Context(), admittedSend, &sending.Request{Topic: []byte("T"), MaxReconsume: -1})
 	require.ErrorContains(t, err, "the disk of the broker is")
 	c.DiskStopUse = 2
 	c.Permission = config.PermRead
 	b.Configure(c)
 	b.retention.WatchDisk()
 	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "Ordered", ReadQueues: 1, WriteQueues: 1, Perm: 6, Order: true}))
-	_, err = b.sending.Send(t.Context(), &sending.Request{Topic: []byte("Ordered"), MaxReconsume: -1})
+	_, err = b.sending.Send(t.Context(), admittedSend, &sending.Request{Topic: []byte("Ordered"), MaxReconsume: -1})
 	require.ErrorContains(t, err, "sending message is forbidden")
 	require.NotContains(t, err.Error(), "disk")
 }

@@ -42,7 +42,7 @@ func killed(t *testing.T) vfs.FS {
 		r := benchSend()
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01last-%d\x02", i) // the topic may store each key once
 		r.Topic, r.QueueID, r.Body = []byte("T0"), int32(i%3), fmt.Appendf(nil, "%d %s", i, strings.Repeat("x", i%200))
-		_, err := b.sending.Send(t.Context(), &r)
+		_, err := b.sending.Send(t.Context(), admittedSend, &r)
 		require.NoError(t, err)
 	}
 	left := fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))})

@@ -202,12 +202,12 @@ func (m *dayMember) pull(q *taken) bool {
 	var body []byte
 	var err error
 	d.pass(func(p *testPass) {
-		if got, err = p.pull.Pull(r); err == nil {
+		if got, err = p.pull.Pull(p.b.admittedRead(), r); err == nil {
 			body, err = got.AppendRecords(nil)
 		}
 	})
 	if errors.Is(err, store.ErrCold) {
-		got, err = d.b.pulling.Pull(d.t.Context(), r, nil)
+		got, err = d.b.pulling.Pull(d.t.Context(), d.b.admittedRead(), r, nil)
 		require.NoError(d.t, err)
 		body, err = got.AppendRecords(nil)
 	}
@@ -340,7 +340,7 @@ func (p *dayProducer) send() {
 	if half {
 		r.Properties = append(r.Properties, "TRAN_MSG\x01true\x02PGROUP\x01P\x02"...)
 	}
-	stored, err := d.b.sending.Send(d.t.Context(), &r)
+	stored, err := d.b.sending.Send(d.t.Context(), admittedSend, &r)
 	require.NoError(d.t, err)
 	if !half {
 		d.publish(m)

@@ -47,7 +47,7 @@ func benchmarkKeys(b *testing.B, window int) {
 		r.QueueID = int32(sent & 3)
 		binary.BigEndian.PutUint64(n[:], uint64(sent))
 		hex.Encode(key, n[:])
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		if sent++; sent%64 == 0 {

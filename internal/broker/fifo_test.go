@@ -214,7 +214,7 @@ func TestC135TheSameAttemptIDGetsTheSameMessages(t *testing.T) {
 		f.b.popping.Landed(b, []*popping.Popped{other}, nil)
 		close(done)
 	}})
-	other, err := p.pop.Pop(fifoRequest(push, attemptID("y")))
+	other, err := p.pop.Pop(p.b.admittedRead(), fifoRequest(push, attemptID("y")))
 	batch := p.finish()
 	require.NoError(t, err)
 	f.expect("a1 a2", push, attemptID("x"))

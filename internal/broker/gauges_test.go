@@ -36,7 +36,7 @@ func TestLagsAndGauges(t *testing.T) {
 		topic := fmt.Sprint("T", i)
 		require.NoError(t, b.Admin(tester).PutTopic(ctx, entry.Topic{Name: topic, ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 		for k := range 10 * (i + 1) {
-			_, err := b.sending.Send(ctx, &sending.Request{Topic: []byte(topic), QueueID: int32(k % 2), Body: []byte("x"), MaxReconsume: -1})
+			_, err := b.sending.Send(ctx, admittedSend, &sending.Request{Topic: []byte(topic), QueueID: int32(k % 2), Body: []byte("x"), MaxReconsume: -1})
 			require.NoError(t, err)
 		}
 	}

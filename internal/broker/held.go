@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/throttle"
@@ -21,12 +22,13 @@ const refusals = " "
 
 // heldSend is a send that waits, or its refusal.
 type heldSend struct {
-	due     time.Time
-	to      Reply
-	size    int // that is reserved
-	caller  *Caller
-	request *sending.Request
-	refusal *refusal.Error
+	due      time.Time
+	to       Reply
+	size     int // that is reserved
+	caller   *Caller
+	admitted admission.AdmittedSend
+	request  *sending.Request
+	refusal  *refusal.Error
 }
 
 // heldOverhead is about the memory of a heldSend with its request, without the bytes that the request refers to.
@@ -37,27 +39,41 @@ var errTooManyHeld = &refusal.Error{
 	Text: "[OVERLOAD]too many sends wait for rate limits (max-held-bytes): nothing was stored, try again in 1s",
 }
 
-// limit asks the rate limits, and says whether they have taken the send over: to store it later, or to refuse it.
-func (l *Loop) limit(c *Caller, r *sending.Request, to Reply) (taken bool) {
-	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.Producer) + len(r.DefaultTopic) + heldOverhead
-	v := l.pass.limit.Decide(&throttle.Send{Topic: r.Topic, User: c.User, Body: r.Body, Batch: r.Batch, OneWay: to.OneWay, Size: size})
-	if v == (throttle.Verdict{}) {
-		if len(l.held) == 0 || l.held[to.Conn][string(r.Topic)] == nil {
-			return false
-		}
-		if !l.b.node.Reserve(size) { // it may not overtake
-			v.Refusal = errTooManyHeld
-		}
+// heldSize is the memory that a send takes while it is held.
+func heldSize(r *sending.Request) int {
+	return len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.Producer) + len(r.DefaultTopic) + heldOverhead
+}
+
+// overLimit reports whether admission has refused a send for a rate limit.
+func overLimit(err error) bool { return err != nil && refusal.Of(err).Reason == refusal.Busy }
+
+// refuseSend refuses a send: after a delay if a rate limit is the cause, because official clients retry at once.
+func (l *Loop) refuseSend(to Reply, err error) {
+	if overLimit(err) && !to.OneWay && l.b.node.Reserve(heldOverhead) {
+		l.hold(refusals, throttle.RefusalDelay, heldSend{to: to, size: heldOverhead, refusal: refusal.Of(err)})
+		return
 	}
-	switch {
-	case v.Refusal == nil:
-		l.hold(string(r.Topic), v.Wait, heldSend{to: to, size: size, caller: c, request: r.Clone()})
-	case !to.OneWay && l.b.node.Reserve(heldOverhead):
-		l.hold(refusals, throttle.RefusalDelay, heldSend{to: to, size: heldOverhead, refusal: v.Refusal})
-	default:
-		l.b.answerSend(to, nil, v.Refusal)
+	l.b.answerSend(to, nil, err)
+}
+
+// holdSend keeps a send until its delay is over, and until the held sends before it are stored.
+func (l *Loop) holdSend(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) {
+	if admitted.Delay == 0 && !l.b.node.Reserve(heldSize(r)) {
+		l.refund(admitted, r)
+		l.refuseSend(to, errTooManyHeld)
+		return
 	}
-	return true
+	l.hold(string(r.Topic), admitted.Delay, heldSend{to: to, size: heldSize(r), caller: c, admitted: admitted, request: r.Clone()})
+}
+
+// release stores a held send, unless its sender has lost the right meanwhile.
+func (l *Loop) release(s *heldSend) {
+	if err := admission.CheckSender(l.Admission(), &s.caller.Identity, new(s.request.Load())); err != nil {
+		l.refund(s.admitted, s.request)
+		l.b.answerSend(s.to, nil, err)
+		return
+	}
+	l.store(s.admitted, s.caller, s.request, s.to)
 }
 
 func (l *Loop) hold(topic string, wait time.Duration, s heldSend) {
@@ -92,7 +108,7 @@ func (l *Loop) releaseDue() {
 			if s.refusal != nil {
 				l.b.answerSend(s.to, nil, s.refusal)
 			} else {
-				l.store(s.caller, s.request, s.to)
+				l.release(&s)
 			}
 		}
 		if len(q.sends) > 0 {

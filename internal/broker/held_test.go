@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -208,11 +209,11 @@ func TestPinnedStepsGiveWayInTheirOrder(t *testing.T) {
 func decider(tb testing.TB) (decide func()) {
 	b := benchBroker(tb)
 	putTopicWith(tb, b, "T", limits.Messages, "1000000000")
-	p, send := b.newPass(), throttle.Send{Topic: []byte("T"), User: "test", Body: make([]byte, 100)}
+	p, send := b.newPass(), admission.Load{Part: admission.Part{Topic: []byte("T"), Body: make([]byte, 100)}}
 	p.begin(passBatch())
 	tb.Cleanup(p.tx.Pause)
 	return func() {
-		if p.limit.Decide(&send).Wait > 0 {
+		if admitted, err := p.tx.AdmitSend(&tester.Identity, &send); err != nil || admitted.Delay > 0 {
 			tb.Fatal("the limit was reached")
 		}
 	}

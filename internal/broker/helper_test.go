@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -24,6 +25,15 @@ func testContext(t *testing.T) (context.Context, context.CancelFunc) {
 const hour = int64(time.Hour / time.Millisecond)
 
 var tester = &Caller{Identity: Identity{User: "test", Addr: netip.MustParseAddrPort("10.0.0.1:5000")}, Host: netip.MustParseAddrPort("10.0.0.2:10911")}
+
+// admittedSend lets a test call the features below Loop.
+var admittedSend, _ = admission.CheckSend(new(admission.State), nil, &tester.Identity, new(admission.Load))
+
+// admittedRead is admittedSend for reads.
+func (b *Broker) admittedRead() admission.AdmittedRead {
+	admitted, _ := admission.CheckRead(&admission.State{Gates: &b.store.Gates}, &tester.Identity, nil, nil)
+	return admitted
+}
 
 // testPass is a pass whose batches are the test's, so that it can store them when it likes.
 type testPass struct {

@@ -57,7 +57,7 @@ func (k *keeping) send(body int, props string) message.Position {
 	k.t.Helper()
 	r := benchSend()
 	r.Topic, r.QueueID, r.Body, r.Properties = []byte("T"), 0, make([]byte, body), []byte(props)
-	sent, err := k.b.sending.Send(k.t.Context(), &r)
+	sent, err := k.b.sending.Send(k.t.Context(), admittedSend, &r)
 	require.NoError(k.t, err)
 	return sent.Positions[0]
 }
@@ -133,7 +133,7 @@ func TestC086C087ARecallInTheLastMomentHasOneOutcome(t *testing.T) {
 		r := benchSend()
 		r.Topic, r.QueueID = []byte("T"), 0
 		r.Properties = []byte("TIMER_DELAY_MS\x01" + strconv.Itoa(20+i%10) + "\x02UNIQ_KEY\x01" + strconv.Itoa(i) + "\x02")
-		sent, err := b.sending.Send(t.Context(), &r)
+		sent, err := b.sending.Send(t.Context(), admittedSend, &r)
 		require.NoError(t, err)
 		time.AfterFunc(time.Duration(20+i%12)*time.Millisecond, func() {
 			_, err := b.Recall(ctx, tester, &timers.RecallRequest{Topic: "T", Handle: string(sent.Handle)})

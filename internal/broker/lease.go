@@ -68,7 +68,7 @@ func (b *Broker) Postpone(ctx context.Context, c *Caller, r popping.Receipt, d t
 
 func (b *Broker) admitReceipts(c *Caller, receipts ...popping.Receipt) error {
 	for i := range receipts {
-		if err := b.Admit(c, admission.Consume, consumption(receipts[i].Group, receipts[i].Topic)); err != nil {
+		if err := b.Admit(c, admission.Consume, admission.Consumption(receipts[i].Group, receipts[i].Topic)); err != nil {
 			return err
 		}
 	}

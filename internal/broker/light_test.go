@@ -44,7 +44,7 @@ func pullAll(t *testing.T, b *Broker, topic string, from message.QueueOffset) (b
 func (k *keeping) sendTo(body, lights, more string) error {
 	r := benchSend()
 	r.Topic, r.QueueID, r.Body, r.Properties = []byte("T"), 0, []byte(body), []byte(message.PropertyMultiDispatch+"\x01"+lights+"\x02"+more)
-	_, err := k.b.sending.Send(k.t.Context(), &r)
+	_, err := k.b.sending.Send(k.t.Context(), admittedSend, &r)
 	return err
 }
 
@@ -66,7 +66,7 @@ func TestAMessageStandsInLightQueues(t *testing.T) {
 		default:
 			r := benchSend()
 			r.QueueID, r.Body = 0, []byte(body)
-			_, err := k.b.sending.Send(t.Context(), &r)
+			_, err := k.b.sending.Send(t.Context(), admittedSend, &r)
 			require.NoError(t, err)
 		}
 		switch i {
@@ -169,7 +169,7 @@ func TestLightQueuesThatCannotBe(t *testing.T) {
 	require.NoError(t, k.sendTo("m", "%LMQ%a", ""))
 	p := k.b.testPass()
 	p.Begin(passBatch())
-	_, err := p.pop.Pop(&popping.Request{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 1})
+	_, err := p.pop.Pop(p.b.admittedRead(), &popping.Request{Group: []byte("G"), Topic: []byte("%LMQ%a"), Max: 1})
 	p.End()
 	require.ErrorContains(t, err, "pulled, not popped")
 	require.ErrorContains(t, k.b.retries.SendBack(t.Context(), &retries.Request{Group: "%LMQ%g", MaxReconsume: -1}), "no retries")
@@ -201,7 +201,7 @@ func BenchmarkLightQueues(b *testing.B) {
 			p.Begin(batch)
 		}
 		r.Properties = fmt.Appendf(props, "%s\x01%s,%s\x02", message.PropertyMultiDispatch, names[i*7919%n], names[(i*7919+1)%n])
-		if _, err := p.send.Send(&r); err != nil {
+		if _, err := p.send.Send(admittedSend, &r); err != nil {
 			b.Fatal(err)
 		}
 		if i++; i%64 == 0 {

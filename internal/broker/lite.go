@@ -24,7 +24,7 @@ func (b *Broker) SyncLite(ctx context.Context, c *Caller, r *lite.Request) error
 
 // ConsumesLite is [lite.Service.Consumes].
 func (b *Broker) ConsumesLite(c *Caller, group, topic string) (bool, error) {
-	if err := b.Admit(c, admission.Consume, consumption([]byte(group), []byte(topic))); err != nil {
+	if err := b.Admit(c, admission.Consume, admission.Consumption(group, topic)); err != nil {
 		return false, err
 	}
 	return b.lite.Consumes(group, topic), nil

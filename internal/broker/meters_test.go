@@ -24,7 +24,7 @@ func meteredBroker(t *testing.T) *Broker {
 func (b *Broker) sendN(t *testing.T, topic string, n int) {
 	t.Helper()
 	for range n {
-		_, err := b.sending.Send(t.Context(), &sending.Request{Topic: []byte(topic), Body: []byte("x"), MaxReconsume: -1})
+		_, err := b.sending.Send(t.Context(), admittedSend, &sending.Request{Topic: []byte(topic), Body: []byte("x"), MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 }
@@ -76,7 +76,7 @@ func TestExpiredSegmentsAreDroppedByOrder(t *testing.T) {
 	require.False(t, dropped, "nothing is old")
 	body := make([]byte, 64<<10)
 	for range 40 {
-		_, err := b.sending.Send(t.Context(), &sending.Request{Topic: []byte("T"), Body: body, MaxReconsume: -1})
+		_, err := b.sending.Send(t.Context(), admittedSend, &sending.Request{Topic: []byte("T"), Body: body, MaxReconsume: -1})
 		require.NoError(t, err)
 	}
 	c := *b.Config()

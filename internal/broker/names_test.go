@@ -30,7 +30,7 @@ func limited(t *testing.T, topics, groups int) *Broker {
 func sendTo(b *Broker, topic string) error {
 	r := benchSend()
 	r.Topic, r.DefaultTopic, r.DefaultQueues = []byte(topic), []byte(message.TopicAutoCreate), 1
-	_, err := b.sending.Send(context.Background(), &r)
+	_, err := b.sending.Send(context.Background(), admittedSend, &r)
 	return err
 }
 

@@ -13,7 +13,7 @@ import (
 
 // Commit stores how far a group has consumed a queue, as far as the caller may say so: see [pulling.Pass.Commit].
 func (l *Loop) Commit(c *Caller, r *pulling.CommitRequest, to Reply) {
-	if err := l.Admit(c, admission.Commit, consumption(r.Group, r.Topic)); err != nil {
+	if err := l.Admit(c, admission.Commit, admission.Consumption(r.Group, r.Topic)); err != nil {
 		l.b.finish(to, err)
 		return
 	}
@@ -53,7 +53,7 @@ type OffsetRequest struct {
 
 // Offset tells how far a group has consumed a queue. The reason NoOffset leaves it to the client where it begins.
 func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
-	if err := l.Admit(c, admission.ReadProgress, consumption(r.Group, r.Topic)); err != nil {
+	if err := l.Admit(c, admission.ReadProgress, admission.Consumption(r.Group, r.Topic)); err != nil {
 		l.b.finish(to, err)
 		return
 	}

@@ -16,7 +16,7 @@ func TestACommitThatDoesNotArriveIsForgotten(t *testing.T) {
 	send := benchSend()
 	send.QueueID = 1
 	for range 9 {
-		_, err := b.sending.Send(t.Context(), &send)
+		_, err := b.sending.Send(t.Context(), admittedSend, &send)
 		require.NoError(t, err)
 	}
 	commit(t, b, "G", "T", 1, 2)
@@ -36,7 +36,7 @@ func TestACommitThatDoesNotArriveIsForgotten(t *testing.T) {
 	}
 
 	p.Begin(batch)
-	_, err := p.pull.Pull(&pulling.Request{Group: []byte("G"), Topic: []byte("T"), QueueID: 1, Offset: 7, Commit: 7, Max: 1, HasExpression: true, Expression: []byte("*")})
+	_, err := p.pull.Pull(p.b.admittedRead(), &pulling.Request{Group: []byte("G"), Topic: []byte("T"), QueueID: 1, Offset: 7, Commit: 7, Max: 1, HasExpression: true, Expression: []byte("*")})
 	require.NoError(t, err)
 	batch.Term = 1000 // another leader's
 	require.True(t, p.End())

@@ -12,6 +12,9 @@ import (
 // maxWait bounds how long a request waits for messages.
 const maxWait = 5 * time.Minute
 
+// loginTime is how long a token or a session counts for a classic request that waits. Only the control shard can verify one.
+const loginTime = 500 * time.Millisecond
+
 // parked is the requests of one connection that wait for messages.
 type parked struct{ list []waiter }
 
@@ -30,6 +33,7 @@ type place struct {
 	among  *parked
 	index  int
 	mode   config.Authentication // in which the request came
+	expiry time.Time             // after which its token or session has to be shown again; zero: it has none
 }
 
 func (p *place) seat() *place { return p }
@@ -41,31 +45,34 @@ func (l *Loop) park(w waiter, c *Caller, to Reply) {
 		among = &parked{}
 		l.parked[to.Conn] = among
 	}
-	*w.seat() = place{l, c, to, among, len(among.list), l.Admission().Authentication}
+	*w.seat() = place{loop: l, caller: c, to: to, among: among, index: len(among.list), mode: l.Admission().Authentication}
+	if c.Role != "" && c.Protocol == admission.Classic {
+		w.seat().expiry = time.Now().Add(loginTime)
+	}
 	among.list = append(among.list, w)
 }
 
 // outdated says that the client may have valid credentials although the request has none any more: its signature was not verified in the mode in which
-// it came, or its key was revoked since. Such a request gets an empty answer instead of a refusal, and the client's next one is judged.
+// it came, its key was revoked since, or its login may have ended. Such a request gets an empty answer instead of a refusal, and the client's next one is judged.
 func (p *place) outdated() bool {
 	state, id := p.loop.Admission(), &p.caller.Identity
 	switch {
 	case !state.Authenticates():
 		return false
-	case p.mode != state.Authentication:
+	case p.mode != state.Authentication, !p.expiry.IsZero() && time.Now().After(p.expiry):
 		return true
 	}
 	return id.Key != "" && id.Key != admission.CertificateKey && admission.Authenticated(state, id) != nil
 }
 
-// refused ends a wait if the caller has lost the right to consume meanwhile.
-func (p *place) refused(group, topic []byte) bool {
-	err := p.loop.admitConsume(p.caller, group, topic)
+// readmit judges a request again that has waited. It ends the wait if the caller has lost the right to consume meanwhile.
+func (p *place) readmit(group, topic []byte) (_ admission.AdmittedRead, ok bool) {
+	admitted, err := p.loop.pass.tx.AdmitRead(&p.caller.Identity, group, topic)
 	if err != nil {
 		p.among.list[p.index].end()
 		p.loop.b.finish(p.to, err)
 	}
-	return err != nil
+	return admitted, err == nil
 }
 
 // vacate undoes park.

@@ -25,7 +25,9 @@ type pass struct {
 func (b *Broker) newPass() pass {
 	tx := b.store.NewTx()
 	picker, send := match.NewPicker(b.store, tx), b.sending.In(tx)
-	return pass{tx, picker, b.throttle.In(tx), send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
+	limit := b.throttle.In(tx)
+	tx.SetLimits(limit)
+	return pass{tx, picker, limit, send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
 }
 
 // begin takes the views; changes go into batch.

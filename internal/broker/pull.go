@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -16,26 +17,22 @@ var errTooManyPulls = refusal.New(refusal.Busy, "[OVERLOAD]system busy: too many
 // Pull reads a queue from an offset on. If there is nothing, it waits as long as the request allows. The group is made first if it may be.
 func (l *Loop) Pull(c *Caller, r *pulling.Request, to Reply) {
 	l.b.Stats.Pulls.Add(1)
-	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
-		l.b.finish(to, err)
-		return
-	}
 	l.pull(c, r, to)
 }
 
 // PullQueues reads several queues of a topic without waiting. For each of count queues, next puts the queue's part into r, and take gets the result
 // unless the queue is idle or needs [Loop.Pull]. It stops at max-pull-bytes. If it returns false, it has refused the request.
 func (l *Loop) PullQueues(c *Caller, r *pulling.Request, to Reply, count int, next func(i int), take func(i int, got *pulling.Pulled)) bool {
-	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
-		l.b.finish(to, err)
+	admitted, ok := l.beginPull(c, r, to)
+	if !ok {
 		return false
 	}
-	if !l.beginPull(c, r, to) {
-		return false
+	if l.Admission().RestrictsLook(r.Group) { // each queue needs Loop.Pull, which audits the look
+		return true
 	}
 	for i, size := 0, 0; i < count; i++ {
 		next(i)
-		got, err := l.pass.pull.Pull(r)
+		got, err := l.pass.pull.Pull(admitted, r)
 		if err != nil || got.Idle() {
 			continue
 		}
@@ -50,23 +47,35 @@ func (l *Loop) PullQueues(c *Caller, r *pulling.Request, to Reply, count int, ne
 	return true
 }
 
-// beginPull completes a request, or refuses it if this node does not lead.
-func (l *Loop) beginPull(c *Caller, r *pulling.Request, to Reply) bool {
+// beginPull admits and completes a request. Otherwise it refuses the request, as it does if this node does not lead.
+func (l *Loop) beginPull(c *Caller, r *pulling.Request, to Reply) (_ admission.AdmittedRead, ok bool) {
+	admitted, err := l.pass.tx.AdmitRead(&c.Identity, r.Group, r.Topic)
+	if err != nil {
+		l.b.finish(to, err)
+		return admitted, false
+	}
 	if l.follows(to) {
-		return false
+		return admitted, false
 	}
 	if l.pulling.IsZero() {
 		l.pulling = time.Now()
 	}
-	r.Client, r.User, r.UsesOffsets = c.Client(), c.User, r.Lite && c.UsesOffsets()
-	return true
+	r.Client, r.UsesOffsets = c.Client(), r.Lite && c.UsesOffsets()
+	return admitted, true
 }
 
+// pull serves a request, also each time that it has waited for something else than messages.
 func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
-	if !l.beginPull(c, r, to) {
+	admitted, ok := l.beginPull(c, r, to)
+	if !ok {
 		return
 	}
-	got, err := l.pass.pull.Pull(r)
+	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
+		own := r.Clone()
+		l.Go(to, prepare(l.b.noteLook(c, own.Topic), func() { l.pull(c, own, to) }))
+		return
+	}
+	got, err := l.pass.pull.Pull(admitted, r)
 	switch {
 	case errors.Is(err, store.ErrNewGroup):
 		own := r.Clone()
@@ -75,34 +84,40 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 		l.b.finish(to, err)
 	case to.OneWay:
 	case err != nil:
-		l.pullFromDisk(r.Clone(), to)
+		l.pullFromDisk(c, r.Clone(), to)
 	case r.Suspend > 0 && got.Idle() && !to.Conn.HalfClosed():
 		l.parkPull(c, r, to)
 	case got.Status == pulling.Found && !to.Conn.Room(got.Bytes()):
 		own := r.Clone()
 		to.Conn.Later(func() { l.pull(c, own, to) })
 	case to.Conn.Pulled(to, got) != nil:
-		l.pullFromDisk(r.Clone(), to)
+		l.pullFromDisk(c, r.Clone(), to)
 	default:
 		l.pulled++
 	}
 }
 
-func (l *Loop) pullFromDisk(r *pulling.Request, to Reply) {
+func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 	began := time.Now()
 	l.read(l.b.consumers, to, func(ctx context.Context, detached Reply) error {
-		var got *pulling.Pulled
 		turn, err := l.b.store.GroupTurn(ctx, string(r.Group), budget.Poll)
-		switch {
-		case errors.Is(err, budget.ErrLimited):
-			got, err = l.b.pulling.Postpone(r)
-		case err == nil:
+		limited := errors.Is(err, budget.ErrLimited)
+		if err != nil && !limited {
+			return err
+		}
+		if !limited {
 			defer turn.Leave() // after the answer, so that the next turn sees whether the connection is full
 			if to.Conn.Full() {
-				to.Conn.Run(func() { to.Conn.Later(func() { l.pullFromDisk(r, to) }) })
+				to.Conn.Run(func() { to.Conn.Later(func() { l.pullFromDisk(c, r, to) }) })
 				return nil
 			}
-			got, err = l.b.pulling.Pull(ctx, r, turn)
+		}
+		var got *pulling.Pulled
+		admitted, err := l.b.store.AdmitRead(&c.Identity, r.Group, r.Topic)
+		if err == nil && limited {
+			got, err = l.b.pulling.Postpone(admitted, r)
+		} else if err == nil {
+			got, err = l.b.pulling.Pull(ctx, admitted, r, turn)
 		}
 		if err != nil {
 			return err
@@ -149,13 +164,12 @@ func (w *waitingPull) Retry(due bool) {
 	p, conn := w.loop.pass.pull, w.to.Conn
 	var got *pulling.Pulled
 	var err error
-	switch group, topic := w.pull.Names(); {
-	case w.outdated():
+	if group, topic := w.pull.Names(); w.outdated() {
 		got = p.AskAgain(&w.pull)
-	case w.refused([]byte(group), topic):
+	} else if admitted, ok := w.readmit([]byte(group), topic); ok {
+		got, err = p.Again(admitted, &w.pull, due)
+	} else {
 		return
-	default:
-		got, err = p.Again(&w.pull, due)
 	}
 	if got == nil && err == nil {
 		w.awaitGates()

@@ -16,7 +16,8 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	if to.OneWay { // nobody would get them
 		return
 	}
-	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
+	admitted, err := l.pass.tx.AdmitRead(&c.Identity, r.Group, r.Topic)
+	if err != nil {
 		l.b.finish(to, err)
 		return
 	}
@@ -28,7 +29,17 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 		l.receiveAfter(l.b.popping.AwaitTurn, c, r.Clone(), to)
 		return
 	}
-	l.receive(c, r, to)
+	l.receive(admitted, c, r, to)
+}
+
+// receiveAgain admits and serves a pop that has waited for something else than messages.
+func (l *Loop) receiveAgain(c *Caller, r *popping.Request, to Reply) {
+	admitted, err := l.pass.tx.AdmitRead(&c.Identity, r.Group, r.Topic)
+	if err != nil {
+		l.b.finish(to, err)
+		return
+	}
+	l.receive(admitted, c, r, to)
 }
 
 // receiveAfter serves a pop when its group has had a turn at the disk. If a limit gives it none, the client is told to ask again.
@@ -40,23 +51,28 @@ func (l *Loop) receiveAfter(turn func(context.Context, *popping.Request) error, 
 		case err != nil:
 			return err
 		default:
-			to.Conn.Run(func() { l.receive(c, r, to) })
+			to.Conn.Run(func() { l.receiveAgain(c, r, to) })
 		}
 		return nil
 	})
 }
 
-func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
+func (l *Loop) receive(admitted admission.AdmittedRead, c *Caller, r *popping.Request, to Reply) {
 	if l.follows(to) {
 		return
 	}
 	if r.Only != popping.Ask && to.Conn.Full() { // before the messages are the client's
 		own := r.Clone()
-		to.Conn.Later(func() { l.receive(c, own, to) })
+		to.Conn.Later(func() { l.receiveAgain(c, own, to) })
 		return
 	}
-	r.Client, r.User, r.Exclusive = c.Client(), c.User, c.Protocol == admission.GRPC
-	got, err := l.pass.pop.Pop(r)
+	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
+		own := r.Clone()
+		l.Go(to, prepare(l.b.noteLook(c, own.Topic), func() { l.receiveAgain(c, own, to) }))
+		return
+	}
+	r.Client, r.Exclusive = c.Client(), c.Protocol == admission.GRPC
+	got, err := l.pass.pop.Pop(admitted, r)
 	switch {
 	case err != nil:
 		l.receiveFailed(c, r.Clone(), to, err)
@@ -69,7 +85,7 @@ func (l *Loop) receive(c *Caller, r *popping.Request, to Reply) {
 
 // receiveFailed goes on with a pop that the pass could not serve.
 func (l *Loop) receiveFailed(c *Caller, r *popping.Request, to Reply, err error) {
-	again := func() { l.receive(c, r, to) }
+	again := func() { l.receiveAgain(c, r, to) }
 	switch {
 	case errors.Is(err, store.ErrNewGroup):
 		l.Go(to, prepare(func(ctx context.Context) error { return l.b.Registry.EnsureGroups(ctx, []string{string(r.Group)}) }, again))
@@ -138,7 +154,8 @@ func (w *waitingPop) Retry(due bool) {
 		w.answer(l.pass.pop.Nothing(r, true))
 		return
 	}
-	if w.refused(r.Group, r.Topic) {
+	admitted, ok := w.readmit(r.Group, r.Topic)
+	if !ok {
 		return
 	}
 	if r.Only != popping.Ask && w.to.Conn.Full() {
@@ -150,7 +167,7 @@ func (w *waitingPop) Retry(due bool) {
 		w.to.Conn.Later(w.pop.Resume)
 		return
 	}
-	got, err := l.pass.pop.Pop(r)
+	got, err := l.pass.pop.Pop(admitted, r)
 	switch left := w.pop.Left(); {
 	case errors.Is(err, store.ErrCold): // the client's next request is served beside the passes
 		w.answer(l.pass.pop.Nothing(r, true))

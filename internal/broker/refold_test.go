@@ -181,7 +181,7 @@ func randomCompaction(t *testing.T, b *Broker, ctx context.Context, rng *rand.Ra
 	for range 20 {
 		r := benchSend()
 		r.Topic, r.QueueID, r.Properties = []byte(name), rng.Int32N(2), fmt.Appendf(nil, "KEYS\x01%d\x02", rng.IntN(8))
-		_, err := b.sending.Send(ctx, &r)
+		_, err := b.sending.Send(ctx, admittedSend, &r)
 		require.NoError(t, err)
 	}
 	require.NoError(t, b.retention.CompactTopic(ctx, name))
@@ -224,12 +224,12 @@ func randomPass(p *testPass, rng *rand.Rand, name, g string, x *randomTransactio
 			}
 		case 5, 6:
 			r.Properties = message.AppendProperty(message.AppendProperty(r.Properties, message.PropertyHalf, "true"), message.PropertyProducerGroup, fmt.Sprint("P", rng.IntN(2)))
-			if _, err := p.send.Send(&r); err == nil {
+			if _, err := p.send.Send(admittedSend, &r); err == nil {
 				halves = append(halves, len(batch.Msgs)-1)
 			}
 			continue
 		}
-		_, _ = p.send.Send(&r)
+		_, _ = p.send.Send(admittedSend, &r)
 	}
 	for range rng.IntN(3) {
 		if r, ok := x.any(); ok {
@@ -237,7 +237,7 @@ func randomPass(p *testPass, rng *rand.Rand, name, g string, x *randomTransactio
 		}
 	}
 	pull := pulling.Request{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(100)), Max: 32, Commit: message.QueueOffset(rng.Int64N(100)), HasExpression: true}
-	_, _ = p.pull.Pull(&pull)
+	_, _ = p.pull.Pull(p.b.admittedRead(), &pull)
 	_, _ = p.pull.Commit(&pulling.CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(200))})
 	pops, receipts = x.pops.pass(p, rng, name, g)
 	if p.End() {
@@ -279,7 +279,7 @@ func (x *randomPops) pass(p *testPass, rng *rand.Rand, name, g string) (pops []*
 		if rng.IntN(3) == 0 {
 			r.ExpressionType, r.Expression = []byte("TAG"), []byte("a")
 		}
-		if got, err := p.pop.Pop(&r); err == nil && got.Writes() {
+		if got, err := p.pop.Pop(p.b.admittedRead(), &r); err == nil && got.Writes() {
 			pops = append(pops, got)
 		}
 	}

@@ -52,7 +52,7 @@ func openForReplies(t *testing.T) (*Broker, *asker) {
 
 func TestAReplyIsGivenAndStored(t *testing.T) {
 	b, a := openForReplies(t)
-	done, err := b.replies.Reply(t.Context(), replyTo("c"))
+	done, err := b.replies.Reply(t.Context(), admittedSend, replyTo("c"))
 	require.NoError(t, err)
 	require.Len(t, done.Positions, 1)
 	require.Len(t, a.got, 1)
@@ -68,13 +68,13 @@ func TestAReplyIsGivenAndStored(t *testing.T) {
 func TestAReplyIsGivenWhenTheDiskIsFull(t *testing.T) {
 	b, a := openForReplies(t)
 	b.store.Refusing.Store(&refusal.Error{Reason: refusal.Unavailable, Text: "no room"})
-	done, err := b.replies.Reply(t.Context(), replyTo("c"))
+	done, err := b.replies.Reply(t.Context(), admittedSend, replyTo("c"))
 	require.NoError(t, err)
 	require.Empty(t, done.Positions)
 	require.Len(t, a.got, 1)
 	r := replyTo("c")
 	r.QueueID = 1
-	_, err = b.replies.Reply(t.Context(), r)
+	_, err = b.replies.Reply(t.Context(), admittedSend, r)
 	require.Equal(t, refusal.InvalidQueue, refusal.Of(err).Reason)
 	require.Len(t, a.got, 1)
 }
@@ -83,11 +83,11 @@ func TestAReplyIsGivenWhenTheDiskIsFull(t *testing.T) {
 func TestAReplyThatCannotBeStored(t *testing.T) {
 	b, a := openForReplies(t)
 	require.NoError(t, b.store.Shard.Close())
-	done, err := b.replies.Reply(t.Context(), replyTo("c"))
+	done, err := b.replies.Reply(t.Context(), admittedSend, replyTo("c"))
 	require.NoError(t, err)
 	require.Empty(t, done.Positions)
 	a.do = func(context.Context) error { return errors.New("gone") }
-	_, err = b.replies.Reply(t.Context(), replyTo("c"))
+	_, err = b.replies.Reply(t.Context(), admittedSend, replyTo("c"))
 	require.Equal(t, refusal.ReplyFailed, refusal.Of(err).Reason)
 	require.EqualError(t, err, "push reply message to c fail: gone")
 }
@@ -100,7 +100,7 @@ func TestASilentRequesterIsGivenUp(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	_, err := b.replies.Reply(ctx, replyTo("c"))
+	_, err := b.replies.Reply(ctx, admittedSend, replyTo("c"))
 	require.Equal(t, refusal.ReplyFailed, refusal.Of(err).Reason)
 	require.EqualError(t, err, "push reply message to c fail: it has not answered in time")
 }

@@ -147,7 +147,7 @@ func TestSampleTellsOfRetriesAndDeadLetters(t *testing.T) {
 	rec := s.pull(c, 0)[0]
 	for _, topic := range []string{message.RetryTopic("G"), message.PopRetryTopic("G", "T_1"), message.PopRetryTopicV2("G", "T")} {
 		require.NoError(t, s.store.Do(t.Context(), storetest.Topic(topic)))
-		_, err := s.sending.Send(t.Context(), sending.NextAttempt(&rec, topic))
+		_, err := s.sending.Send(t.Context(), admittedSend, sending.NextAttempt(&rec, topic))
 		require.NoError(t, err)
 	}
 	g = s.group()

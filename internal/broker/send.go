@@ -20,12 +20,14 @@ import (
 // Send stores a message, or several, and answers when they are safe. The topic is made first if it is missing and may be made. Over a rate
 // limit, the send waits.
 func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
-	if err := l.admitSend(c, r.Topic, len(r.Body)); err != nil {
-		l.b.answerSend(to, nil, err)
-		return
-	}
-	if len(l.held) == 0 && l.pass.limit.Unlimited(r.Topic, c.User) || !l.limit(c, r, to) {
-		l.store(c, r, to)
+	load := admission.Load{Part: admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch}, Memory: heldSize(r), OneWay: to.OneWay}
+	switch admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load); {
+	case err != nil:
+		l.refuseSend(to, err)
+	case admitted.Delay > 0 || len(l.held) > 0 && l.held[to.Conn][string(r.Topic)] != nil:
+		l.holdSend(admitted, c, r, to)
+	default:
+		l.store(admitted, c, r, to)
 	}
 }
 
@@ -35,17 +37,17 @@ func (l *Loop) Available(topic []byte, shard string) bool {
 	return yes
 }
 
-// store is Send for a request that has passed admission and limits.
-func (l *Loop) store(c *Caller, r *sending.Request, to Reply) {
+// store is Send for a request that has passed admission, and waited for its delay.
+func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) {
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
 	producer := l.b.senders.Sends(c, r.Producer)
 	if l.pass.send.Full(r) { // a batch has a largest size
 		l.end()
 		l.Begin()
 	}
-	ticket, err := l.pass.send.Send(r)
+	ticket, err := l.pass.send.Send(admitted, r)
 	if err != nil {
-		l.sendFailed(r, to, err)
+		l.sendFailed(admitted, r, to, err)
 		return
 	}
 	if producer != nil && l.pass.tx.Admission.Policy.Environment != "" {
@@ -73,17 +75,34 @@ func (l *Loop) store(c *Caller, r *sending.Request, to Reply) {
 }
 
 // sendFailed goes on with a send that the pass did not take.
-func (l *Loop) sendFailed(r *sending.Request, to Reply, err error) {
-	if !errors.Is(err, store.ErrCold) {
-		l.b.answerSend(to, nil, err)
-		return
+func (l *Loop) sendFailed(admitted admission.AdmittedSend, r *sending.Request, to Reply, err error) {
+	if errors.Is(err, store.ErrCold) {
+		own := r.Clone()
+		if l.b.pool.Go(l.detach(to, func(ctx context.Context, to Reply) error { return l.b.sendCold(ctx, admitted, own, to) }), true) {
+			return
+		}
+		err = errPoolFull
 	}
-	own := r.Clone()
-	l.Go(to, func(ctx context.Context, to Reply) error {
-		sent, err := l.b.sending.Send(ctx, own)
-		l.b.answerSend(to, &sent, err)
-		return nil
-	})
+	l.refund(admitted, r)
+	l.b.answerSend(to, nil, err)
+}
+
+// sendCold is the Task of a send whose topic or light queues have to be made first.
+func (b *Broker) sendCold(ctx context.Context, admitted admission.AdmittedSend, r *sending.Request, to Reply) error {
+	var sent sending.Sent
+	staged, err := b.sending.Stage(ctx, admitted, r)
+	if err == nil {
+		sent, err = b.sending.Submit(ctx, &staged)
+	} else {
+		b.store.Refund(admitted.Sender(), new(r.Load()))
+	}
+	b.answerSend(to, &sent, err)
+	return nil
+}
+
+// refund gives the rate limits back what a send that is refused after its admission has spent.
+func (l *Loop) refund(admitted admission.AdmittedSend, r *sending.Request) {
+	l.pass.limit.Refund(admitted.Sender().User, r.Load())
 }
 
 func (b *Broker) answerSend(to Reply, sent *sending.Sent, err error) {
@@ -96,22 +115,40 @@ func (b *Broker) answerSend(to Reply, sent *sending.Sent, err error) {
 
 // SendReply gives a reply to the client that has asked for it: see [replies.Service.Reply].
 func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
-	if err := l.admitSend(c, r.Topic, len(r.Body)); err != nil {
-		l.b.answerSend(to, nil, err)
+	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
+	own.Reply, own.Batch = true, false
+	admitted, err := l.admitReply(c, own)
+	if err != nil {
+		b.answerSend(to, nil, err)
 		return
 	}
-	l.b.senders.Sends(c, r.Producer)
-	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
-	own.BornHost, own.StoreHost = c.Addr, c.Host
+	b.senders.Sends(c, r.Producer)
+	own.Caller, own.BornHost, own.StoreHost = c, c.Addr, c.Host
 	size := len(r.Body) + len(r.Properties) + len(r.Topic) + len(r.DefaultTopic) + len(r.Producer)
-	err := b.callbacks.Go(b.Config(), size, l.detach(to, func(ctx context.Context, to Reply) error {
-		sent, err := b.replies.Reply(ctx, own)
+	err = b.callbacks.Go(b.Config(), size, l.detach(to, func(ctx context.Context, to Reply) error {
+		sent, err := b.replies.Reply(ctx, admitted, own)
 		b.answerSend(to, &sent, err)
 		return nil
 	}))
 	if err != nil {
+		if !own.Unstored {
+			l.refund(admitted, &own.Request)
+		}
 		b.answerSend(to, nil, err)
 	}
+}
+
+// admitReply admits a reply, which no limit delays. Over a limit it still goes to its client, and is not stored.
+func (l *Loop) admitReply(c *Caller, r *replies.Request) (admission.AdmittedSend, error) {
+	load := r.Load()
+	load.NoWait = true
+	if r.Unstored = !l.pass.tx.Config.StoreReplies; !r.Unstored {
+		admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load)
+		if r.Unstored = overLimit(err); !r.Unstored {
+			return admitted, err
+		}
+	}
+	return admission.CheckSend(l.Admission(), nil, &c.Identity, &load)
 }
 
 // End commits a transaction or rolls it back, and answers when that is stored. The first decision counts; a repeat of it succeeds.

@@ -45,7 +45,7 @@ func halfOf(t testing.TB, b *Broker, topic, key string) transactions.EndRequest 
 	t.Helper()
 	r := benchSend()
 	r.Topic, r.Properties = []byte(topic), []byte("TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x01"+key+"\x02")
-	sent, err := b.sending.Send(t.Context(), &r)
+	sent, err := b.sending.Send(t.Context(), admittedSend, &r)
 	require.NoError(t, err)
 	return transactions.EndRequest{Half: sent.Positions[0], Offset: sent.Offset, Group: "P", Decision: entry.Commit, Actor: "test"}
 }
@@ -108,7 +108,7 @@ func TestProducersAreNotFlooded(t *testing.T) {
 		r := benchSend()
 		r.Body = make([]byte, 600_000)
 		r.Properties = []byte("TRAN_MSG\x01true\x02PGROUP\x01P\x02UNIQ_KEY\x01" + strconv.Itoa(i) + "\x02")
-		_, err := b.sending.Send(t.Context(), &r)
+		_, err := b.sending.Send(t.Context(), admittedSend, &r)
 		require.NoError(t, err)
 	}
 	for i := range 5 {

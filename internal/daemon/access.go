@@ -28,6 +28,7 @@ const (
 type Access struct {
 	Authentication Authentication
 	EnforceRules   bool
+	RestrictBodies bool
 	InitialUser    InitialUser
 }
 
@@ -47,6 +48,10 @@ var accessSettings = []Setting{
 		Name: enforceRules, Group: "Access", Default: "true", Reloadable: true, RocketMQ: []string{"authorizationEnabled"},
 		Help:    "With `false`, every valid key may do all that a rule could allow. As in RocketMQ, that is the default if only `authenticationEnabled` is set.",
 		binding: toggle(func(s *Settings) *bool { return &s.EnforceRules }),
+	}, {
+		Name: "restrict-bodies", Group: "Access", Default: "false", Reloadable: true,
+		Help:    "With `true`, people and keys [see a body and user properties](access.md#who-sees-bodies) only with the right to subscribe, or as the topic's owner. Each look is audited.",
+		binding: toggle(func(s *Settings) *bool { return &s.RestrictBodies }),
 	}, {
 		Name: initialUser, Group: "Access", Unit: "`{\"username\":\"…\",\"password\":\"…\"}`", RocketMQ: []string{"initAuthenticationUser"},
 		Help: "An administrator with this key, made if there are no users. Best given as an environment variable.",

@@ -420,7 +420,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.PriorityAscending, c.SeparateRetryQueues = s.PriorityAscending, s.SeparateRetryQueues
 	c.MaxPopped, c.MaxDedup, c.MaxLights = s.MaxPopped, s.MaxDedupMessages, s.MaxLightQueues
 	c.AdminNetworks, c.MaxAuditEvents = s.ClassicAdminFrom, s.MaxAuditEvents
-	c.Authentication, c.IgnoreRules = authentications[s.Authentication], !s.EnforceRules
+	c.Authentication, c.IgnoreRules, c.RestrictBodies = authentications[s.Authentication], !s.EnforceRules, s.RestrictBodies
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes

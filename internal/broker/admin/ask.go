@@ -59,6 +59,9 @@ func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id strin
 		return clients.Told{}, err
 	}
 	raw, rec, err := a.readableRecord(pos)
+	if err == nil {
+		err = a.CheckBody(&rec) // the consumer may be the caller's own
+	}
 	if err != nil {
 		return clients.Told{}, err
 	}

@@ -84,7 +84,7 @@ func popModeState(m *entry.PopMode) any {
 
 // admitNew asks whether the caller may add a name to the catalog.
 func (a *Admin) admitNew(kind admission.Kind, name string) error {
-	return a.f.Store.Admit(&a.caller.Identity, admission.Define, kind.Named(name), 0)
+	return a.f.Store.Admit(&a.caller.Identity, admission.Define, kind.Named(name))
 }
 
 // auditOffsets reads the offsets of a group that are about to be deleted. deleted notes them.

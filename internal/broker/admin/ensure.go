@@ -10,7 +10,7 @@ import (
 
 // EnsureTopic makes a topic as the caller's first send would, for one who has to know its queues before that.
 func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, error) {
-	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name), 0)
+	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name))
 	if err == nil {
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
 	}

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/message"
 )
@@ -18,16 +17,5 @@ func (a *Admin) QueryAll(ctx context.Context, q *search.Query, visit func(*messa
 			topics = append(topics, topic)
 		}
 	}
-	return a.f.Search.QueryAll(ctx, q, topics, func(r *message.Record) bool { return a.mayRead(topicOfReaders(r)) }, visit)
-}
-
-// mayRead is the check of readableRecord. It does not count as a denied request.
-func (a *Admin) mayRead(topic []byte) (yes bool) {
-	if a.caller.Key == "" {
-		return true
-	}
-	a.f.Store.WithAdmission(func(s *admission.State) {
-		yes = admission.Permits(s, &a.caller.Identity, admission.ReadMessages, admission.Resource{Kind: admission.Topic, Name: topic})
-	})
-	return yes
+	return a.f.Search.QueryAll(ctx, q, topics, a.mayReadRecord, visit)
 }

@@ -12,9 +12,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Query looks for messages by a key or tag. Nothing found is no error.
+// Query looks for the messages with a key or tag that the caller may read. Nothing found is no error.
 func (a *Admin) Query(ctx context.Context, q *search.Query) (search.Result, error) {
-	return a.f.Search.Query(ctx, q)
+	found, err := a.f.Search.Query(ctx, q)
+	if err != nil || a.mayRead([]byte(q.Topic)) {
+		return found, err
+	}
+	all := found.Records
+	found.Records, found.Count = nil, 0
+	err = eachRecord(all, func(raw []byte, rec *message.Record) error {
+		if a.mayReadRecord(rec) {
+			found.Records, found.Count = append(found.Records, raw...), found.Count+1
+		}
+		return nil
+	})
+	return found, err
 }
 
 // Locate gives the position of a message by its offset id, or by its unique key in a topic.
@@ -28,31 +40,16 @@ func (a *Admin) Record(pos message.Position) ([]byte, error) {
 	return raw, err
 }
 
-// readableRecord returns the record at a position if the caller may read its topic. A role covers all topics; a key does not.
+// readableRecord returns the record at a position if the caller may read it. A role covers all topics; a key does not.
 func (a *Admin) readableRecord(pos message.Position) ([]byte, message.Record, error) {
 	raw, rec, err := a.f.Store.RecordAt(pos)
 	if err == nil && a.caller.Key != "" {
-		err = a.f.Store.Admit(&a.caller.Identity, admission.ReadMessages, admission.Resource{Kind: admission.Topic, Name: topicOfReaders(&rec)}, 0)
+		a.f.Store.WithAdmission(func(s *admission.State) { err = admission.CheckMessage(s, &a.caller.Identity, &rec) })
 	}
 	if err != nil {
 		return nil, message.Record{}, err
 	}
 	return raw, rec, nil
-}
-
-// topicOfReaders is the topic whose readers may see a record. Delayed messages and the retries of pops are stored in topics that no rule names.
-func topicOfReaders(rec *message.Record) []byte {
-	property := message.PropertyRealTopic
-	switch stored := string(rec.Topic); {
-	case message.IsRetryTopic(stored):
-		property = message.PropertyRetryTopic
-	case stored != message.TopicSchedule && stored != message.TopicTimer:
-		return rec.Topic
-	}
-	if topic, _ := message.Property(rec.Properties, property); len(topic) > 0 {
-		return topic
-	}
-	return rec.Topic
 }
 
 // SearchOffset is [store.Store.SearchOffset]. The caller may go on reading there.

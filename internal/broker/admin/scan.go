@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/waiters"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -51,6 +52,9 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 	st := a.f.Store
 	res := Scanned{Next: max(s.From, st.Shard.Applied())}
 	entries, err := a.awaitEntries(ctx, s)
+	if err == nil && a.caller.Key != "" { // after the wait
+		err = st.Admit(&a.caller.Identity, admission.Browse, admission.Topic.Named(s.Topic))
+	}
 	if err != nil || len(entries) == 0 {
 		return res, err
 	}

@@ -21,6 +21,7 @@ const (
 	Define // add a topic or group to the catalog for a request that was admitted
 
 	View           // read anything else; dry runs of resets and resends
+	Browse         // list, search, follow and download messages
 	InspectClient  // ask a connected consumer what it is doing
 	Create         // a topic or group
 	Change         // a topic or group
@@ -59,6 +60,7 @@ type requirement struct {
 
 	client    bool // producers and consumers need the action, so it is open to protocols without roles
 	messaging bool // where authentication is required, a role is not enough
+	messages  bool // the action stores or shows messages, so a wildcard does not cover the topics that hold those of others
 	open      bool // the action needs no role and no credentials
 }
 
@@ -69,15 +71,16 @@ var requirements = [...]requirement{
 	Use:    {open: true},
 	Define: {open: true},
 
-	Send:         {role: Developer, anonymous: Viewer, verbs: pub, client: true, messaging: true},
-	Consume:      {role: Developer, anonymous: Viewer, verbs: sub, client: true, messaging: true},
+	Send:         {role: Developer, anonymous: Viewer, verbs: pub, client: true, messaging: true, messages: true},
+	Consume:      {role: Developer, anonymous: Viewer, verbs: sub, client: true, messaging: true, messages: true},
 	Commit:       {role: Developer, anonymous: Viewer, verbs: sub | update, client: true, messaging: true},
 	Connect:      {role: Developer, anonymous: Viewer, client: true},
 	Lookup:       {role: Viewer, verbs: pub | sub | get, client: true},
 	ReadProgress: {role: Viewer, verbs: sub | get, client: true},
-	ReadMessages: {role: Viewer, verbs: sub | get, client: true},
+	ReadMessages: {role: Viewer, verbs: sub | get, client: true, messages: true},
 
 	View:           {role: Viewer, verbs: get},
+	Browse:         {role: Viewer, verbs: sub | get, messages: true},
 	InspectClient:  {role: Developer, verbs: get},
 	Create:         {role: Developer, verbs: create},
 	Change:         {role: Operator, verbs: update},

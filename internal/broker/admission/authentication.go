@@ -54,7 +54,7 @@ func (s *State) object(id *Identity, action Action, on *Resource) (o objection, 
 	if s.IgnoreRules {
 		return o, false
 	}
-	a := authorizer{s: s, p: p, user: id.User, from: id.Addr.Addr().Unmap().WithZone("")}
+	a := authorizer{s: s, p: p, user: id.User, from: id.Addr.Addr().Unmap().WithZone(""), messages: need.messages}
 	m := a.request(action, on)
 	return objection{NoRight, m}, !m.none()
 }

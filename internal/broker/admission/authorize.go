@@ -14,6 +14,7 @@ type missing struct {
 	kind   Kind
 	name   []byte // empty: all of the kind
 	denied bool   // by a rule
+	kept   verbs  // that the user's rule for this name allows
 }
 
 func (m missing) none() bool { return m.verbs == 0 }
@@ -25,12 +26,15 @@ type authorizer struct {
 	user  string
 	from  netip.Addr
 	steps *[]Step // set by Explain
+
+	messages bool // the request stores or shows messages
+	listing  bool // it lists all of a kind
 }
 
 // request decides an action on a resource.
 func (a *authorizer) request(action Action, on *Resource) missing {
 	need := requirements[action].verbs
-	if on.List {
+	if a.listing = on.List; on.List {
 		need |= list
 	}
 	switch {
@@ -39,39 +43,79 @@ func (a *authorizer) request(action Action, on *Resource) missing {
 	case action == Lookup && on.Kind == Topic && string(on.Name) == message.TopicAutoCreate: // the Go client probes a broker by its offset
 		return missing{}
 	case on.Kind == Topic:
-		return a.topic(need, on.Name, nil, on.List)
+		return a.topic(need, on.Name, nil)
 	case on.Kind == Group:
-		if m := a.resource(need, Group, on.Name, nil, on.List); !m.none() || len(on.Topic) == 0 {
+		if m := a.resource(need, Group, on.Name, nil); !m.none() || len(on.Topic) == 0 {
 			return m
 		}
-		return a.topic(need, on.Topic, on.Name, false)
+		return a.topic(need, on.Topic, on.Name)
 	case action == Send, action == Consume: // asked again with the topic
 		return missing{}
 	case action == Lookup && a.usesAny(pub|sub): // the broker's limits
 		return missing{}
 	case need&get != 0:
-		return a.resource(get, Cluster, []byte(a.s.Cluster), nil, false)
+		return a.resource(get, Cluster, []byte(a.s.Cluster), nil)
 	}
-	return a.resource(update, Cluster, []byte(a.s.Cluster), nil, false)
+	return a.resource(update, Cluster, []byte(a.s.Cluster), nil)
 }
 
 // topic decides on a topic, which a group consumes if one is given. The topics that clients use by themselves go with the right that they serve.
-func (a *authorizer) topic(need verbs, name, group []byte, listing bool) missing {
-	switch {
+func (a *authorizer) topic(need verbs, name, group []byte) missing {
+	switch parent := OwnerTopic(name); {
 	case hasPrefix(name, message.RetryPrefix):
 		return a.retries(need, name[len(message.RetryPrefix):], group)
 	case hasPrefix(name, message.DLQPrefix) && need&(pub|sub) != 0:
-		rule := a.p.custom.find(need, Topic, name, a.from)
-		if m := a.resource(need, Topic, name, group, false); m.none() || rule != nil && strings.HasPrefix(rule.Resource, "Topic:"+message.DLQPrefix) {
+		return a.deadLetters(need, name, group)
+	case len(parent) < len(name):
+		if m, decided := a.byOwnRule(need, name, group, litePrefixBytes+len(parent)+1, len(message.LightPrefix)); decided {
 			return m
 		}
-		return a.resource(asConsumer(need), Group, name[len(message.DLQPrefix):], nil, false)
-	case need&pub == 0, a.p.custom.kinds[Topic].names[string(name)] != nil:
+		return a.resource(need, Topic, parent, group)
+	case need&pub == 0:
+		return a.reading(need, name, group)
+	case a.p.custom.kinds[Topic].names[string(name)] != nil:
 	case string(name) == message.TopicTrace && a.usesAny(pub|sub), isReplyTopic(name, a.s.Cluster) && a.usesAny(sub):
 		a.note(need, Topic, name, Step{Allowed: true, Reason: "clients need it for what the user may do otherwise"})
 		return missing{}
 	}
-	return a.resource(need, Topic, name, group, listing)
+	return a.resource(need, Topic, name, group)
+}
+
+// deadLetters decides on a dead-letter topic by its group, unless a rule names the topic.
+func (a *authorizer) deadLetters(need verbs, name, group []byte) missing {
+	least := 0
+	if a.messages {
+		least = len(message.DLQPrefix)
+	}
+	if m, decided := a.byOwnRule(need, name, group, least, len(message.DLQPrefix)); decided {
+		return m
+	}
+	return a.resource(asConsumer(need), Group, name[len(message.DLQPrefix):], nil)
+}
+
+// reading decides on a topic for a request that does not send to it. The messages of a topic that holds those of many owners need a rule that names
+// that topic, or the right to all of the owners.
+func (a *authorizer) reading(need verbs, name, group []byte) missing {
+	light, least := message.IsLight(name), len(name)
+	if !a.messages || !light && !holdsWaiting(name) && !isReplyTopic(name, a.s.Cluster) {
+		return a.resource(need, Topic, name, group)
+	}
+	if light {
+		least = len(message.LightPrefix)
+	}
+	m, decided := a.byOwnRule(need, name, group, least, least)
+	if !decided && a.resource(need, Topic, nil, nil).none() && (light || a.resource(need, Group, nil, nil).none()) { // light queues hold no retries
+		return missing{}
+	}
+	return m
+}
+
+// byOwnRule decides on a topic by the rules that spell at least so many bytes of its name: allow bytes to allow it, and deny bytes to deny it.
+// Without such a rule the owners of the topic's messages decide.
+func (a *authorizer) byOwnRule(need verbs, name, group []byte, allow, deny int) (m missing, decided bool) {
+	m = a.spelled(need, Topic, name, group, allow)
+	rule := a.p.custom.find(need, Topic, name, a.from)
+	return m, m.none() || rule != nil && rule.denies && rule.spells >= deny
 }
 
 func isReplyTopic(name []byte, cluster string) bool {
@@ -93,10 +137,10 @@ func (a *authorizer) retries(need verbs, name, group []byte) missing {
 			return missing{}
 		}
 		if topic[0] == '+' || topic[0] == '_' && a.s.Groups.Get(name) == nil {
-			return a.resource(need, Topic, topic[1:], group, false)
+			return a.resource(need, Topic, topic[1:], group)
 		}
 	}
-	return a.resource(asConsumer(need), Group, name, nil, false)
+	return a.resource(asConsumer(need), Group, name, nil)
 }
 
 // usesAny reports whether the user may publish, or consume, anything.
@@ -117,17 +161,22 @@ func (a *authorizer) grantee() string {
 }
 
 // resource allows a request if one of the actions that would do is allowed.
-func (a *authorizer) resource(need verbs, kind Kind, name, group []byte, listing bool) missing {
+func (a *authorizer) resource(need verbs, kind Kind, name, group []byte) missing {
+	return a.spelled(need, kind, name, group, 0)
+}
+
+// spelled is resource without the rules that allow by fewer than least bytes of the name.
+func (a *authorizer) spelled(need verbs, kind Kind, name, group []byte, least int) missing {
 	m := missing{verbs: need, kind: kind, name: name}
 	for rest := need; rest != 0; rest &= rest - 1 {
 		verb := rest & -rest
-		rule := a.p.custom.find(verb, kind, name, a.from)
+		rule := a.p.custom.find(verb, kind, name, a.from).spelling(least)
 		if rule == nil {
 			if application := a.grant(verb, kind, name, group); application != "" {
 				a.note(verb, kind, name, Step{Allowed: true, Application: application})
 				return missing{}
 			}
-			rule = a.p.defaults.find(verb, kind, name, a.from)
+			rule = a.p.defaults.find(verb, kind, name, a.from).spelling(least)
 		}
 		switch {
 		case rule == nil:
@@ -135,12 +184,16 @@ func (a *authorizer) resource(need verbs, kind Kind, name, group []byte, listing
 		case rule.denies:
 			a.note(verb, kind, name, Step{Rule: rule.Rule})
 			m.denied = true
-		case len(name) == 0 && !listing && (a.p.custom.kinds[kind].denied|a.p.defaults.kinds[kind].denied)&verb != 0: // it may be one that is denied
+		case len(name) == 0 && !a.listing && (a.p.custom.kinds[kind].denied|a.p.defaults.kinds[kind].denied)&verb != 0:
+			a.note(verb, kind, name, Step{Reason: "a rule denies some of them"})
 			m.denied = true
 		default:
 			a.note(verb, kind, name, Step{Allowed: true, Rule: rule.Rule})
 			return missing{}
 		}
+	}
+	if own := a.p.custom.kinds[kind].names[string(name)]; own != nil && !own.denies {
+		m.kept = own.verbs
 	}
 	return m
 }

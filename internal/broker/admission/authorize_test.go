@@ -53,7 +53,7 @@ func TestTheMostSpecificRuleDecides(t *testing.T) {
 	s := stateWith(t, "custom allow pub *", "custom deny pub Topic:a*", "custom allow pub topic:ab*", "custom deny pub Topic:abc", "custom allow sub Topic:ax",
 		"custom allow pub Topic:a-near 192.0.2.0/24", "custom allow pub Topic:a-far 198.51.100.7", "default deny all Topic:z")
 	for topic, want := range map[string]bool{"b": true, "a": false, "ab": true, "abc": false, "abcd": true, "ax": false, "a-near": true, "a-far": false, "z": true} {
-		require.Equal(t, want, Check(s, shop, Send, Topic.Named(topic), 0) == nil, topic)
+		require.Equal(t, want, Check(s, shop, Send, Topic.Named(topic)) == nil, topic)
 		v, err := Explain(s, Question{User: "Shop", Action: "pub", Topic: topic, From: remote.Addr()})
 		require.NoError(t, err)
 		require.Equal(t, want, v.Allowed, topic)
@@ -118,7 +118,7 @@ func TestARightCoversWhatClientsNeedForItAndNoMore(t *testing.T) {
 		{[]string{"custom allow all *"}, ManageUsers, User.Any(), false},
 		{[]string{"custom allow all *"}, CreateToken, Token.Named("viewer"), false},
 	} {
-		err := Check(stateWith(t, c.rules...), shop, c.action, c.on, 0)
+		err := Check(stateWith(t, c.rules...), shop, c.action, c.on)
 		require.Equal(t, c.want, err == nil, "case %d: %v", i, err)
 	}
 }
@@ -142,21 +142,21 @@ func TestEachModeRefusesWhatItShould(t *testing.T) {
 		s, got := stateWith(t, "topic/t", "custom deny pub Topic:t"), ""
 		s.Authentication = mode
 		for _, id := range callers {
-			got += map[bool]string{true: "+", false: "-"}[Check(s, id, Send, Topic.Named("t"), 0) == nil]
+			got += map[bool]string{true: "+", false: "-"}[Check(s, id, Send, Topic.Named("t")) == nil]
 		}
 		require.Equal(t, want, got, mode)
 		require.Equal(t, mode == config.AuthenticationObserved, s.Denials.Observed[NoCredentials].Load() == 1, mode)
-		require.NoError(t, Check(s, callers[1], Route, Topic.Named("t"), 0))
+		require.NoError(t, Check(s, callers[1], Route, Topic.Named("t")))
 	}
 }
 
 func TestDenialsAreBoundedAndCounted(t *testing.T) {
 	s := stateWith(t)
 	for i := range 2 * maxDenials {
-		require.Error(t, Check(s, shop, Send, Topic.Named(fmt.Sprint(i)), 0))
+		require.Error(t, Check(s, shop, Send, Topic.Named(fmt.Sprint(i))))
 	}
 	require.False(t, Permits(s, shop, Send, Topic.Named("a question")))
-	require.Error(t, Check(s, shop, Send, Topic.Named(fmt.Sprint(2*maxDenials-1)), 0))
+	require.Error(t, Check(s, shop, Send, Topic.Named(fmt.Sprint(2*maxDenials-1))))
 	rows := s.Denials.List()
 	require.Len(t, rows, maxDenials)
 	require.Equal(t, "192.0.2.7 shop 2 true", fmt.Sprint(rows[0].Address, " ", rows[0].User, " ", rows[0].Count, rows[0].Enforced))
@@ -185,7 +185,7 @@ func decisions(tb testing.TB, caches bool) map[string]func() error {
 	s := stateWith(tb, lines...)
 	s.Caches = caches
 	check := func(action Action, on Resource) func() error {
-		return func() error { return Check(s, shop, action, on, 0) }
+		return func() error { return Check(s, shop, action, on) }
 	}
 	return map[string]func() error{
 		"name": check(Send, Topic.Named("orders-7")), "prefix": check(Send, Topic.Named("shop-7-orders")), "grant": check(Send, Topic.Named("approved")),
@@ -214,9 +214,9 @@ func TestACachedDecisionCountsOnlyForTheSameRequest(t *testing.T) {
 		func(_ *Identity, on *Resource) { on.Kind = Topic },
 	} {
 		id, on := *shop, consuming("g", "t")
-		require.NoError(t, Check(s, &id, Consume, on, 0))
+		require.NoError(t, Check(s, &id, Consume, on))
 		change(&id, &on)
-		require.Error(t, Check(s, &id, Consume, on, 0))
+		require.Error(t, Check(s, &id, Consume, on))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/record"
@@ -15,15 +16,17 @@ import (
 // State is what the rules read: one shard's in-memory copies. The views require the shard's state lock, and are read only in a controlled environment
 // and for authenticated callers.
 type State struct {
-	Policy         Policy
-	Authentication config.Authentication
-	IgnoreRules    bool           // enforce-rules is false
-	AdminNetworks  []netip.Prefix // classic-admin-from
-	Cluster        string
-	Records        *record.View
-	Topics         *topic.View
-	Groups         *group.View
-	Denials        *Denials
+	Policy          Policy
+	Authentication  config.Authentication
+	IgnoreRules     bool           // enforce-rules is false
+	RestrictsBodies bool           // the setting restrict-bodies
+	AdminNetworks   []netip.Prefix // classic-admin-from
+	Cluster         string
+	Records         *record.View
+	Topics          *topic.View
+	Groups          *group.View
+	Denials         *Denials
+	Gates           *gate.Set
 
 	// Caches has allowed requests remembered. The State then belongs to one goroutine, which replaces it when a view or the configuration changes.
 	Caches bool
@@ -33,9 +36,9 @@ type State struct {
 // Authenticates reports whether signatures are verified.
 func (s *State) Authenticates() bool { return s.Authentication != config.AuthenticationOff }
 
-// Check returns nil if an identity may perform an action on a resource now, and otherwise a *refusal.Error. The last argument is the number of
-// message bytes that the request brings; no rule limits it. id may be nil for [Use]. Check does not allocate unless it refuses.
-func Check(s *State, id *Identity, action Action, on Resource, _ int) error {
+// Check returns nil if an identity may perform an action on a resource now, and otherwise a *refusal.Error. id may be nil for [Use].
+// Check does not allocate unless it refuses.
+func Check(s *State, id *Identity, action Action, on Resource) error {
 	// Each rule has its condition here, so that an anonymous classic send or pull costs a few comparisons and no further call.
 	switch need := &requirements[action]; {
 	case need.open:
@@ -55,7 +58,7 @@ func Check(s *State, id *Identity, action Action, on Resource, _ int) error {
 func Permits(s *State, id *Identity, action Action, on Resource) bool {
 	quiet := *s
 	quiet.Denials = nil
-	return Check(&quiet, id, action, on, 0) == nil
+	return Check(&quiet, id, action, on) == nil
 }
 
 func (s *State) checkRoleAndAddress(id *Identity, action Action, on *Resource) error {

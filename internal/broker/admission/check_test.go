@@ -17,7 +17,7 @@ var (
 // leastRole is the lowest role with which an identity passes.
 func leastRole(id Identity, action Action, on Resource) Role {
 	for _, id.Role = range Roles {
-		if Check(secured, &id, action, on, 0) == nil {
+		if Check(secured, &id, action, on) == nil {
 			return id.Role
 		}
 	}
@@ -29,11 +29,11 @@ func TestEveryActionHasARow(t *testing.T) {
 	require.Len(t, requirements, int(BackUp)+1)
 	for action := Public; action <= BackUp; action++ {
 		require.NotEmpty(t, leastRole(*stranger, action, Topic.Any()), action)
-		if err := Check(secured, stranger, action, Topic.Any(), 0); action != Public && action != Route && action != Use && action != Define {
+		if err := Check(secured, stranger, action, Topic.Any()); action != Public && action != Route && action != Use && action != Define {
 			require.Equal(t, refusal.Unauthenticated, refusal.Of(err).Reason, action)
 		}
 	}
-	require.Error(t, Check(new(State), &Identity{Protocol: Classic}, 0, Topic.Any(), 0), "a forgotten action admits nobody")
+	require.Error(t, Check(new(State), &Identity{Protocol: Classic}, 0, Topic.Any()), "a forgotten action admits nobody")
 }
 
 func TestTheLeastRoleDependsOnOwnerAndToken(t *testing.T) {
@@ -67,19 +67,19 @@ func TestAdministrationWithoutALoginIsAdmittedByAddress(t *testing.T) {
 	} {
 		for _, protocol := range []string{Classic, Monitoring} {
 			id := &Identity{Protocol: protocol, Addr: from}
-			require.Equal(t, allowed, Check(secured, id, View, Topic.Any(), 0) == nil, "%s from %s", protocol, from)
-			require.NoError(t, Check(new(State), id, Delete, Topic.Any(), 0), "there are no users")
-			require.NoError(t, Check(secured, id, Send, Topic.Any(), 1))
+			require.Equal(t, allowed, Check(secured, id, View, Topic.Any()) == nil, "%s from %s", protocol, from)
+			require.NoError(t, Check(new(State), id, Delete, Topic.Any()), "there are no users")
+			require.NoError(t, Check(secured, id, Send, Topic.Any()))
 		}
 	}
-	require.Error(t, Check(new(State), &Identity{Protocol: "other"}, View, Topic.Any(), 0), "only known protocols administer without a role")
+	require.Error(t, Check(new(State), &Identity{Protocol: "other"}, View, Topic.Any()), "only known protocols administer without a role")
 }
 
 // allowedChecks pass, each by another branch.
 func allowedChecks() map[string]func() error {
 	orders, listed := Topic.Named("orders"), netip.MustParseAddrPort("198.51.100.9:1")
 	check := func(id Identity, action Action) func() error {
-		return func() error { return Check(secured, &id, action, orders, 1<<10) }
+		return func() error { return Check(secured, &id, action, orders) }
 	}
 	return map[string]func() error{
 		"classic-send":   check(Identity{Protocol: Classic, Addr: remote}, Send),

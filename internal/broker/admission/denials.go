@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,7 +53,10 @@ func (o objection) refusal(id *Identity) *refusal.Error {
 	if o.right.denied {
 		why = "a rule denies it"
 	}
-	const next = "apply for it, or ask an administrator; `metaq access why` names the deciding rule"
+	next := "apply for it, or have an administrator run " + allowCommand(id.User, o.right)
+	if o.right.denied && len(o.right.name) == 0 {
+		next = "name one " + strings.ToLower(resourceTypes[o.right.kind]) + " in the request, or see `metaq access rule list " + id.User + "`"
+	}
 	return &refusal.Error{Reason: refusal.NoPermission, Next: next, Text: fmt.Sprintf("User:%s has no permission to %v on %q from %s: %s; %s",
 		id.User, o.right.verbs, resourceTypes[o.right.kind]+":"+name, id.Addr.Addr().Unmap(), why, next)}
 }

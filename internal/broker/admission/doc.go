@@ -1,6 +1,9 @@
 // Package admission decides whether an identity may perform an action on a resource. [Check] is the only place that does.
 //
-// The broker's operations call Check with the identity of their caller. Administrative use cases call it through Broker.Admit. To add a kind of
+// Storing messages needs the result of [CheckSend], which adds the rate limits to Check, and delivering them needs that of [CheckRead], which
+// leads to the gates. A path that has not asked does not compile. Both go by the owner of a message: see [OwnerOf].
+//
+// The broker's other operations call Check with the identity of their caller. Administrative use cases call it through Broker.Admit. To add a kind of
 // restriction, add a rule to Check. To add an operation, choose an [Action], or add one to the table in action.go.
 //
 // Check applies the table of roles, the setting classic-admin-from, the rules and grants of an authenticated user, and the permits of a

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"net/netip"
 	"strings"
 
@@ -37,6 +38,7 @@ func Explain(s *State, q Question) (v Verdict, err error) {
 	}
 	user := strings.ToLower(strings.TrimSpace(q.User))
 	a := authorizer{s: s, p: s.principal([]byte(user)), user: user, from: q.From.Unmap(), steps: &v.Steps}
+	a.messages = verbOf(action)&(pub|sub) != 0
 	switch need := verbOf(action); {
 	case need == pub && (q.Topic == "" || q.Group != ""), need == sub && q.Topic == "" && q.Group == "":
 		return v, refusal.New(refusal.InvalidParameter, "Pub is about a topic, and Sub about a topic, a group or both")
@@ -47,12 +49,12 @@ func Explain(s *State, q Question) (v Verdict, err error) {
 	case s.IgnoreRules:
 		v = Verdict{true, []Step{{Allowed: true, Reason: "the setting enforce-rules is false"}}}
 	case q.Group != "":
-		v.Allowed = a.resource(need, Group, []byte(q.Group), nil, false).none()
-		v.Allowed = (q.Topic == "" || a.topic(need, []byte(q.Topic), []byte(q.Group), false).none()) && v.Allowed
+		v.Allowed = a.resource(need, Group, []byte(q.Group), nil).none()
+		v.Allowed = (q.Topic == "" || a.topic(need, []byte(q.Topic), []byte(q.Group)).none()) && v.Allowed
 	case q.Topic != "":
-		v.Allowed = a.topic(need, []byte(q.Topic), nil, false).none()
+		v.Allowed = a.topic(need, []byte(q.Topic), nil).none()
 	default:
-		v.Allowed = a.resource(need, Cluster, []byte(s.Cluster), nil, false).none()
+		v.Allowed = a.resource(need, Cluster, []byte(s.Cluster), nil).none()
 	}
 	return v, nil
 }
@@ -65,7 +67,7 @@ func (a *authorizer) note(verb verbs, kind Kind, name []byte, step Step) {
 }
 
 func (a *authorizer) addStep(verb verbs, kind Kind, name []byte, step Step) {
-	step.Resource, step.Action = resourceTypes[kind]+":"+string(name), verb.String()
+	step.Resource, step.Action = resourceTypes[kind]+":"+cmp.Or(string(name), "*"), verb.String()
 	switch {
 	case step.Reason != "":
 	case step.Rule != nil:

@@ -58,5 +58,5 @@ func (id *Identity) isServer() bool {
 
 // looksAtMessages reports whether a person pulls as the group of command-line tools, which only shows what a viewer may see.
 func (id *Identity) looksAtMessages(action Action, on *Resource) bool {
-	return action == Consume && id.Role != "" && id.Protocol == Classic && on.Kind == Group && string(on.Name) == "TOOLS_CONSUMER"
+	return action == Consume && id.Role != "" && id.Protocol == Classic && on.Kind == Group && string(on.Name) == toolsGroup
 }

@@ -40,7 +40,7 @@ func (s *State) checkPermit(on *Resource) error {
 	case Topic:
 		return s.topicPermit(on.Name)
 	case Group:
-		if message.IsLight(on.Name) && message.IsLight(on.Topic) {
+		if message.IsLight(on.Name) && message.IsLight(OwnerTopic(on.Topic)) {
 			return nil
 		}
 		return s.groupPermit(on.Name)
@@ -54,8 +54,10 @@ func (s *State) checkPermit(on *Resource) error {
 	}
 }
 
-// topicPermit lets a topic be used if it exists or is approved. Those for retries and dead letters go with their group.
+// topicPermit lets a topic be used if it exists or is approved. Those for retries and dead letters go with their group, and a lite topic
+// with its parent.
 func (s *State) topicPermit(name []byte) error {
+	name = OwnerTopic(name)
 	exists := s.Topics.Get(name) != nil || message.IsLight(name)
 	if !exists {
 		for _, prefix := range []string{message.RetryPrefix, message.DLQPrefix} {

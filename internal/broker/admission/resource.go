@@ -40,3 +40,8 @@ func (r Resource) OwnedBy(user string) Resource {
 	r.Owner = user
 	return r
 }
+
+// Consumption is the resource of a request in which a group uses a topic. Rules have to allow both.
+func Consumption[S string | []byte](group, topic S) Resource {
+	return Resource{Kind: Group, Name: []byte(group), Topic: []byte(topic)}
+}

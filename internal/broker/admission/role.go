@@ -84,7 +84,7 @@ func (c *Identity) require(role Role) error {
 	case c.Role == "":
 		return &refusal.Error{Reason: refusal.Unauthenticated, Text: "this server has users, and the request names none", Next: "Sign in, or send an API token."}
 	}
-	who, next := cmp.Or(c.User, "a caller from another machine"), "Ask an administrator for the role."
+	who, next := cmp.Or(c.User, "a caller from another machine"), "Have an administrator run "+roleCommand(c.User, role)+"."
 	if c.Token != "" {
 		who, next = "the token of "+who, "Use a token with a wider scope, or ask an administrator for the role."
 	} else if c.User == "" {

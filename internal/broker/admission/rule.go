@@ -28,7 +28,7 @@ const maxSources = 256
 // on-disk format.
 type Rule struct {
 	Policy   string   `json:"policy,omitempty" doc:"Custom (the default) or Default. Default rules count only where no Custom rule and no approved application does."`
-	Resource string   `json:"resource" doc:"*, or Topic:, Group: or Cluster: with a name, a prefix such as orders*, or *."`
+	Resource string   `json:"resource" doc:"*, or Topic:, Group:, Namespace: or Cluster: with a name, a prefix such as orders*, or *."`
 	Actions  []string `json:"actions" doc:"Pub, Sub, Create, Update, Delete, Get, List or All."`
 	Sources  []string `json:"sources,omitempty" doc:"The addresses or networks for which the rule counts; default: all."`
 	Decision string   `json:"decision,omitempty" minLength:"1" doc:"Allow (the default) or Deny."`
@@ -51,8 +51,11 @@ const (
 // verbNames are in the order of the bits.
 var verbNames = []string{"Pub", "Sub", "Create", "Update", "Delete", "Get", "List", "All"}
 
-// resourceTypes are in the order of the kinds. No request has a namespace as its resource, in RocketMQ neither.
-var resourceTypes = []string{Cluster: "Cluster", Topic: "Topic", Group: "Group", "Namespace"}
+// namespaceType is that of the rules for all topics and groups in a namespace.
+const namespaceType = "Namespace"
+
+// resourceTypes are in the order of the kinds.
+var resourceTypes = []string{Cluster: "Cluster", Topic: "Topic", Group: "Group", namespaceType}
 
 func (v verbs) String() string {
 	var names []string
@@ -99,7 +102,10 @@ func NormalizeResource(resource string) (string, error) {
 	kind, err := oneOf("type", kind, resourceTypes...)
 	prefix := strings.TrimSuffix(name, "*")
 	if err != nil || name == "" || len(name) > message.MaxLongTopic || strings.ContainsFunc(prefix, func(r rune) bool { return r == '*' || r <= ' ' }) {
-		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: use *, or Topic:, Group: or Cluster: with a name, a prefix such as orders*, or *", resource)
+		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: use *, or Topic:, Group:, Namespace: or Cluster: with a name, a prefix such as orders*, or *", resource)
+	}
+	if kind == namespaceType && strings.Contains(name, "%") {
+		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: a namespace is the part of a name before its first %%", resource)
 	}
 	return kind + ":" + name, nil
 }

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ type indexedRule struct {
 	verbs   verbs
 	sources []netip.Prefix
 	denies  bool
+	spells  int // bytes of the names that it matches; the more, the more specific the rule is
 }
 
 // applies reports whether the rule, which may be nil, is about an action from an address.
@@ -22,9 +24,18 @@ func (r *indexedRule) applies(verb verbs, from netip.Addr) bool {
 	return len(r.sources) == 0 || slices.ContainsFunc(r.sources, func(n netip.Prefix) bool { return n.Contains(from) })
 }
 
+// spelling returns the rule, which may be nil, unless it allows by fewer than least bytes of a name.
+func (r *indexedRule) spelling(least int) *indexedRule {
+	if r != nil && !r.denies && r.spells < least {
+		return nil
+	}
+	return r
+}
+
 // ruleIndex finds the most specific rule of one policy, in a time that does not grow with the number of rules.
 type ruleIndex struct {
 	kinds      [Group + 1]kindIndex
+	namespaces kindIndex
 	everything *indexedRule // for *
 }
 
@@ -45,14 +56,29 @@ func (x *ruleIndex) add(rule *Rule) {
 		r.sources = append(r.sources, networkOf(source))
 	}
 	kind, name, _ := strings.Cut(rule.Resource, ":")
+	r.spells = len(strings.TrimSuffix(name, "*"))
 	switch i := slices.Index(resourceTypes, kind); {
 	case rule.Resource == "*":
-		if x.everything = r; !r.denies {
-			x.kinds[Topic].allowed |= r.verbs
-			x.kinds[Group].allowed |= r.verbs
+		x.everything = r
+		x.kinds[Topic].note(r, true)
+		x.kinds[Group].note(r, true)
+	case kind == namespaceType:
+		if x.namespaces.add(name, r); !strings.HasSuffix(name, "*") {
+			r.spells += len("%")
 		}
+		x.kinds[Topic].note(r, false)
+		x.kinds[Group].note(r, false)
 	case i >= 0 && i < len(x.kinds):
 		x.kinds[i].add(name, r)
+	}
+}
+
+// note adds the actions of a rule to those that some rule allows or denies. all says that the rule matches every name.
+func (k *kindIndex) note(r *indexedRule, all bool) {
+	if !r.denies {
+		k.allowed |= r.verbs
+	} else if !all {
+		k.denied |= r.verbs
 	}
 }
 
@@ -60,11 +86,7 @@ func (k *kindIndex) add(pattern string, r *indexedRule) {
 	if k.names == nil {
 		k.names, k.prefixes = map[string]*indexedRule{}, map[string]*indexedRule{}
 	}
-	if !r.denies {
-		k.allowed |= r.verbs
-	} else if pattern != "*" {
-		k.denied |= r.verbs
-	}
+	k.note(r, pattern == "*")
 	prefix, ok := strings.CutSuffix(pattern, "*")
 	if !ok {
 		k.names[pattern] = r
@@ -76,9 +98,23 @@ func (k *kindIndex) add(pattern string, r *indexedRule) {
 	}
 }
 
-// find returns the deciding rule, or nil: a name before a prefix, a longer prefix before a shorter one, and * last.
+// find returns the deciding rule, or nil: a name before a prefix, a longer prefix before a shorter one, and * last. A namespace counts as a prefix.
 func (x *ruleIndex) find(verb verbs, kind Kind, name []byte, from netip.Addr) *indexedRule {
-	k := &x.kinds[kind]
+	r := x.kinds[kind].find(verb, name, from)
+	if x.namespaces.names != nil && kind != Cluster {
+		if end := bytes.IndexByte(name, '%'); end > 0 {
+			if n := x.namespaces.find(verb, name[:end], from); n != nil && (r == nil || n.spells > r.spells || n.spells == r.spells && n.denies) {
+				return n
+			}
+		}
+	}
+	if r == nil && x.everything.applies(verb, from) {
+		return x.everything
+	}
+	return r
+}
+
+func (k *kindIndex) find(verb verbs, name []byte, from netip.Addr) *indexedRule {
 	if r := k.names[string(name)]; r.applies(verb, from) {
 		return r
 	}
@@ -88,9 +124,6 @@ func (x *ruleIndex) find(verb verbs, kind Kind, name []byte, from netip.Addr) *i
 				return r
 			}
 		}
-	}
-	if x.everything.applies(verb, from) {
-		return x.everything
 	}
 	return nil
 }

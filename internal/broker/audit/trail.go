@@ -30,9 +30,10 @@ type Trail struct {
 	store   *store.Store
 	records *records.Store
 
-	mu       sync.Mutex // guards the following
-	last     int64      // the number in the newest ID
-	unstored []entry    // oldest first
+	mu       sync.Mutex           // guards the following
+	last     int64                // the number in the newest ID
+	unstored []entry              // oldest first
+	lookers  map[looker]time.Time // when each was last audited
 }
 
 // New gives the trail of a store.

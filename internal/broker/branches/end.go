@@ -92,7 +92,7 @@ func (st *step) publish(record []byte) error {
 	}
 	r := sending.Copy(&rec, rec.Topic, rec.QueueID)
 	r.Properties = rec.Properties
-	_, err := st.send.Send(r)
+	_, err := st.send.Send(admission.Copied(), r)
 	if err == nil || errors.Is(err, store.ErrCold) && (st.tx.Find(rec.Topic) != nil || message.IsLight(string(rec.Topic))) {
 		st.missing = r
 		return err
@@ -101,7 +101,7 @@ func (st *step) publish(record []byte) error {
 	r = sending.Copy(&rec, []byte(message.TopicTransactionStale), 0)
 	props := message.AppendPropertyAt(message.AppendWithout(nil, rec.Properties, message.PropertyRealTopic), 0, message.PropertyRealTopic, rec.Topic)
 	r.Properties, r.Arrived = sending.Fitting(props, &rec), true
-	_, err = st.send.Send(r)
+	_, err = st.send.Send(admission.Copied(), r)
 	st.missing = r
 	return err
 }
@@ -132,7 +132,7 @@ func (st *step) forget(b *branch.Branch) error {
 // Intervene commits a branch or rolls it back for an operator, which its manager is told as a heuristic decision. Without a decision, it forgets
 // such a branch.
 func (s *Service) Intervene(ctx context.Context, c *clients.Caller, xid string, d entry.Decision) error {
-	if err := s.src.Store.Admit(&c.Identity, admission.Intervene, admission.Producer.Any(), 0); err != nil {
+	if err := s.src.Store.Admit(&c.Identity, admission.Intervene, admission.Producer.Any()); err != nil {
 		return err
 	}
 	change := audit.Change{Action: map[entry.Decision]string{0: "forget", entry.Commit: "commit", entry.Rollback: "roll back"}[d], Kind: "branch", Name: xid}

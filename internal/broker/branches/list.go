@@ -83,7 +83,7 @@ func (s *Service) CheckUnused(topic string) error {
 
 // Recover returns the XIDs of the caller's branches.
 func (s *Service) Recover(ctx context.Context, c *clients.Caller) ([]string, error) {
-	if err := s.src.Store.Admit(&c.Identity, admission.Connect, admission.Client.Any(), 0); err != nil {
+	if err := s.src.Store.Admit(&c.Identity, admission.Connect, admission.Client.Any()); err != nil {
 		return nil, err
 	}
 	if err := s.src.Store.Do(ctx, &entry.Note{What: "recover XA branches", Actor: c.Actor()}); err != nil {

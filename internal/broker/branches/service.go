@@ -21,14 +21,13 @@ import (
 
 // Sources are what the service works with.
 type Sources struct {
-	Store    *store.Store
-	Sending  *sending.Service
-	Popping  *popping.Service
-	Throttle *throttle.Service
-	Node     *throttle.Node
-	Audit    *audit.Trail
-	Meters   *metrics.Meters
-	View     *branch.View
+	Store   *store.Store
+	Sending *sending.Service
+	Popping *popping.Service
+	Node    *throttle.Node
+	Audit   *audit.Trail
+	Meters  *metrics.Meters
+	View    *branch.View
 }
 
 // Service is the branches of one shard. Its methods may block, and may be repeated after an error without a [Code].
@@ -50,11 +49,12 @@ type step struct {
 	send   *sending.Pass
 	pop    *popping.Pass
 
-	locked  []entry.Lease
-	missing *sending.Request // the message for which a topic or a light queue has to be made
-	acks    int
-	ended   entry.Decision
-	answer  error // to be returned once the entry is stored
+	admitted admission.AdmittedSend // of the messages; zero, like admission.Copied, for those of a prepared branch
+	locked   []entry.Lease
+	missing  *sending.Request // the message for which a topic or a light queue has to be made
+	acks     int
+	ended    entry.Decision
+	answer   error // to be returned once the entry is stored
 }
 
 // run has fill make an entry, and stores that unless fill fails. keepLeases says that fill looks at leases which are not pinned.
@@ -62,7 +62,7 @@ func (s *Service) run(ctx context.Context, c *clients.Caller, xid string, keepLe
 	if err := checkXID(xid); err != nil {
 		return err
 	}
-	if err := s.src.Store.Admit(&c.Identity, admission.Connect, admission.Client.Any(), 0); err != nil {
+	if err := s.src.Store.Admit(&c.Identity, admission.Connect, admission.Client.Any()); err != nil {
 		return err
 	}
 	if err := s.src.Store.Allow(entry.KindEndBranch); err != nil {
@@ -74,7 +74,7 @@ func (s *Service) run(ctx context.Context, c *clients.Caller, xid string, keepLe
 		if !errors.Is(err, store.ErrCold) {
 			return err
 		}
-		if _, err := s.src.Sending.Stage(ctx, st.missing); err != nil && keepLeases {
+		if _, err := s.src.Sending.Stage(ctx, st.admitted, st.missing); err != nil && keepLeases {
 			return rolledBack(err)
 		} else if err != nil {
 			return err

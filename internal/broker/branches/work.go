@@ -5,19 +5,15 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/metaqio/metaq/internal/base/orderkey"
-	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/message"
@@ -64,75 +60,50 @@ func (s *Service) CommitOnePhase(ctx context.Context, c *clients.Caller, w *Work
 
 func (s *Service) begin(ctx context.Context, c *clients.Caller, w *Work, prepare bool) error {
 	for _, m := range w.Messages {
-		m.Caller, m.BornHost, m.StoreHost, m.Drains = c, c.Addr, c.Host, len(w.Receipts) > 0
+		m.Caller, m.BornHost, m.StoreHost, m.Drains, m.Atomic = c, c.Addr, c.Host, len(w.Receipts) > 0, true
 	}
-	digest, refused := w.digest(), s.admit(ctx, c, w)
-	return s.run(ctx, c, w.XID, true, func(st *step) error {
+	admitted, refused := s.admit(ctx, c, w)
+	digest, stores := w.digest(), false
+	err := s.run(ctx, c, w.XID, true, func(st *step) error {
 		if known, answer := st.repeated(digest, prepare); known { // whatever would be refused now
 			return answer
 		}
 		if refused != nil {
 			return rolledBack(refused)
 		}
-		leases, err := st.stage(w)
-		switch {
-		case errors.Is(err, store.ErrCold):
-			return err
-		case err != nil && refusal.Of(err).Reason == refusal.BadReceipt:
-			return st.confirm(rolledBack(err))
-		case err != nil:
+		if err := w.checkRights(st.tx, c); err != nil { // now, because the request may have waited
 			return rolledBack(err)
-		case prepare:
-			return st.prepare(w, leases, digest)
 		}
-		st.pop.AckLeases(leases, false)
-		st.acks = len(leases)
-		st.end(entry.Commit, digest, false)
-		return nil
+		st.admitted = admitted
+		err := st.perform(w, digest, prepare)
+		if stores = err == nil && st.answer == nil; stores {
+			st.send.ChargeParents()
+		}
+		return err
 	})
-}
-
-// admit asks for the caller's rights, and waits for rate limits.
-func (s *Service) admit(ctx context.Context, c *clients.Caller, w *Work) error {
-	wait, reserved, err := s.charge(c, w)
-	defer s.src.Node.Release(reserved)
-	if err == nil && wait > 0 && !period.Sleep(ctx, wait) {
-		return context.Cause(ctx)
+	if !stores && admitted.Sender() != nil {
+		s.src.Store.Refund(&c.Identity, w.load())
 	}
 	return err
 }
 
-func (s *Service) charge(c *clients.Caller, w *Work) (wait time.Duration, reserved int, err error) {
-	tx := s.src.Store.Begin()
-	defer tx.Pause()
-	for _, r := range w.Receipts {
-		if err := tx.Admit(&c.Identity, admission.Consume, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}, 0); err != nil {
-			return 0, 0, err
-		}
+// perform puts the work into the entry, or the command that holds it.
+func (st *step) perform(w *Work, digest uint64, prepare bool) error {
+	leases, err := st.stage(w)
+	switch {
+	case errors.Is(err, store.ErrCold):
+		return err
+	case err != nil && refusal.Of(err).Reason == refusal.BadReceipt:
+		return st.confirm(rolledBack(err))
+	case err != nil:
+		return rolledBack(err)
+	case prepare:
+		return st.prepare(w, leases, digest)
 	}
-	limits := s.src.Throttle.In(tx)
-	limits.Begin()
-	for _, m := range w.Messages {
-		if err := tx.Admit(&c.Identity, admission.Send, admission.Resource{Kind: admission.Topic, Name: m.Topic}, len(m.Body)); err != nil {
-			return 0, reserved, err
-		}
-	}
-	send := throttle.Send{User: c.User}
-	for i, m := range w.Messages {
-		// A branch counts as one send to each topic in a row, so that one which is larger than a limit passes as debt.
-		send.Topic, send.Count, send.Bytes, send.Size = m.Topic, send.Count+1, send.Bytes+len(m.Body), send.Size+len(m.Body)+itemRoom
-		if i+1 < len(w.Messages) && string(w.Messages[i+1].Topic) == string(m.Topic) {
-			continue
-		}
-		v := limits.Decide(&send)
-		if v.Refusal != nil {
-			return 0, reserved, v.Refusal
-		} else if v.Wait > 0 {
-			wait, reserved = max(wait, v.Wait), reserved+send.Size
-		}
-		send = throttle.Send{User: c.User}
-	}
-	return wait, reserved, nil
+	st.pop.AckLeases(leases, false)
+	st.acks = len(leases)
+	st.end(entry.Commit, digest, false)
+	return nil
 }
 
 // repeated answers a request whose XID is known.
@@ -208,7 +179,7 @@ func (st *step) stageMessage(m *sending.Request) error {
 			m.QueueID = int32(orderkey.Queue(key, int(t.Config.WriteQueues)))
 		}
 	}
-	ticket, err := st.send.Send(m)
+	ticket, err := st.send.Send(st.admitted, m)
 	if err != nil {
 		st.missing = m
 		return err

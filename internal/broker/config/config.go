@@ -50,6 +50,7 @@ type Config struct {
 	AdminNetworks    []netip.Prefix // that may administer without a login although there are users
 	Authentication   Authentication
 	IgnoreRules      bool          // every authenticated caller may do what a rule could allow
+	RestrictBodies   bool          // looking at a body needs the right to subscribe
 	MaxTopics        int           // with those that are made by use
 	MaxGroups        int           // of consumers
 	MaxSubscriptions int           // pairs of group and topic

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -208,7 +209,7 @@ func (a *adopter) commit(ctx context.Context, half *message.Record) (bool, error
 func (a *adopter) send(r *sending.Request) error {
 	r.StoreHost = a.host
 	a.tx.Begin(a.batch)
-	_, err := a.pass.Send(r)
+	_, err := a.pass.Send(admission.Copied(), r)
 	a.tx.Pause()
 	if errors.Is(err, store.ErrCold) {
 		return refusal.New(refusal.TopicNotFound, "shard %s has no topic %s, or none of the light queues that the message names", a.Store.Config().Name, r.Topic)

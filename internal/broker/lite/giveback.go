@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/bits"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -81,7 +82,7 @@ func (s *Service) deadLetter(ctx context.Context, group, name, reason string, ch
 	tx := s.store.Begin()
 	out, still, ok := find() // an acknowledgement or a renewal may have come meanwhile
 	if ok = ok && still == at; ok && letter != nil {
-		_, err = s.src.Sending.In(tx).Send(letter)
+		_, err = s.src.Sending.In(tx).Send(admission.Copied(), letter)
 	}
 	if !ok || err != nil {
 		tx.Pause()

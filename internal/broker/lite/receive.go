@@ -31,7 +31,7 @@ type Result struct {
 func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Request) (Result, error) {
 	rc := receive{Service: s, caller: c, request: popping.Request{
 		Group: r.Group, Topic: r.Topic, Max: max(r.Max, 1), Invisible: r.Invisible, FromEnd: r.FromEnd, Order: true, Attempt: r.Attempt, Only: r.Only,
-		Subscriber: r.Subscriber, User: c.User,
+		Subscriber: r.Subscriber,
 	}}
 	if err := rc.begin(ctx); err != nil {
 		return Result{}, err
@@ -82,6 +82,7 @@ type receive struct {
 	caller     *clients.Caller
 	request    popping.Request // for the parent topic
 	subscriber *subscriber
+	admitted   admission.AdmittedRead // by the last check
 }
 
 func (r *receive) leads(ctx context.Context) error {
@@ -124,7 +125,11 @@ func (r *receive) checkAlone(ctx context.Context) error {
 // check applies the rules of a pop of the parent topic.
 func (r *receive) check(ctx context.Context, tx *store.Tx, pass *popping.Pass) error {
 	q := &r.request
-	if err := cmp.Or(r.leads(ctx), tx.Admit(&r.caller.Identity, admission.Consume, admission.Resource{Kind: admission.Group, Name: q.Group, Topic: q.Topic}, 0)); err != nil {
+	err := r.leads(ctx)
+	if err == nil {
+		r.admitted, err = tx.AdmitRead(&r.caller.Identity, q.Group, q.Topic)
+	}
+	if err != nil {
 		return err
 	}
 	if err := pass.Check(q); err != nil {
@@ -197,7 +202,7 @@ func (n *round) pop(f *feed) error {
 			return nil
 		}
 	}
-	got, err := n.pass.Pop(q)
+	got, err := n.pass.Pop(n.admitted, q)
 	switch {
 	case errors.Is(err, store.ErrCold):
 		n.cold = append(n.cold, f)

@@ -76,10 +76,10 @@ func (s *Service) Sync(ctx context.Context, c *clients.Caller, r *Request) error
 // moment keeps its subscriptions.
 func (s *Service) admitSync(ctx context.Context, c *clients.Caller, r *Request) (g entry.Group, err error) {
 	on := admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: []byte(r.Topic)}
-	if err := s.store.Admit(&c.Identity, admission.Consume, on, 0); err != nil {
+	if err := s.store.Admit(&c.Identity, admission.Consume, on); err != nil {
 		return g, err
 	}
-	if err := s.store.Admit(nil, admission.Use, on, 0); err != nil {
+	if err := s.store.Admit(nil, admission.Use, on); err != nil {
 		return g, err
 	}
 	t, ok := s.store.Topic(r.Topic)

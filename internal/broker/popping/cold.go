@@ -105,7 +105,7 @@ func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
 	by.mu.Lock()
 	defer by.mu.Unlock()
 	for kind := range popKinds {
-		d := p.tx.Find(by.names[kind])
+		d := p.findTopic(by, kind)
 		if d == nil || kind != PopTopic && r.Order {
 			continue
 		}

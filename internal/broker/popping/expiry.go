@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -243,7 +244,7 @@ func (s *Service) storeReturned(ctx context.Context, term uint64, list []returne
 	for i := range list {
 		r := &list[i]
 		if r.send != nil {
-			_, err := p.Send(r.send)
+			_, err := p.Send(admission.Copied(), r.send)
 			if errors.Is(err, store.ErrCold) {
 				list = list[:i]
 				break

@@ -77,18 +77,17 @@ func (p *Pass) popFIFO(q *attempt) (served bool, err error) {
 func (p *Pass) fifoQueues(q *attempt) []fifoQueue {
 	p.queues = p.queues[:0]
 	for _, kind := range fifoKinds {
-		name := q.by.names[kind]
-		if !q.ByMessageGroup && !p.pops.HasFIFO(q.Group, name) {
+		if !q.ByMessageGroup && !p.pops.HasFIFO(q.Group, q.by.names[kind]) {
 			continue
 		}
-		d := p.tx.Find(name)
+		d := p.findTopic(q.by, kind)
 		if d == nil {
 			continue
 		}
 		n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues)))
 		for i, first := int32(0), rand.Int32N(max(n, 1)); i < n; i++ {
 			id := (first + i) % n
-			lists := p.pops.FIFO(q.Group, name, id)
+			lists := p.pops.FIFO(q.Group, d.Name, id)
 			if (kind != PopTopic || q.QueueID < 0 || id == q.QueueID) && (lists != nil || q.ByMessageGroup) {
 				p.queues = append(p.queues, fifoQueue{kind, d, id, lists})
 			}

@@ -14,7 +14,7 @@ func (p *Pass) passes(q *attempt) bool {
 		return !q.got.Held
 	}
 	q.asked = true
-	grant := p.store.Gates.Allow(p.asReader(q), q.max)
+	grant := q.admitted.Allow(p.asReader(q), q.max)
 	if q.got.Held = grant.Wait > 0; q.got.Held {
 		q.until(q.got.Time + grant.Wait.Milliseconds())
 		return false
@@ -43,7 +43,7 @@ func (p *Part) first() int {
 }
 
 func (p *Pass) asReader(q *attempt) gate.Reader {
-	r := gate.Reader{Group: q.group, Topic: q.dest.Config, User: q.User}
+	r := gate.Reader{Group: q.group, Topic: q.dest.Config}
 	if q.Subscriber != "" {
 		if parent, _, ok := queue.SplitLite(q.dest.Config.Name); ok {
 			if t := p.store.TopicOf([]byte(parent)); t != nil {

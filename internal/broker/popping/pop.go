@@ -41,7 +41,6 @@ type Request struct {
 	Subscriber string
 
 	Client    *clients.Client // set by the broker
-	User      string          `cbor:"-"` // set by the broker
 	Exclusive bool            // set by the broker: the request is refused while members pull the topic
 }
 
@@ -61,15 +60,16 @@ const MaxPop = 32
 // attempt is a request whose names are looked up and checked.
 type attempt struct {
 	*Request
-	split  *clients.Split
-	rivals []*filter.Filter
-	held   bool // it has stopped in the queue at hand for one of them
-	group  *group.Group
-	dest   *store.Topic
-	filter filter.Filter
-	by     *popper
-	got    *Popped
-	cold   error // why a queue could not be looked at
+	admitted admission.AdmittedRead // zero while the request is only prepared
+	split    *clients.Split
+	rivals   []*filter.Filter
+	held     bool // it has stopped in the queue at hand for one of them
+	group    *group.Group
+	dest     *store.Topic
+	filter   filter.Filter
+	by       *popper
+	got      *Popped
+	cold     error // why a queue could not be looked at
 
 	max       int  // messages that the answer may have
 	asked     bool // the gates have been
@@ -106,7 +106,7 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if r.QueueID >= q.dest.Config.ReadQueues {
 		return q, refusal.New(refusal.InvalidQueue, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", r.QueueID, r.Topic, q.dest.Config.ReadQueues)
 	}
-	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}, 0); err != nil {
+	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}); err != nil {
 		return q, err
 	}
 	if q.group = p.store.Groups.Get(r.Group); q.group == nil {
@@ -134,11 +134,12 @@ const maxInvisible = 30 * 24 * 60 * 60 * 1000
 // Pop looks for messages, in the queues of the topic and of the group's retry topics of it, and puts into the pass's batch that the group has
 // them: the answer may leave once the batch is done. What it gives is to be given back with Spare. ErrNewGroup: make the group and pop again;
 // another ErrCold: call [Service.Warm], and pop again. An empty result may be waited for, see Park.
-func (p *Pass) Pop(r *Request) (*Popped, error) {
+func (p *Pass) Pop(admitted admission.AdmittedRead, r *Request) (*Popped, error) {
 	q, err := p.checkPop(r)
 	if err != nil {
 		return nil, err
 	}
+	q.admitted = admitted
 	if err := p.checkPopper(q.group.Name, q.dest.Config.Name); err != nil {
 		return nil, err
 	}
@@ -194,7 +195,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 func (p *Pass) counted(q *attempt) *Popped {
 	if q.got.count > 0 && q.Only == Take {
 		q.got.probe = p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
-		p.store.Gates.Delivered(p.asReader(q), q.got.asDelivery())
+		q.admitted.Delivered(p.asReader(q), q.got.asDelivery())
 	}
 	return q.got
 }
@@ -204,6 +205,15 @@ func (q *attempt) full(p *Pass) bool {
 	return q.got.count >= q.max || q.got.bytes >= p.tx.Config.MaxPullBytes || q.ranked && q.unfinished
 }
 
+// findTopic returns one of the topics that a popper reads, or nil. If a group is named group_topic, the retry topic of that name is its own.
+func (p *Pass) findTopic(by *popper, kind Kind) *store.Topic {
+	d := p.tx.Find(by.names[kind])
+	if d != nil && kind == PopRetryV1 && p.store.Groups.Get(d.Name[len(message.RetryPrefix):]) != nil {
+		return nil
+	}
+	return d
+}
+
 // popTopic takes messages of a topic until the answer is full. The queues take turns in being the first, unless it is ranked.
 func (p *Pass) popTopic(q *attempt, kind Kind) {
 	if q.full(p) {
@@ -211,7 +221,7 @@ func (p *Pass) popTopic(q *attempt, kind Kind) {
 	}
 	d := q.dest
 	if kind != PopTopic {
-		if d = p.tx.Find(q.by.names[kind]); d == nil {
+		if d = p.findTopic(q.by, kind); d == nil {
 			return
 		}
 	}

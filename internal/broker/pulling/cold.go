@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -21,14 +22,14 @@ func (s *Service) Prepare(ctx context.Context, r *Request) error {
 }
 
 // Pull is [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the turn. It commits nothing.
-func (s *Service) Pull(ctx context.Context, r *Request, turn *budget.Turn) (*Pulled, error) {
+func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, turn *budget.Turn) (*Pulled, error) {
 	s.meters.Stats.ColdPulls.Add(1)
 	if err := s.Prepare(ctx, r); err != nil && !errors.Is(err, shard.ErrFull) { // reads go on
 		return nil, err
 	}
 	p := s.begin()
 	p.cold, p.picker.Turn = true, turn
-	index, err := p.lookCold(r)
+	index, err := p.lookCold(admitted, r)
 	if err != nil || index == nil {
 		return &p.answer, err
 	}
@@ -42,10 +43,10 @@ func (s *Service) Pull(ctx context.Context, r *Request, turn *budget.Turn) (*Pul
 }
 
 // Postpone answers a pull that has got no turn at the disk: its client is to come again at once.
-func (s *Service) Postpone(r *Request) (*Pulled, error) {
+func (s *Service) Postpone(admitted admission.AdmittedRead, r *Request) (*Pulled, error) {
 	p := s.begin()
 	p.cold = true
-	index, err := p.lookCold(r)
+	index, err := p.lookCold(admitted, r)
 	if index != nil {
 		p.answer.Status = NoMatchedMessage
 	}
@@ -60,10 +61,10 @@ type coldIndex struct {
 }
 
 // lookCold checks a pull, begins its answer and gives the views back. Nil: there are no messages for it.
-func (p *Pass) lookCold(r *Request) (*coldIndex, error) {
+func (p *Pass) lookCold(admitted admission.AdmittedRead, r *Request) (*coldIndex, error) {
 	defer p.tx.Pause()
 	q := &p.looked
-	if err := p.checkPull(q, r); err != nil {
+	if err := p.checkPull(admitted, q, r); err != nil {
 		return nil, err
 	}
 	if res, moved := p.place(q, nil); moved {

@@ -39,7 +39,6 @@ type Request struct {
 	Lite           bool // it comes from Java's DefaultLitePullConsumer
 
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
-	User        string          `cbor:"-"` // set by the broker
 	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.NoteOffsets]
 }
 
@@ -58,10 +57,9 @@ type pull struct {
 	role   clients.Role
 	member string // under which the server keeps the progress of a member that broadcasts; "": it does not
 
-	gates  *gate.Set
-	user   string
-	wanted int           // messages; Max is what the gates allow of them
-	wait   time.Duration // if positive, a gate holds the pull for so long
+	admitted admission.AdmittedRead
+	wanted   int           // messages; Max is what the gates allow of them
+	wait     time.Duration // if positive, a gate holds the pull for so long
 
 	// What place has found.
 	reading *reading
@@ -76,7 +74,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 	if p.tx.Config.Permission&config.PermRead == 0 {
 		return refusal.New(refusal.NoPermission, "the broker[%s] pulling message is forbidden", p.tx.Config.Name)
 	}
-	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}, 0); err != nil {
+	if err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Group, Name: r.Group, Topic: r.Topic}); err != nil {
 		return err
 	}
 	if q.group = p.store.GroupOf(r.Group); q.group == nil {
@@ -109,7 +107,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 
 // forbidden refuses a pull whose group may not read its topic.
 func (q *pull) forbidden() error {
-	if q.group.Forbids(q.dest.Name) {
+	if q.group.Forbids(q.dest.Name) || q.group.Forbids(admission.OwnerTopic(q.dest.Name)) {
 		return refusal.New(refusal.NoPermission, "the consumer group[%s] is forbidden for topic[%s]", q.group.Name, q.dest.Name)
 	}
 	return nil
@@ -132,7 +130,7 @@ func (p *Pass) recheck(q *pull) error {
 }
 
 // checkPull checks a request in the order in which RocketMQ does, and sets q.
-func (p *Pass) checkPull(q *pull, r *Request) error {
+func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) error {
 	*q = pull{}
 	if err := p.resolve(q, r); err != nil {
 		return err
@@ -145,7 +143,7 @@ func (p *Pass) checkPull(q *pull, r *Request) error {
 		r.Offset = p.offsets(q).At(r.QueueID)
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
-	q.gates, q.user, q.wanted = &p.store.Gates, r.User, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
+	q.admitted, q.wanted = admitted, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
 	q.reader = p.before.Load().find(q.key(), r.Client)
 	var err error
 	if q.Filter, q.stale, err = p.subscription(r, q.group); err != nil {
@@ -170,9 +168,9 @@ func (p *Pass) subscription(r *Request, g *group.Group) (f filter.Filter, stale 
 
 // Pull looks for messages, and commits what the request says. The answer is valid until the next one; an idle one may be waited for, see Park.
 // ErrNewGroup: call [Service.Prepare] and pull again; another ErrCold: call [Service.Pull].
-func (p *Pass) Pull(r *Request) (*Pulled, error) {
+func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error) {
 	q := &p.looked
-	if err := p.checkPull(q, r); err != nil {
+	if err := p.checkPull(admitted, q, r); err != nil {
 		return nil, err
 	}
 	if r.Commit >= 0 || q.member != "" {
@@ -238,7 +236,7 @@ func (q *pull) within(res *Result) bool {
 
 // passes asks the gates. A pull that they hold is answered like one at the end of its queue.
 func (q *pull) passes(res *Result) bool {
-	grant := q.gates.Allow(q.asReader(), q.wanted)
+	grant := q.admitted.Allow(q.asReader(), q.wanted)
 	if q.Max, q.wait = grant.Max, grant.Wait; q.wait > 0 {
 		res.Status = OffsetOverflowOne
 	}
@@ -247,7 +245,7 @@ func (q *pull) passes(res *Result) bool {
 
 func (q *pull) asReader() gate.Reader {
 	broadcast := q.role.Consumer != nil && !q.role.Divides()
-	return gate.Reader{Group: q.group, Topic: q.dest.Config, User: q.user, Broadcast: broadcast, Queue: q.Queue, Offset: int64(q.Offset)}
+	return gate.Reader{Group: q.group, Topic: q.dest.Config, Broadcast: broadcast, Queue: q.Queue, Offset: int64(q.Offset)}
 }
 
 // lead notes that the answer says where to go on.

@@ -103,7 +103,7 @@ func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
 	if !message.IsRetryTopic(a.pull.dest.Config.Name) {
 		delivery.First = a.Count
 	}
-	p.store.Gates.Delivered(a.pull.asReader(), delivery)
+	a.pull.admitted.Delivered(a.pull.asReader(), delivery)
 	p.meters.Stats.Pulled.Add(int64(a.Count))
 	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
 	return dst, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/longpoll"
 	"github.com/metaqio/metaq/internal/filter"
 )
@@ -24,17 +25,17 @@ func (p *Pass) Park(w *Waiting, r *Request) {
 	w.pull = p.looked
 	w.pull.Offset = p.answer.Next
 	w.subscribed, w.byTag, w.version = !r.HasExpression, filter.IsTag(r.ExpressionType), r.SubVersion
-	w.park()
+	p.park(w)
 	if w.pull.Held { // commits are not held off as arrivals are
 		w.Notify()
 	}
 }
 
 // park puts the pull among those that arrivals wake, unless a gate holds it.
-func (w *Waiting) park() {
+func (p *Pass) park(w *Waiting) {
 	w.Leave()
 	if q := &w.pull; q.wait > 0 {
-		q.gates.Hold(&w.Waiter)
+		p.store.Gates.Hold(&w.Waiter)
 	} else {
 		q.Queue.Waiters.Park(&w.Waiter)
 	}
@@ -54,8 +55,9 @@ func (w *Waiting) Heard(changed []string) {
 }
 
 // Again looks again for a pull that waits. Nil without an error: it goes on waiting, which one never does whose time is over (due).
-func (p *Pass) Again(w *Waiting, due bool) (*Pulled, error) {
+func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pulled, error) {
 	q := &w.pull
+	q.admitted = admitted
 	if err := p.recheck(q); err != nil {
 		return nil, err
 	}
@@ -76,7 +78,7 @@ func (p *Pass) Again(w *Waiting, due bool) (*Pulled, error) {
 	q.wait = 0
 	a, err := p.look(q)
 	if held != (q.wait > 0) {
-		w.park()
+		p.park(w)
 	}
 	switch {
 	case err != nil, a.Status != OffsetOverflowOne && a.Status != NoMatchedMessage && a.Status != NoMessageInQueue:

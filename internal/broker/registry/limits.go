@@ -46,7 +46,7 @@ func (reg *Registry) mayMakeGroup(name string, more int) error {
 	if err := message.ValidGroup(name); err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 	}
-	if err := reg.store.Admit(nil, admission.Use, admission.Group.Named(name), 0); err != nil {
+	if err := reg.store.Admit(nil, admission.Use, admission.Group.Named(name)); err != nil {
 		return err
 	}
 	if !reg.store.Config().MayCreateGroup(name) {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -31,23 +32,25 @@ func New(st *store.Store, t *clients.Table, send *sending.Service, m *metrics.Me
 type Request struct {
 	sending.Request
 	UnitMode bool
+	Unstored bool // set by the broker: the reply goes only to its client, and the rate limits were not charged
 }
 
-// Reply gives a reply to the client that asked for it, and stores it in its topic if Config.StoreReplies is set, whether or not the client is
+// Reply gives a reply to the client that asked for it, and stores it in its topic unless it is Unstored, whether or not the client is
 // there. It returns when both are done. The error is that of giving it: a reply that the broker could not store is no failure, since it is
 // where it should be; the result has no position then.
-func (s *Service) Reply(ctx context.Context, r *Request) (sending.Sent, error) {
+func (s *Service) Reply(ctx context.Context, admitted admission.AdmittedSend, r *Request) (sending.Sent, error) {
 	r.Reply, r.Batch = true, false
-	if half, _ := message.Property(r.Properties, message.PropertyHalf); string(half) == "true" {
-		return sending.Sent{}, refusal.New(refusal.MessageIllegal, "a reply cannot be part of a transaction (TRAN_MSG)")
+	staged, err := s.stage(ctx, admitted, r)
+	stores := err == nil && !r.Unstored && s.store.Refusing.Load() == nil
+	if !stores && !r.Unstored {
+		s.store.Refund(admitted.Sender(), new(r.Load()))
 	}
-	staged, err := s.sending.Stage(ctx, &r.Request)
 	if err != nil {
 		return sending.Sent{}, err
 	}
 	sent := sending.Sent{Queue: staged.Queue()}
 	var storing sync.WaitGroup
-	if s.store.Config().StoreReplies && s.store.Refusing.Load() == nil {
+	if stores {
 		storing.Go(func() {
 			if stored, err := s.sending.Submit(ctx, &staged); err == nil {
 				sent = stored
@@ -59,6 +62,14 @@ func (s *Service) Reply(ctx context.Context, r *Request) (sending.Sent, error) {
 	err = s.pushReply(ctx, r)
 	storing.Wait()
 	return sent, err
+}
+
+// stage checks a reply as a send is checked.
+func (s *Service) stage(ctx context.Context, admitted admission.AdmittedSend, r *Request) (sending.Staged, error) {
+	if half, _ := message.Property(r.Properties, message.PropertyHalf); string(half) == "true" {
+		return sending.Staged{}, refusal.New(refusal.MessageIllegal, "a reply cannot be part of a transaction (TRAN_MSG)")
+	}
+	return s.sending.Stage(ctx, admitted, &r.Request)
 }
 
 // pushReply finds the client that asked and gives it the reply.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -21,10 +22,12 @@ func TestCompactionSparesATopicThatWasMadeAgain(t *testing.T) {
 	b := New(st, registry.New(st), nil, metrics.New(st))
 	producer := sending.New(st, b.registry, nil, nil, b.meters, nil, nil, dedup.New())
 	put.Topic.Attributes = map[string]string{entry.AttributeCleanup: entry.Compaction}
+	admitted, err := admission.CheckSend(new(admission.State), nil, new(admission.Identity), new(admission.Load))
+	require.NoError(t, err)
 	fill := func() {
 		require.NoError(t, st.Do(ctx, put))
 		for range 3 {
-			_, err := producer.Send(ctx, &sending.Request{Topic: []byte("C"), Properties: []byte("KEYS\x01k\x02")})
+			_, err := producer.Send(ctx, admitted, &sending.Request{Topic: []byte("C"), Properties: []byte("KEYS\x01k\x02")})
 			require.NoError(t, err)
 		}
 	}

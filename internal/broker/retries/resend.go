@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -68,7 +69,7 @@ func (c *letterCopy) size() int {
 
 // add puts the copy into the entry of a pass, and marks the letter.
 func (c *letterCopy) add(pass *sending.Pass, u *letters.Update) error {
-	_, err := pass.Send(c.send)
+	_, err := pass.Send(admission.Copied(), c.send)
 	if errors.Is(err, store.ErrCold) {
 		return refusal.New(refusal.TopicNotFound, "topic %s was deleted during the resend", c.route.To)
 	}

@@ -86,7 +86,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 		return refusal.New(refusal.Internal, "look message by offset failed, %d", r.Position)
 	}
 	consumer := cmp.Or(r.Consumer, new(admission.Identity))
-	if err := s.store.Admit(consumer, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: rec.Topic}, 0); err != nil {
+	if err := s.store.Admit(consumer, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: rec.Topic}); err != nil {
 		return err
 	}
 	if !r.names(&rec) {
@@ -122,7 +122,7 @@ func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *
 	send.Properties = retryProperties(rec, cmp.Or(r.DelayLevel, 3+rec.ReconsumeTimes))
 	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
 	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, s.clients.RetryMember(g, r.Client))
-	if _, err := s.sending.Send(ctx, send); !errors.Is(err, sending.ErrNoRoom) {
+	if _, err := s.sending.Send(ctx, admission.Copied(), send); !errors.Is(err, sending.ErrNoRoom) {
 		return err
 	}
 	s.store.Log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
@@ -150,7 +150,7 @@ func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record
 		}
 	}
 	s.meters.Stats.DeadLetters.Add(1)
-	_, err := s.sending.Send(ctx, s.DeadCopy(r.Group, rec, reason, r.clientName()))
+	_, err := s.sending.Send(ctx, admission.Copied(), s.DeadCopy(r.Group, rec, reason, r.clientName()))
 	return err
 }
 

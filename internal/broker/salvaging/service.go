@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/netip"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
@@ -98,7 +99,7 @@ func (w *writer) send(m *Message, host netip.AddrPort) error {
 	r.StoreHost = host
 	w.tx.Begin(w.batch)
 	defer w.tx.Pause()
-	_, err := w.pass.Send(r)
+	_, err := w.pass.Send(admission.Copied(), r)
 	return err
 }
 
@@ -107,7 +108,7 @@ func (w *writer) provide(ctx context.Context, m *Message) error {
 	if topic, _ := m.Destination(); message.IsDLQTopic(topic) {
 		return w.registry.EnsureQueue(ctx, topic)
 	}
-	_, err := w.sending.Stage(ctx, m.request())
+	_, err := w.sending.Stage(ctx, admission.Copied(), m.request())
 	return err
 }
 

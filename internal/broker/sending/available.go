@@ -64,7 +64,8 @@ var errNeedsLeader = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal
 func (s *Service) Try(r *Request, shard string) (queueID int32, err error) {
 	tx := s.store.Begin()
 	defer tx.Pause()
-	if err := tx.Admit(&r.Caller.Identity, admission.Send, admission.Resource{Kind: admission.Topic, Name: r.Topic}, len(r.Body)); err != nil {
+	admitted, err := admission.CheckSend(&tx.Admission, nil, &r.Caller.Identity, new(r.Load()))
+	if err != nil {
 		return 0, err
 	}
 	t, ok := s.AvailableOn(r.Topic, shard)
@@ -80,7 +81,7 @@ func (s *Service) Try(r *Request, shard string) (queueID int32, err error) {
 	p, own := s.In(tx), *r
 	p.refresh()
 	p.known[t.Name] = d
-	ticket, err := p.Send(&own)
+	ticket, err := p.Send(admitted, &own)
 	return ticket.queue, err
 }
 

@@ -79,7 +79,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 				return err
 			}
 		}
-		lights, err := p.lightsOf(r, &props, &info, d)
+		lights, err := p.lightsOf(r, body, &props, &info, d)
 		if err != nil {
 			return err
 		}

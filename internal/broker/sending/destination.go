@@ -22,9 +22,10 @@ import (
 // destination is a topic as a send needs it.
 type destination struct {
 	name      []byte
+	owner     string // the parent of a lite topic; otherwise the name
 	topic     *topic.Topic
 	queues    *queue.Topic
-	odd       bool // sends to it are checked further: see oddDestination
+	odd       bool // sends to it are checked further: see checkOdd
 	ruled     bool // it has rules
 	warned    bool // the log has told of an unnameable tag in it
 	mergeable bool // see Sent.Mergeable
@@ -57,13 +58,14 @@ func (p *Pass) learn(name []byte) *destination {
 		return nil
 	}
 	d := &destination{
-		name: []byte(t.Name), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
+		name: []byte(t.Name), owner: string(admission.OwnerTopic(name)), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
 		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
 	d.ruled = d.rules != rules{}
 	refusesSome := d.rules != rules{kind: d.rules.kind} || d.rules.kind != "" && p.tx.Config.CheckTypes
 	limited := t.Attributes[limits.Messages] != "" || t.Attributes[limits.Bytes] != ""
 	d.mergeable = d.window == nil && !d.odd && !refusesSome && !limited && len(name) <= message.MaxTopic
+	d.odd = d.odd || t.Perm&config.PermWrite == 0
 	if len(p.known) >= store.MaxKnown {
 		clear(p.known)
 	}
@@ -83,9 +85,14 @@ func (p *Pass) destination(r *Request) (*destination, error) {
 		return nil, p.unknownTopic(r)
 	}
 	if d.odd {
-		return p.oddDestination(r, d)
+		if err := p.checkOdd(r, d); err != nil {
+			return nil, err
+		}
+		if group, ok := message.GroupOfRetryTopic(d.topic.Name); ok && !r.internal {
+			return p.retryDestination(r, d, group)
+		}
 	}
-	if p.tx.Config.Permission&config.PermWrite == 0 && d.topic.Order && !r.internal {
+	if p.tx.Config.Permission&config.PermWrite == 0 && d.topic.Order && !r.internal && !(r.Drains && p.tx.Config.Hold.Removes()) {
 		return nil, refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", p.tx.Config.Name)
 	}
 	return d, nil
@@ -96,7 +103,7 @@ func (p *Pass) admit(r *Request, d *destination) error {
 	if d != nil && d.admitted && bytes.Equal(d.producer, r.Producer) {
 		return nil
 	}
-	err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Producer, Name: r.Producer, Topic: r.Topic}, 0)
+	err := p.tx.Admit(nil, admission.Use, admission.Resource{Kind: admission.Producer, Name: r.Producer, Topic: r.Topic})
 	if err == nil && d != nil {
 		d.admitted, d.producer = true, append(d.producer[:0], r.Producer...)
 	}
@@ -112,7 +119,7 @@ func (p *Pass) admit(r *Request, d *destination) error {
 // admitRetry decides on a send to a retry topic that the permits have refused. The group's members need no approval as producers, and neither do
 // the tools of those who may send its dead letters again.
 func (p *Pass) admitRetry(r *Request, group string, refused error) error {
-	if err := p.tx.Admit(nil, admission.Use, admission.Topic.Named(string(r.Topic)), 0); err != nil {
+	if err := p.tx.Admit(nil, admission.Use, admission.Topic.Named(string(r.Topic))); err != nil {
 		return err
 	}
 	inner, tool := string(r.Producer) == clients.InnerProducer, admission.IsToolProducer(r.Producer)
@@ -156,25 +163,45 @@ func (p *Pass) elsewhere(t *topic.Topic) bool {
 	return home != "" && home != p.store.Config().Name
 }
 
-// oddDestination is destination for topics with a meaning of their own.
-func (p *Pass) oddDestination(r *Request, d *destination) (*destination, error) {
+// checkOdd refuses a request for a topic that takes only some.
+func (p *Pass) checkOdd(r *Request, d *destination) error {
 	if sendForbidden(d.topic.Name) && !r.internal {
-		return nil, refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", d.topic.Name)
+		return refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", d.topic.Name)
 	}
 	if p.elsewhere(d.topic) && !r.internal {
-		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
+		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
 	}
-	if h := p.tx.Config.Hold; h.Covers(d.topic.Name) && (h.All || !r.internal) && !(r.Drains && h.Removes()) {
-		if h.Removes() {
-			return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no more messages, because it is being removed: get the topic's route again", p.tx.Config.Name)
-		}
-		return nil, refusal.New(refusal.Unavailable, "the broker[%s] takes no messages of topic %s yet, because it is being imported: see `metaq import rocketmq status`",
-			p.tx.Config.Name, d.topic.Name)
+	if err := p.checkHold(r, d.owner); err != nil {
+		return err
 	}
-	name, ok := message.GroupOfRetryTopic(d.topic.Name)
-	if !ok || r.internal {
-		return d, nil
+	// As in RocketMQ, the route keeps ordinary sends from a read-only topic, so a client with an old route is still served.
+	if unrouted := r.Atomic || r.Reply || d.owner != d.topic.Name; unrouted && !r.internal {
+		return checkWritable(&d.topic.Topic)
 	}
+	return nil
+}
+
+// checkHold refuses a request for a topic while the shard is being removed or imported.
+func (p *Pass) checkHold(r *Request, topic string) error {
+	switch h := p.tx.Config.Hold; {
+	case !h.Covers(topic), r.internal && !h.All, r.Drains && h.Removes():
+		return nil
+	case h.Removes():
+		return refusal.New(refusal.Unavailable, "the broker[%s] takes no more messages, because it is being removed: get the topic's route again", p.tx.Config.Name)
+	}
+	return refusal.New(refusal.Unavailable, "the broker[%s] takes no messages of topic %s yet, because it is being imported: see `metaq import rocketmq status`",
+		p.tx.Config.Name, topic)
+}
+
+func checkWritable(t *entry.Topic) error {
+	if t.Perm&config.PermWrite != 0 {
+		return nil
+	}
+	return refusal.New(refusal.NoPermission, "the topic[%s] sending message is forbidden: its permission is read-only on this shard", t.Name)
+}
+
+// retryDestination is the retry topic of a group, or its dead-letter topic for a message that is not to be tried again.
+func (p *Pass) retryDestination(r *Request, d *destination, name string) (*destination, error) {
 	if r.Batch {
 		return nil, refusal.New(refusal.MessageIllegal, "a batch cannot be sent to the retry topic %s", d.topic.Name)
 	}

@@ -83,7 +83,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 
 // checkRoom refuses a message that would become too large, and finds the light queues that it names.
 func (p *Pass) checkRoom(r *Request, d *destination, info *scanned) ([]*queue.Queue, error) {
-	lights, err := p.lightsOf(r, &r.Properties, info, d)
+	lights, err := p.lightsOf(r, r.Body, &r.Properties, info, d)
 	if err == nil && r.internal {
 		err = p.checkCopy(r)
 	} else if err == nil && !r.isCopy(d) {

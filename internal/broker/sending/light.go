@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -17,7 +16,7 @@ import (
 // has configured. Groups whose names begin like that exist without being made.
 
 // lightsOf finds the light queues that a message for d names, as a rule none. Offsets in them that it has already are taken away.
-func (p *Pass) lightsOf(r *Request, props *[]byte, info *scanned, d *destination) ([]*queue.Queue, error) {
+func (p *Pass) lightsOf(r *Request, body []byte, props *[]byte, info *scanned, d *destination) ([]*queue.Queue, error) {
 	if info.lightsLen == 0 || !d.lights {
 		return nil, nil
 	}
@@ -26,25 +25,10 @@ func (p *Pass) lightsOf(r *Request, props *[]byte, info *scanned, d *destination
 		*info = scan(*props)
 	}
 	names := (*props)[info.lightsAt : info.lightsAt+info.lightsLen]
-	if err := p.admitLite(r, d, names); err != nil {
+	if err := p.admitLite(r, d, names, body); err != nil {
 		return nil, err
 	}
 	return p.lights(names, r.internal)
-}
-
-// admitLite refuses a message that names a lite topic of another topic, unless its sender may send to that topic.
-func (p *Pass) admitLite(r *Request, d *destination, names []byte) error {
-	if r.Caller == nil || bytes.IndexByte(names, '$') < 0 {
-		return nil
-	}
-	for name := range bytes.SplitSeq(names, []byte{message.LightSeparator}) {
-		if parent, _, ok := queue.SplitLite(string(name)); ok && parent != d.topic.Name && p.store.Topics.Get([]byte(parent)) != nil {
-			if err := p.tx.Admit(&r.Caller.Identity, admission.Send, admission.Topic.Named(parent), len(r.Body)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // lights finds the light queues that a message names. One that is not there is ErrCold, or nil in what the broker itself sends: it is deleted.

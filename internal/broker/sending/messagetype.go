@@ -71,11 +71,19 @@ func RequiredType(t *entry.Topic) string {
 	return ""
 }
 
+// checkSize refuses a body above the limit of a topic; 0 is no limit.
+func checkSize(topic string, limit int64, body []byte) error {
+	if limit == 0 || int64(len(body)) <= limit {
+		return nil
+	}
+	return &refusal.Error{Reason: refusal.MessageIllegal, Limit: limits.Size, Text: fmt.Sprintf("the message body has %d bytes, the limit of topic %s is %d (%s)",
+		len(body), topic, limit, limits.Size)}
+}
+
 // obey refuses a message that is not what its topic is for.
 func (p *Pass) obey(r *Request, d *destination, body, props []byte, info *scanned) error {
-	if d.rules.size > 0 && int64(len(body)) > d.rules.size {
-		return &refusal.Error{Reason: refusal.MessageIllegal, Limit: limits.Size, Text: fmt.Sprintf("the message body has %d bytes, the limit of topic %s is %d (%s)",
-			len(body), d.topic.Name, d.rules.size, limits.Size)}
+	if err := checkSize(d.owner, d.rules.size, body); err != nil {
+		return err
 	}
 	if err := checkTag(r, d, info.tag(props)); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -54,14 +55,14 @@ func (p *Pass) Find(r *Request, e *Earlier) *Found {
 	}
 	if duplicates != nil {
 		f.Duplicates = r.Clone()
-		f.Duplicates.Body, f.Duplicates.QueueID = duplicates, first.queue
+		f.Duplicates.Body, f.Duplicates.QueueID, f.Duplicates.repeated = duplicates, first.queue, true
 	}
 	return f
 }
 
 // Complete learns where the originals of a batch's duplicates are, by sending those again.
 func (s *Service) Complete(ctx context.Context, f *Found) error {
-	originals, err := s.Send(ctx, f.Duplicates)
+	originals, err := s.Send(ctx, admission.Copied(), f.Duplicates)
 	if err != nil {
 		return fmt.Errorf("find the originals of a stored batch's duplicates: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/txn"
@@ -41,8 +42,10 @@ type Request struct {
 	Prepared message.Position // of the half message that is committed; 0: none is
 	lean     bool             // there is no room for informative properties
 	keyless  bool             // there is no space for a generated unique key
+	repeated bool             // its messages are stored, and are sent again to find the originals of their duplicates
 	accepted int64            // ms, when a spool has taken it; 0: none has
 	Drains   bool             // it is stored with an acknowledgement, so a shard that is being removed takes it
+	Atomic   bool             `cbor:"-"` // it is one of several in a transaction, whose owner calls Pass.ChargeParents
 	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 
@@ -68,7 +71,10 @@ const (
 )
 
 // Send puts messages into the pass's batch. They are stored once the batch is done. ErrCold: see [Service.Send].
-func (p *Pass) Send(r *Request) (Ticket, error) {
+func (p *Pass) Send(admitted admission.AdmittedSend, r *Request) (Ticket, error) {
+	if p.sender = admitted.Sender(); p.sender == nil && !r.internal && !r.repeated {
+		return Ticket{}, errNotAdmitted
+	}
 	if why := p.store.Refusing.Load(); why != nil && !r.internal && !r.Reply {
 		return Ticket{}, why
 	}
@@ -93,13 +99,26 @@ func (p *Pass) Send(r *Request) (Ticket, error) {
 	if r.BornTime == 0 && !r.internal {
 		r.BornTime = p.store.Now()
 	}
-	if len(r.Body) > LargeBody {
-		return p.sendLarge(r, d, queueID)
+	var t Ticket
+	switch {
+	case len(r.Body) > LargeBody:
+		t, err = p.sendLarge(r, d, queueID)
+	case r.Batch:
+		t, err = p.sendBatch(r, d, queueID)
+	default:
+		t, err = p.sendOne(r, d, queueID)
 	}
-	if r.Batch {
-		return p.sendBatch(r, d, queueID)
+	if p.parents != nil {
+		p.settleParents(r, err)
 	}
-	return p.sendOne(r, d, queueID)
+	return t, err
+}
+
+var errNotAdmitted = refusal.New(refusal.Internal, "a client's message was to be stored without admission")
+
+// Load is the request as admission sees it.
+func (r *Request) Load() admission.Load {
+	return admission.Load{Part: admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch}, Reply: r.Reply}
 }
 
 func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/metrics"
@@ -59,8 +60,10 @@ type Pass struct {
 	last    *destination
 	own     []byte // properties that the broker adds to each message
 
-	lightQueues []*queue.Queue // that the message at hand names
-	ambiguous   bool           // a member of the current batch has an ambiguous tag
+	sender      *admission.Identity // of the request at hand; nil for a copy
+	parents     []admission.Part    // see admitParent
+	lightQueues []*queue.Queue      // that the message at hand names
+	ambiguous   bool                // a member of the current batch has an ambiguous tag
 }
 
 // In makes the pass that goes with a Tx.
@@ -85,8 +88,8 @@ func appendOwnProperties(dst []byte, c *config.Config) []byte {
 }
 
 // Send is Stage and Submit: it returns when the messages are stored.
-func (s *Service) Send(ctx context.Context, r *Request) (Sent, error) {
-	staged, err := s.Stage(ctx, r)
+func (s *Service) Send(ctx context.Context, admitted admission.AdmittedSend, r *Request) (Sent, error) {
+	staged, err := s.Stage(ctx, admitted, r)
 	if err != nil {
 		return Sent{}, err
 	}
@@ -104,8 +107,8 @@ type Staged struct {
 func (st *Staged) Queue() int32 { return st.ticket.queue }
 
 // Stage makes the topic and the light queues that a request needs, checks it and encodes it.
-func (s *Service) Stage(ctx context.Context, r *Request) (Staged, error) {
-	staged, err := s.stage(r)
+func (s *Service) Stage(ctx context.Context, admitted admission.AdmittedSend, r *Request) (Staged, error) {
+	staged, err := s.stage(admitted, r)
 	if !errors.Is(err, store.ErrCold) {
 		return staged, err
 	}
@@ -115,16 +118,16 @@ func (s *Service) Stage(ctx context.Context, r *Request) (Staged, error) {
 	if err := s.ensureLightsOf(ctx, r); err != nil {
 		return Staged{}, err
 	}
-	if staged, err = s.stage(r); errors.Is(err, store.ErrCold) {
+	if staged, err = s.stage(admitted, r); errors.Is(err, store.ErrCold) {
 		err = refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
 	return staged, err
 }
 
-func (s *Service) stage(r *Request) (Staged, error) {
+func (s *Service) stage(admitted admission.AdmittedSend, r *Request) (Staged, error) {
 	tx := s.store.Begin()
 	defer tx.Finish()
-	t, err := s.In(tx).Send(r)
+	t, err := s.In(tx).Send(admitted, r)
 	return Staged{r, tx.Batch, t}, err
 }
 

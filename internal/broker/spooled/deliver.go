@@ -107,11 +107,12 @@ func (e *entry) add(ctx context.Context, b []byte) error {
 func (e *entry) stage(r *sending.Request) (err error) {
 	e.tx.Begin(e.batch)
 	defer e.tx.Pause()
-	if r.Caller != nil {
-		err = e.tx.Admit(&r.Caller.Identity, admission.Send, admission.Resource{Kind: admission.Topic, Name: r.Topic}, len(r.Body))
+	admitted := admission.Copied()
+	if r.Caller != nil { // it was acknowledged, so no rate limit applies
+		admitted, err = admission.CheckSend(&e.tx.Admission, nil, &r.Caller.Identity, new(r.Load()))
 	}
 	if err == nil {
-		_, err = e.pass.Send(r)
+		_, err = e.pass.Send(admitted, r)
 	}
 	return err
 }

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
@@ -19,7 +21,8 @@ func (s *Store) Group(name string) (entry.Group, bool) {
 	return g.Group, true
 }
 
-// TopicOf finds a topic that this shard has; a light queue is one. REQUIRES: the state lock, shared.
+// TopicOf finds a topic that this shard has. A light queue is one, and a lite topic has the permission and the size limit of its parent.
+// REQUIRES: the state lock, shared.
 func (s *Store) TopicOf(name []byte) *topic.Topic {
 	if t := s.Topics.Get(name); t != nil && !t.Absent() {
 		return t
@@ -31,7 +34,14 @@ func (s *Store) TopicOf(name []byte) *topic.Topic {
 	if q == nil {
 		return nil
 	}
-	return &topic.Topic{Topic: entry.Topic{Name: q.Name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite}}
+	light := &topic.Topic{Topic: entry.Topic{Name: q.Name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite}}
+	if parent := s.Topics.Get(admission.OwnerTopic(name)); parent != nil && !parent.Absent() {
+		light.Perm &= parent.Perm
+		if size, ok := parent.Attributes[limits.Size]; ok {
+			light.Attributes = map[string]string{limits.Size: size}
+		}
+	}
+	return light
 }
 
 // GroupOf finds a group. REQUIRES: the state lock, shared.

@@ -60,6 +60,7 @@ type Store struct {
 	Log      *slog.Logger
 	Budget   *budget.Budget
 	Gates    gate.Set
+	Limiter  func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
 	Denials  admission.Denials
 	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
 

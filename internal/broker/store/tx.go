@@ -28,7 +28,8 @@ type Tx struct {
 	Admission admission.State
 
 	store   *Store
-	changes [4]int64 // of the tables, in this Version
+	limits  admission.Limiter // nil until it is needed
+	changes [4]int64          // of the tables, in this Version
 	known   map[string]*Topic
 	last    *Topic
 

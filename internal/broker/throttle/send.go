@@ -3,10 +3,10 @@ package throttle
 import (
 	"bytes"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/units"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -22,27 +22,7 @@ const (
 	RefusalDelay = 200 * time.Millisecond
 )
 
-// Send is a request as limits see it.
-type Send struct {
-	Topic  []byte
-	User   string // "": anonymous
-	Body   []byte
-	Batch  bool
-	OneWay bool
-	Size   int // in memory, while it is held
-	// Count and Bytes stand for Body in a request whose messages lie apart.
-	Count, Bytes int
-}
-
-// Verdict is what becomes of a send. The zero value lets it pass.
-type Verdict struct {
-	// Wait is how long the send is to be held. If it is positive, the send's Size is reserved: see [Node.Release].
-	Wait time.Duration
-	// Refusal, if set, is to be told after RefusalDelay.
-	Refusal *refusal.Error
-}
-
-// Pass decides on the sends of a Tx. It never blocks.
+// Pass is the [admission.Limiter] of a Tx. It never blocks.
 type Pass struct {
 	*Service
 	tx  *store.Tx
@@ -62,7 +42,7 @@ func (s *Service) In(tx *store.Tx) *Pass {
 	return &Pass{Service: s, tx: tx, targets: map[string]*target{}}
 }
 
-// Begin begins a pass.
+// Begin is to be called each time that the Tx begins again.
 func (p *Pass) Begin() {
 	p.now = 0
 	if generation := p.generation.Load(); p.version != p.tx.Version || p.known != generation {
@@ -79,6 +59,7 @@ type target struct {
 	importance Importance
 	oneShard   bool
 	exempt     bool // consumers send messages back to it
+	replies    bool // it is the topic of replies
 	trace      bool
 	limiter    *limiter // nil until it is needed
 }
@@ -90,6 +71,7 @@ func (p *Pass) target(name []byte) *target {
 	if p.last != nil && bytes.Equal(p.last.name, name) {
 		return p.last
 	}
+	name = admission.OwnerTopic(name)
 	t := p.targets[string(name)]
 	if t == nil {
 		found := p.store.TopicOf(name)
@@ -103,6 +85,7 @@ func (p *Pass) target(name []byte) *target {
 			clear(p.targets)
 		}
 		t = targetOf(found)
+		t.replies = found.Name == message.ReplyTopic(p.tx.Config.Cluster)
 		p.targets[found.Name] = t
 	}
 	p.last = t
@@ -111,7 +94,7 @@ func (p *Pass) target(name []byte) *target {
 
 func targetOf(t *topic.Topic) *target {
 	importance := importanceOf(t.Attributes[limits.Importance])
-	trace := t.Name == message.TopicTrace || strings.HasPrefix(t.Name, message.SystemTopicPrefix+"TRACE_DATA_")
+	trace := admission.IsTraceTopic([]byte(t.Name))
 	return &target{
 		name: []byte(t.Name), topic: t, rate: limits.RateOf(t.Attributes), importance: importance, oneShard: t.Attributes[entry.AttributeShard] != "",
 		exempt: message.IsRetryTopic(t.Name) || message.IsDLQTopic(t.Name), trace: trace && importance != High,
@@ -121,104 +104,139 @@ func targetOf(t *topic.Topic) *target {
 // Importance is that of a topic.
 func (p *Pass) Importance(name []byte) Importance { return p.target(name).importance }
 
-// Unlimited says that Decide would let a send pass and charge nothing. It knows that only for the topic and the user of the send before.
+// Unlimited implements [admission.Limiter]. It knows only the topic and the user of the send before.
 func (p *Pass) Unlimited(topic []byte, user string) bool {
 	t := p.last
 	return t != nil && t.rate == limits.Rate{} && p.rate == limits.Rate{} && user == p.user && p.node.Step() < limits.StepReads && bytes.Equal(t.name, topic)
 }
 
-// Decide charges a send to its topic and its user, unless it refuses the send. It allocates only for a refusal, and when a limit is first used.
-func (p *Pass) Decide(s *Send) Verdict {
-	t := p.target(s.Topic)
-	if s.User != p.user {
-		p.user, p.rate, p.userLimiter = s.User, p.userRate(s.User), nil
+// limitersOf returns the limiters of a topic and a user, or nil for one that does not apply, and the number of shards that share their rates.
+func (p *Pass) limitersOf(t *target, user string, load *admission.Load) (list [2]*limiter, shards int64) {
+	if user != p.user {
+		p.user, p.rate, p.userLimiter = user, p.userRate(user), nil
 	}
-	step := p.node.Step()
-	byTopic, byUser := t.rate != limits.Rate{} || step >= limits.StepReads && t.topic != nil, p.rate != limits.Rate{}
-	if !byTopic && !byUser || t.exempt {
-		return Verdict{}
+	byTopic, byUser := t.rate != limits.Rate{} || p.node.Step() >= limits.StepReads && t.topic != nil, p.rate != limits.Rate{}
+	if !byTopic && !byUser || t.exempt || t.replies && load.Reply {
+		return list, 0
 	}
 	if p.now == 0 {
 		p.now = p.node.now()
 	}
-	var both [2]*limiter
-	list := both[:0]
 	if byTopic {
 		if t.limiter == nil {
 			t.limiter = p.limiter(subject{kind: topicKind, name: t.topic.Name}, p.now)
 		}
-		list = append(list, t.limiter)
+		list[0] = t.limiter
 	}
 	if byUser {
 		if p.userLimiter == nil {
-			p.userLimiter = p.limiter(subject{kind: userKind, name: s.User}, p.now)
+			p.userLimiter = p.limiter(subject{kind: userKind, name: user}, p.now)
 		}
-		list = append(list, p.userLimiter)
+		list[1] = p.userLimiter
 	}
-	shards := int64(1)
-	if !t.oneShard {
-		shards = p.shardCount(p.now)
+	if t.oneShard {
+		return list, 1
 	}
-	for _, l := range list {
-		l.mu.Lock()
-		l.used = p.now
-		l.setShards(shards)
-	}
-	v := p.decide(s, t, list, step)
-	for _, l := range list {
-		l.mu.Unlock()
-	}
-	return v
+	return list, p.shardCount(p.now)
 }
 
-// decide is Decide with the limiters locked.
-func (p *Pass) decide(s *Send, t *target, list []*limiter, step int) (v Verdict) {
-	if t.trace && step >= limits.StepReads {
-		p.countRefusal(s, &t.limiter.buckets[paceBucket].delays)
-		return Verdict{Refusal: errTraces}
+// lock locks a limiter of a send to a topic, and gives the limiter its current rates.
+func (p *Pass) lock(l *limiter, t *target, shards int64) {
+	l.mu.Lock()
+	l.used = p.now
+	l.setShards(shards)
+	if l.kind == topicKind {
+		l.setRate(p.now, t.rate)
+		l.buckets[paceBucket].SetRate(p.now, float64(p.node.paceOf(t.importance)))
+	} else {
+		l.setRate(p.now, p.rate)
 	}
+}
+
+// Delay implements [admission.Limiter]. It allocates only for a refusal, and when a limit is first used.
+func (p *Pass) Delay(user string, load admission.Load) (wait time.Duration, _ error) {
 	var slowest *limiter
 	var index int
-	for _, l := range list {
-		if l.kind == topicKind {
-			l.setRate(p.now, t.rate)
-			l.buckets[paceBucket].SetRate(p.now, float64(p.node.paceOf(t.importance)))
-		} else {
-			l.setRate(p.now, p.rate)
+	for i := range load.Len() {
+		t := p.target(load.At(i).Topic)
+		list, shards := p.limitersOf(t, user, &load)
+		if l := list[0]; l != nil && t.trace && p.node.Step() >= limits.StepReads {
+			return 0, p.refuseTrace(l, &load)
 		}
-		if i, wait := l.longest(p.now); wait > v.Wait {
-			slowest, index, v.Wait = l, i, wait
-		}
-	}
-	if slowest != nil {
-		d := &slowest.buckets[index].delays
-		if index == paceBucket {
-			p.node.paced.Store(true)
-			v.Wait += paceTick - (p.now+v.Wait)%paceTick
-		}
-		if v.Wait > MaxWait || !p.node.Reserve(s.Size) {
-			p.countRefusal(s, d)
-			return Verdict{Refusal: p.overload(slowest, index, v.Wait)}
-		}
-		d.note(p.now)
-		d.delayed++
-		d.waited += v.Wait
-	}
-	messages, size := s.amount()
-	for _, l := range list {
-		l.take(p.now, messages, size)
-		if l.kind == topicKind && step >= limits.StepReads {
-			p.node.weigh(&l.load, t.importance, weight(messages, size))
+		for _, l := range list {
+			if l == nil {
+				continue
+			}
+			p.lock(l, t, shards)
+			if k, debt := l.longest(p.now); debt > wait {
+				slowest, index, wait = l, k, debt
+			}
+			l.mu.Unlock()
 		}
 	}
-	return v
+	if slowest == nil {
+		return 0, nil
+	}
+	return p.hold(slowest, index, wait, &load)
+}
+
+// hold reserves the memory of a load that has to wait for a bucket, or refuses the load.
+func (p *Pass) hold(l *limiter, index int, wait time.Duration, load *admission.Load) (time.Duration, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	d := &l.buckets[index].delays
+	if index == paceBucket {
+		p.node.paced.Store(true)
+		wait += paceTick - (p.now+wait)%paceTick
+	}
+	if mayWait := wait <= MaxWait && !load.NoWait; !mayWait || !p.node.Reserve(load.Memory) {
+		p.countRefusal(load, d)
+		return 0, p.overload(l, index, wait, mayWait)
+	}
+	d.note(p.now)
+	d.delayed++
+	d.waited += wait
+	return wait, nil
+}
+
+func (p *Pass) refuseTrace(l *limiter, load *admission.Load) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.used = p.now
+	p.countRefusal(load, &l.buckets[paceBucket].delays)
+	return errTraces
+}
+
+// Charge implements [admission.Limiter].
+func (p *Pass) Charge(user string, load admission.Load) { p.take(user, &load, 1) }
+
+// Refund implements [admission.Limiter].
+func (p *Pass) Refund(user string, load admission.Load) { p.take(user, &load, -1) }
+
+func (p *Pass) take(user string, load *admission.Load, sign int) {
+	for i := range load.Len() {
+		t := p.target(load.At(i).Topic)
+		list, shards := p.limitersOf(t, user, load)
+		if shards == 0 {
+			continue
+		}
+		messages, size := amount(load.At(i))
+		for _, l := range list {
+			if l == nil {
+				continue
+			}
+			p.lock(l, t, shards)
+			l.take(p.now, sign*messages, sign*size)
+			if l.kind == topicKind && p.node.Step() >= limits.StepReads {
+				p.node.weigh(&l.load, t.importance, sign*weight(messages, size))
+			}
+			l.mu.Unlock()
+		}
+	}
 }
 
 // amount is the number of messages, and the bytes of their bodies as they were sent.
-func (s *Send) amount() (messages, size int) {
-	if s.Count > 0 {
-		return s.Count, s.Bytes
-	}
+func amount(s *admission.Part) (messages, size int) {
 	if !s.Batch {
 		return 1, len(s.Body)
 	}
@@ -229,9 +247,9 @@ func (s *Send) amount() (messages, size int) {
 	return messages, size
 }
 
-func (p *Pass) countRefusal(s *Send, d *delays) {
+func (p *Pass) countRefusal(load *admission.Load, d *delays) {
 	d.note(p.now)
-	if d.refused++; s.OneWay {
+	if d.refused++; load.OneWay {
 		d.dropped++
 	}
 }
@@ -241,8 +259,8 @@ var errTraces = &refusal.Error{
 	Text: "[OVERLOAD]the server is degraded and stores no traces (degradation-step)",
 }
 
-// overload is the refusal of a send that would have to wait so long for a bucket.
-func (p *Pass) overload(l *limiter, index int, wait time.Duration) *refusal.Error {
+// overload is the refusal of a send that would have to wait so long for a bucket. crowded says that it lacks the memory to wait.
+func (p *Pass) overload(l *limiter, index int, wait time.Duration, crowded bool) *refusal.Error {
 	b := &l.buckets[index]
 	why := &refusal.Error{Reason: refusal.Busy, Limit: bucketNames[index], RetryAfter: max(wait-RefusalDelay, RefusalDelay).Round(time.Millisecond)}
 	var cause string
@@ -258,7 +276,7 @@ func (p *Pass) overload(l *limiter, index int, wait time.Duration) *refusal.Erro
 		cause += fmt.Sprintf(", which %d shards share evenly", b.shards)
 	}
 	cause += " (" + why.Limit + ")"
-	if wait <= MaxWait {
+	if crowded {
 		cause, why.Setting = cause+", and too many sends wait already (max-held-bytes)", "max-held-bytes"
 	}
 	why.Text = fmt.Sprintf("[OVERLOAD]%s %s %s: nothing was stored, try again in %s", l.kind, l.name, cause, units.FormatDuration(why.RetryAfter))

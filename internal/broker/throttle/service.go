@@ -64,7 +64,7 @@ var bucketNames = [...]string{limits.Messages, limits.Bytes, limits.Degradation}
 type limiter struct {
 	subject
 
-	mu      sync.Mutex // that of a topic or group is locked before that of a user
+	mu      sync.Mutex
 	buckets [len(bucketNames)]bucket
 	used    time.Duration
 	load    load // of a topic

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -173,7 +174,7 @@ func (t *deliverer) prepare(d *delivery) {
 			if len(rec.Topic) == 0 {
 				continue
 			}
-			if _, err := p.Send(t.delivered(d, rec)); err != nil {
+			if _, err := p.Send(admission.Copied(), t.delivered(d, rec)); err != nil {
 				d.odd = append(d.odd, failedTimer{*one, rec, err})
 				continue
 			}
@@ -334,7 +335,7 @@ func (t *deliverer) giveUpOne(ctx context.Context, f *failedTimer) error {
 		r.Properties, r.Arrived = f.rec.Properties, true
 		tx := t.s.store.NewTx()
 		tx.Begin(batch)
-		_, err = t.s.sending.In(tx).Send(r)
+		_, err = t.s.sending.In(tx).Send(admission.Copied(), r)
 		tx.Pause()
 		if err != nil {
 			return err

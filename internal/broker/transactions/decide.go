@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -30,7 +31,7 @@ type ending struct {
 // put puts an ending into the pass's batch. The half message is free when the batch is done. REQUIRES: it is taken.
 func (p *Pass) put(e ending) error {
 	if e.message != nil {
-		if _, err := p.send.Send(e.message); err != nil {
+		if _, err := p.send.Send(admission.Copied(), e.message); err != nil {
 			return err
 		}
 	}

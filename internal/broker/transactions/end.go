@@ -107,11 +107,11 @@ func (s *Service) End(ctx context.Context, r *EndRequest) error {
 }
 
 // admit judges by the half message, because clients name no topic or that of all half messages.
-func (r *EndRequest) admit(check func(*admission.Identity, admission.Action, admission.Resource, int) error, half *message.Record) error {
+func (r *EndRequest) admit(check func(*admission.Identity, admission.Action, admission.Resource) error, half *message.Record) error {
 	if r.Publisher == nil {
 		return nil
 	}
-	return check(r.Publisher, admission.Send, admission.Resource{Kind: admission.Topic, Name: realTopic(half)}, 0)
+	return check(r.Publisher, admission.Send, admission.Resource{Kind: admission.Topic, Name: realTopic(half)})
 }
 
 // realTopic is the one that a half message was sent to.

@@ -86,7 +86,7 @@ func (v *view) trend(m history.Metric, subject string, value float64, format fun
 // curve returns a series in the chosen range with its highest value; nothing if it has fewer than two points.
 func (v *view) curve(q history.Query, current float64) (c ui.Curve, peak float64) {
 	v.charted, q.Range = true, v.chosenRange().reach
-	s, err := v.History.Series(v.caller, q)
+	s, err := v.History.Series(q)
 	if err != nil || len(s.Times) < 2 {
 		return c, 0
 	}

@@ -117,14 +117,16 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	for i := range list.Items {
 		d := &list.Items[i]
 		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), kit.Text(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
-			keysOf(&d.Message), preview(&d.Message))
+			keysOf(&d.Message), v.preview(&d.Message))
 		t.Selection.Rows = append(t.Selection.Rows, ui.Option{Value: letterName(d.Ref), Text: v.T("Select %s", ui.Clip(previewBytes, cmp.Or(d.ID, d.OffsetID)))})
 	}
 	filtered := func(verb, format string) string {
 		return kit.With(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "reasons", "", "resends", "", "format", format)
 	}
 	if len(list.Items) > 0 || list.Next != "" {
-		p.Actions = append(p.Actions, v.Link("Export CSV", filtered("export", "csv")), v.Link("Export JSON", filtered("export", "jsonl")))
+		if !slices.ContainsFunc(list.Items, func(d manage.DeadLetter) bool { return d.Hidden }) {
+			p.Actions = append(p.Actions, v.Link("Export CSV", filtered("export", "csv")), v.Link("Export JSON", filtered("export", "jsonl")))
+		}
 		changes := v.may(admission.Redeliver) && len(list.Missing) == 0
 		if changes && v.letterState() == string(letters.New) {
 			p.Actions = append(p.Actions, v.Link("Dismiss", filtered("dismiss", "")))

@@ -31,6 +31,15 @@ func (v *view) chosenMessage() (manage.Message, error) {
 	return v.Manage.Message(v.ctx, v.caller, ref)
 }
 
+// wholeMessage is chosenMessage for a download, which needs the body.
+func (v *view) wholeMessage() (manage.Message, error) {
+	ref, err := v.ref()
+	if err != nil {
+		return manage.Message{}, err
+	}
+	return v.Manage.WholeMessage(v.ctx, v.caller, ref)
+}
+
 func (v *view) message() (*ui.Page, error) {
 	m, err := v.chosenMessage()
 	if err != nil {
@@ -40,11 +49,11 @@ func (v *view) message() (*ui.Page, error) {
 	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: kit.With(at("messages"), "topic", m.Topic)}}
 	group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix)
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
-		again := m.Compression == "" && v.maySend(m.Topic)
+		again := m.Compression == "" && !m.Hidden && v.maySend(m.Topic)
 		if dead {
 			again = v.may(admission.Redeliver) && v.Manage.HasGroup(group) && !v.resending(group)
 		}
-		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly(), "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
+		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly() && !m.Hidden, "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}
 	if m.State == letters.New {
 		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", kit.With(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
@@ -57,15 +66,24 @@ func (v *view) message() (*ui.Page, error) {
 	if m.State != "" {
 		details = append(details, v.Fact("Dead letter", v.letterBadge(m.State).To(kit.With(at("dead-letters", group), "state", string(m.State)))))
 	}
+	body, properties := v.contents(&m)
+	return p.Add(body, v.journey(m.Ref), ui.Columns{v.Card("Details", details), properties}), nil
+}
+
+// contents returns the cards with the body and the properties of a message.
+func (v *view) contents(m *manage.Message) (body, properties ui.Block) {
+	if m.Hidden {
+		return v.Card("Body", v.Note("The body is hidden. It needs the right to subscribe to the topic, or ownership of it (setting restrict-bodies).")),
+			v.Card("Properties", v.Properties(m.Properties), v.Note("User properties are hidden."))
+	}
+	address := messageAt(m.Ref)
 	viewers := ui.Links{
 		v.Variant("Automatic", "as", ""), v.Variant("Text", "as", "text"), v.Variant("JSON", "as", "json"), v.Variant("GBK", "as", "gbk"), v.Variant("Hex", "as", "hex"),
 	}
-	content, charset := v.decoded(&m)
-	body, remark := v.body(content, v.Param("as"))
-	p.Add(v.Card("Body", viewers, body, charset, remark).With(v.Link("Download", address+"/body")))
-	properties := v.Card("Properties", v.Properties(m.Properties), v.Note("Long values are cut. The download has the whole message.")).
-		With(v.Link("Download JSON", address+"/json"))
-	return p.Add(v.journey(m.Ref), ui.Columns{v.Card("Details", details), properties}), nil
+	content, charset := v.decoded(m)
+	code, remark := v.body(content, v.Param("as"))
+	return v.Card("Body", viewers, code, charset, remark).With(v.Link("Download", address+"/body")),
+		v.Card("Properties", v.Properties(m.Properties), v.Note("Long values are cut. The download has the whole message.")).With(v.Link("Download JSON", address+"/json"))
 }
 
 // decoded returns a body as the chosen viewer wants it: converted from GBK if the reader asks for that, or if it looks like GBK. The remark may be nil.
@@ -112,7 +130,7 @@ func indented(body []byte) []byte {
 }
 
 func (v *view) downloadBody() (*ui.Page, error) {
-	m, err := v.chosenMessage()
+	m, err := v.wholeMessage()
 	if err == nil {
 		_, _ = v.download("message-" + kit.Digits(m.Position) + ".bin").Write(m.Bytes()) // the browser notices
 	}
@@ -121,7 +139,7 @@ func (v *view) downloadBody() (*ui.Page, error) {
 
 // downloadMessage gives the whole message, as the HTTP API describes it.
 func (v *view) downloadMessage() (*ui.Page, error) {
-	m, err := v.chosenMessage()
+	m, err := v.wholeMessage()
 	if err == nil {
 		_ = jsonout.Stream(v.download("message-"+kit.Digits(m.Position)+".json"), m, encodeIndented) // the browser notices
 	}

@@ -71,7 +71,7 @@ func (v *view) inAllTopics(p *ui.Page, q manage.MessageQuery) (*ui.Page, error) 
 	t := v.Table("Stored at", "Topic", "Tag", "Keys", "Body", "Size")
 	t.Empty = v.Empty("No topic has such a message. Its topic may have deleted it already.", "")
 	for _, m := range slices.Backward(found.Items) {
-		t.Add(v.messageLink(&m), topicLink(m.Topic).Noting(m.Properties[message.PropertyRealTopic]), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(&m), preview(&m),
+		t.Add(v.messageLink(&m), topicLink(m.Topic).Noting(m.Properties[message.PropertyRealTopic]), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(&m), v.preview(&m),
 			kit.Figure(kit.Size(float64(m.Size))))
 	}
 	if len(t.Rows) == kit.PageRows {
@@ -100,7 +100,7 @@ func (v *view) messageTable(list []manage.Message) *ui.Table {
 	for i := range list {
 		m := &list[i]
 		t.Add(v.messageLink(m), kit.Text(queueName(m.Shard, m.Queue)).Noting(v.T("offset %s", kit.Count(m.Offset))), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(m),
-			preview(m), kit.Figure(kit.Size(float64(m.Size))))
+			v.preview(m), kit.Figure(kit.Size(float64(m.Size))))
 	}
 	return t
 }
@@ -151,7 +151,10 @@ func keysOf(m *manage.Message) ui.Cell {
 	return kit.Text(ui.Clip(previewBytes, strings.Join(m.Keys, " ")))
 }
 
-func preview(m *manage.Message) ui.Cell {
+func (v *view) preview(m *manage.Message) ui.Cell {
+	if m.Hidden {
+		return kit.Text(v.T("(hidden)"))
+	}
 	body := cmp.Or(m.Body, m.BodyGBK)
 	if body == "" {
 		body = ui.Clip(previewBytes, fmt.Sprintf("% x", m.Bytes()))

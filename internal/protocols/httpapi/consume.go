@@ -59,6 +59,7 @@ func (a *API) consumeRoutes(r routes) {
 			return listed(m.Receive(ctx, c, messaging.Receive{
 				Topic: in.Topic, Group: in.Group, Max: in.Max, Wait: in.Wait.value, Invisible: cmp.Or(in.Invisible.value, defaultInvisible),
 				Tag: in.Tag, SQL: in.SQL, Ordered: in.Ordered, Attempt: in.Attempt, FromLatest: in.From == "latest", Shard: in.Shard, Queue: &in.Queue,
+				Readmit: func() error { return a.readmit(exchangeOf(ctx)) },
 			}))
 		})
 	routeNoContent(r, "POST /topics/{topic}/ack", "acknowledge", "Acknowledge messages", func(ctx context.Context, c *broker.Caller, in *ack) (none, error) {

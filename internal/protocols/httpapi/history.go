@@ -19,12 +19,12 @@ type seriesQuery struct {
 
 // historyRoutes tell the past: of a number, and of a message.
 func (a *API) historyRoutes(r routes) {
-	route(r, "GET /history/{metric}", "get-history", "Show up to 24 hours of a metric", func(_ context.Context, c *broker.Caller, in *seriesQuery) (history.Series, error) {
+	route(r, "GET /history/{metric}", "get-history", "Show up to 24 hours of a metric", func(_ context.Context, _ *broker.Caller, in *seriesQuery) (history.Series, error) {
 		reach, err := units.ParseDuration(cmp.Or(in.Range, "1h"))
 		if err != nil || reach <= 0 {
 			return history.Series{}, refusal.New(refusal.InvalidParameter, "the range %q is not a duration above zero, such as 15m or 24h", in.Range)
 		}
-		return a.opts.History.Series(c, history.Query{Metric: in.Metric, Subject: in.Subject, Range: reach})
+		return a.opts.History.Series(history.Query{Metric: in.Metric, Subject: in.Subject, Range: reach})
 	})
 	route(r, "GET /messages/{shard}/{position}/journey", "get-journey", "Show the attempts of each group to consume a message",
 		func(ctx context.Context, c *broker.Caller, in *journey.Query) (journey.Journey, error) {

@@ -40,7 +40,7 @@ func (a *API) messageRoutes(r routes) {
 		})
 	route(r, "GET /messages/{shard}/{position}", "get-message", "Show a message", direct(m.Message))
 	streamRoute(r, "GET /messages/{shard}/{position}/body", "get-body", "Download a body", func(ctx context.Context, s *stream, at *manage.Ref) error {
-		found, err := m.Message(ctx, s.caller, *at)
+		found, err := m.WholeMessage(ctx, s.caller, *at)
 		if err == nil {
 			s.Header().Set("Content-Type", bytesType)
 			s.Header().Set("Content-Disposition", "attachment")

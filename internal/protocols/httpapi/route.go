@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -32,6 +33,7 @@ type exchange struct {
 	r      *http.Request
 	caller *broker.Caller
 	body   []byte
+	rule   routeRule
 }
 
 type exchangeKey struct{}
@@ -92,10 +94,11 @@ type adapter struct {
 
 // Handle implements [huma.Adapter].
 func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
+	rule := routeRules[op.Method+" "+op.Path] // without a row the action is zero, which is refused
 	d.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) {
 		c, err := d.a.admitCaller(r, op)
 		if err == nil {
-			err = checkText(r.URL)
+			err = cmp.Or(d.a.admitRoute(c, rule, r), checkText(r.URL))
 		}
 		if err != nil {
 			problem.Write(w, err)
@@ -110,7 +113,7 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(&held.memory, exchangeKey{}, &exchange{w, r, c, body}))
+		r = r.WithContext(context.WithValue(&held.memory, exchangeKey{}, &exchange{w, r, c, body, rule}))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.Header.Del("Content-Type") // it is JSON, whatever curl -d says
 		serve(humago.NewContext(op, r, w))

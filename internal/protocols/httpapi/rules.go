@@ -10,9 +10,10 @@ import (
 
 // routeRule says what a route does.
 type routeRule struct {
-	// The route's use case asks admission for these; a test compares the two.
+	// admitRoute enforces these. For a topic, a group in the path stands for its dead letters.
 	action   admission.Action
 	resource admission.Kind
+	lesser   admission.Action // is enough for a dry run, or for a service in place of a person; the use case decides which a request needs
 
 	repeatable     bool // it changes nothing, so it may be served twice
 	anyNode        bool // it works without a leader, so it is never forwarded
@@ -36,16 +37,16 @@ var routeRules = map[string]routeRule{
 	// Topics and messages.
 	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /topics/{topic}":                      {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /topics/{topic}/messages":             {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /topics/{topic}/events":               {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /topics/{topic}/search":               {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
-	"GET /messages":                            {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
-	"GET /messages/{id}":                       {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /messages/{shard}/{position}":         {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /messages/{shard}/{position}/body":    {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}/messages":             {action: admission.Browse, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}/events":               {action: admission.Browse, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}/search":               {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
+	"GET /messages":                            {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
+	"GET /messages/{id}":                       {action: admission.Browse, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}":         {action: admission.Browse, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/body":    {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /messages/{shard}/{position}/groups":  {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /messages/{shard}/{position}/journey": {action: admission.View, resource: admission.Topic, repeatable: true},
-	"GET /traces/{id}":                         {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /traces/{id}":                         {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /timers":                              {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /timers/{shard}/{position}":           {action: admission.View, resource: admission.Topic, repeatable: true},
 	"POST /topics":                             {action: admission.Create, resource: admission.Topic, classic: true},
@@ -66,16 +67,16 @@ var routeRules = map[string]routeRule{
 	"POST /branches/{shard}/{xid}/rollback":          {action: admission.Intervene, resource: admission.Producer},
 	"POST /branches/{shard}/{xid}/forget":            {action: admission.Intervene, resource: admission.Producer},
 
-	// Groups. Dry runs of resets and resends are admitted as View.
+	// Groups.
 	"GET /groups":                                          {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}":                                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}/events":                           {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /groups/{group}/broadcasters":                     {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /groups/{group}/offsets/{topic}":                  {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /dead-letters":                                    {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
-	"GET /dead-letters/{group}":                            {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
+	"GET /dead-letters/{group}":                            {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /dead-letters/{group}/reasons":                    {action: admission.View, resource: admission.Group, repeatable: true},
-	"GET /dead-letters/{group}/export":                     {action: admission.View, resource: admission.Group, repeatable: true},
+	"GET /dead-letters/{group}/export":                     {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /resends":                                         {action: admission.View, resource: admission.Group, repeatable: true},
 	"GET /resends/{id}":                                    {action: admission.View, resource: admission.Group, repeatable: true, classic: true},
 	"GET /resends/{id}/events":                             {action: admission.View, resource: admission.Group, repeatable: true},
@@ -83,12 +84,12 @@ var routeRules = map[string]routeRule{
 	"POST /groups":                                         {action: admission.Create, resource: admission.Group, classic: true},
 	"PATCH /groups/{group}":                                {action: admission.Change, resource: admission.Group, classic: true},
 	"DELETE /groups/{group}":                               {action: admission.Delete, resource: admission.Group, classic: true},
-	"POST /groups/{group}/reset":                           {action: admission.ChangeOffsets, resource: admission.Group, classic: true},
+	"POST /groups/{group}/reset":                           {action: admission.ChangeOffsets, resource: admission.Group, lesser: admission.View, classic: true},
 	"DELETE /groups/{group}/offsets/{topic}":               {action: admission.ChangeOffsets, resource: admission.Group, classic: true},
 	"POST /groups/{group}/members/{client}/consume":        {action: admission.Redeliver, resource: admission.Group},
 	"POST /dead-letters/{group}/{shard}/{position}/resend": {action: admission.Redeliver, resource: admission.Group},
-	"POST /dead-letters/{group}/resend":                    {action: admission.Redeliver, resource: admission.Group, classic: true},
-	"POST /dead-letters/{group}/dismiss":                   {action: admission.Redeliver, resource: admission.Group, classic: true},
+	"POST /dead-letters/{group}/resend":                    {action: admission.Redeliver, resource: admission.Topic, lesser: admission.Browse, classic: true},
+	"POST /dead-letters/{group}/dismiss":                   {action: admission.Redeliver, resource: admission.Topic, lesser: admission.Browse, classic: true},
 	"DELETE /resends/{id}":                                 {action: admission.Redeliver, resource: admission.Group, classic: true},
 
 	// Signing in, users and tokens.
@@ -98,12 +99,12 @@ var routeRules = map[string]routeRule{
 	"POST /access/recover":          {action: admission.Public, resource: admission.User},
 	"GET /users":                    {action: admission.View, resource: admission.User, repeatable: true},
 	"POST /access/init":             {action: admission.ManageUsers, resource: admission.User},
-	"POST /users":                   {action: admission.ManageUsers, resource: admission.User},
-	"DELETE /users/{user}":          {action: admission.ManageUsers, resource: admission.User},
+	"POST /users":                   {action: admission.ManageUsers, resource: admission.User, lesser: admission.ChangeKeys},
+	"DELETE /users/{user}":          {action: admission.ManageUsers, resource: admission.User, lesser: admission.ChangeKeys},
 	"PATCH /users/{user}":           {action: admission.ChangeAccount, resource: admission.User},
 	"POST /users/{user}/password":   {action: admission.ChangeAccount, resource: admission.User},
 	"DELETE /users/{user}/sessions": {action: admission.ChangeAccount, resource: admission.User},
-	"DELETE /tokens/{id}":           {action: admission.ChangeAccount, resource: admission.User},
+	"DELETE /tokens/{id}":           {action: admission.ChangeAccount, resource: admission.User, lesser: admission.View},
 	"GET /tokens":                   {action: admission.View, resource: admission.Token, repeatable: true},
 	"POST /tokens":                  {action: admission.CreateToken, resource: admission.Token},
 

@@ -98,7 +98,7 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	for route, rule := range routeRules {
 		for _, role := range append([]admission.Role{""}, admission.Roles...) {
 			id := admission.Identity{Protocol: admission.HTTP, User: string(role), Role: role}
-			allowed := admission.Check(new(admission.State), &id, rule.action, rule.resource.Any(), 0) == nil
+			allowed := admission.Check(new(admission.State), &id, rule.action, rule.resource.Any()) == nil
 			if allowed && strings.HasSuffix(route, "/events") { // it would stay open
 				break
 			}

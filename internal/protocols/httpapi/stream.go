@@ -14,7 +14,6 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/base/memory"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
@@ -40,11 +39,8 @@ func (s *stream) Write(p []byte) (int, error) {
 // Unwrap is for [http.ResponseController].
 func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-// check fails when the caller's token or session has ended meanwhile.
-func (s *stream) check() error {
-	c, err := s.a.Caller(s.r)
-	return cmp.Or(err, s.a.opts.Manage.Admit(c, admission.View, admission.Cluster.Any()))
-}
+// check fails when the caller's credential or right has ended meanwhile.
+func (s *stream) check() error { return s.a.readmit(s.exchange) }
 
 const eventsType = "text/event-stream"
 

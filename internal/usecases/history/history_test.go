@@ -8,12 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sample"
 )
-
-var viewer = &broker.Caller{Identity: broker.Identity{User: "support", Role: broker.Viewer}}
 
 const hour = 3600
 
@@ -22,7 +18,7 @@ func lagAt(second, lag int64) *sample.Sample {
 }
 
 func lags(t *testing.T, h *History, reach time.Duration) Series {
-	s, err := h.Series(viewer, Query{Metric: GroupLag, Subject: "billing", Range: reach})
+	s, err := h.Series(Query{Metric: GroupLag, Subject: "billing", Range: reach})
 	require.NoError(t, err)
 	return s
 }
@@ -91,7 +87,7 @@ func TestFewerPointsKeepPeaks(t *testing.T) {
 	for i, lag := range []int64{1, 7, 2, 3, 0, 0} {
 		record(&h, lagAt(int64(i), lag))
 	}
-	s, err := h.Series(viewer, Query{Metric: GroupLag, Subject: "billing", Points: 3})
+	s, err := h.Series(Query{Metric: GroupLag, Subject: "billing", Points: 3})
 	require.NoError(t, err)
 	require.Equal(t, []float32{7, 3, 0}, s.Values)
 	require.Zero(t, gaps(s))
@@ -127,12 +123,10 @@ func TestMemoryIsBoundedWhileNothingIsSaved(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	var h History
-	_, err := h.Series(viewer, Query{Metric: "nothing"})
+	_, err := h.Series(Query{Metric: "nothing"})
 	require.ErrorContains(t, err, "group-lag")
-	_, err = h.Series(viewer, Query{Metric: In, Range: Retention + time.Second})
+	_, err = h.Series(Query{Metric: In, Range: Retention + time.Second})
 	require.ErrorContains(t, err, "reaches back 24h")
-	_, err = h.Series(&broker.Caller{}, Query{Metric: In})
-	require.Equal(t, refusal.Unauthenticated, refusal.Of(err).Reason)
 }
 
 func TestEveryMetricHasANumberInAFile(t *testing.T) {

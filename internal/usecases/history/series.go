@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -30,11 +28,8 @@ type Series struct {
 	Unit   Unit      `json:"unit"`
 }
 
-// Series returns a metric of a subject to a viewer. That of an unknown subject is zero throughout.
-func (h *History) Series(c *broker.Caller, q Query) (Series, error) {
-	if err := admission.Check(new(admission.State), &c.Identity, admission.View, admission.Cluster.Any(), 0); err != nil {
-		return Series{}, err
-	}
+// Series returns a metric of a subject. Its caller has admitted a viewer. That of an unknown subject is zero throughout.
+func (h *History) Series(q Query) (Series, error) {
 	if !slices.Contains(metrics, q.Metric) {
 		return Series{}, refusal.New(refusal.NotFound, "there is no metric %.64q, only %v", q.Metric, metrics)
 	}

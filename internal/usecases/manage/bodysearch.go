@@ -84,11 +84,12 @@ var aheadOp = Define("scan-ahead", func(ctx context.Context, s Shard, q *scan) (
 // SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.
 func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic string, q BodyQuery) (found BodyMatches, _ error) {
 	q.From = cmp.Or(q.From, earliest)
-	s, err := m.newScan(c, topic, q.MessageQuery)
-	if err != nil {
+	s, err := m.parseScan(topic, q.MessageQuery)
+	s.Body = q.Text
+	if err := cmp.Or(m.admitScan(c, s), err); err != nil {
 		return found, err
 	}
-	if s.Body = q.Text; q.Text == "" {
+	if q.Text == "" {
 		return found, invalid("a text is needed to search in bodies")
 	}
 	found.Items = []Message{}
@@ -106,6 +107,9 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.limit() || bound <= 0 || size >= maxUnpacked || time.Since(began) > searchTime {
 			break
 		}
+	}
+	if err := m.noteLook(ctx, c, found.Items...); err != nil {
+		return found, err
 	}
 	counts, _, err := aheadOp.some(ctx, m, c, s.Shard, s)
 	for _, n := range counts {

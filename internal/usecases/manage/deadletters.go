@@ -250,16 +250,7 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
 	}
-	return s, cmp.Or(m.admitToLetters(c, group), err, errs[0], errs[1])
-}
-
-// admitToLetters admits viewers, and keys that may consume a group's dead letters and therefore see them anyway.
-func (m *Service) admitToLetters(c *broker.Caller, group string) error {
-	topic := admission.Topic.Named(message.DLQTopic(group))
-	if c.Key != "" && m.catalog.Permits(c, admission.ReadMessages, topic) {
-		return nil
-	}
-	return m.Admit(c, admission.View, topic)
+	return s, cmp.Or(m.admitScan(c, s), err, errs[0], errs[1])
 }
 
 // DeadLetters lists a group's dead letters, the oldest first.
@@ -269,6 +260,9 @@ func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group strin
 		return Page[DeadLetter]{}, err
 	}
 	page, err := m.nextPage(ctx, c, s)
+	if err == nil {
+		err = m.noteLook(ctx, c, page.Items...)
+	}
 	return Page[DeadLetter]{Items: s.deadLetters(page.Items), Next: page.Next, Missing: page.Missing}, m.unlessNoneDied(group, err)
 }
 

@@ -23,6 +23,9 @@ var exportColumns = []string{"id", "shard", "position", "died", "reason", "topic
 // is refused writes nothing.
 func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter, format string, w io.Writer) error {
 	s, _, err := m.allDead(ctx, c, group, f)
+	if err == nil {
+		err = m.catalog.AdmitBodies(c, s.Topic)
+	}
 	if err != nil {
 		return err
 	}
@@ -40,6 +43,9 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 		return invalid("format is %.20q: it is jsonl or csv", format)
 	}
 	err = m.walk(ctx, c, s, func(p part[Message]) error {
+		if err := m.noteLook(ctx, c, p.Items...); err != nil {
+			return err
+		}
 		for _, letter := range s.deadLetters(p.Items) {
 			if err := write(letter); err != nil {
 				return err

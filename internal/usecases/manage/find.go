@@ -50,15 +50,17 @@ var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) ([]Messa
 // FindMessages lists the newest messages with an ID or key, the oldest first, in all topics that the caller may read. They include retries, dead letters and
 // delayed messages.
 func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (Page[Message], error) {
-	return m.findInAll(ctx, c, q, false)
+	page, err := m.findInAll(ctx, c, q, false)
+	if err == nil {
+		err = m.noteLook(ctx, c, page.Items...)
+	}
+	return page, err
 }
 
 // findInAll takes q.ID for a key too, with orKey.
 func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
-	if c.Key == "" { // the shards apply the rules of a key to each topic
-		if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
-			return page, err
-		}
+	if err := m.Admit(c, admission.Browse, anyMessage); err != nil {
+		return page, err
 	}
 	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
@@ -90,7 +92,8 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	if topic != "" && id != "" {
 		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
 	} else if page, err = m.findAnywhere(ctx, c, FindQuery{ID: id}, false); len(page.Items) > 0 {
-		return Original(page.Items), nil
+		found := Original(page.Items)
+		return found, m.noteLook(ctx, c, found)
 	}
 	if len(page.Items) > 0 {
 		return page.Items[0], nil
@@ -103,9 +106,14 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	}
 }
 
-// FindIDOrKey lists the newest messages that have a text as their ID or as a key, with the first byte of their bodies. It reads the index once for both.
+// FindIDOrKey lists the newest messages that have a text as their ID or as a key, without their bodies. It reads the index once for both.
 func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string) (Page[Message], error) {
 	page, err := m.findAnywhere(ctx, c, FindQuery{ID: text, BodyLimit: 1}, true)
+	for i := range page.Items {
+		found := &page.Items[i]
+		found.hide()
+		found.Body, found.BodyBase64, found.BodyGBK = "", nil, ""
+	}
 	if len(page.Items) == 0 { // a shard that did not answer may have it
 		err = whole(page.Missing, err)
 	}
@@ -116,9 +124,9 @@ func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string
 func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
 	id := q.ID
 	if id == "" {
-		return page, m.Admit(c, admission.View, admission.Topic.Any())
+		return page, m.Admit(c, admission.Browse, anyMessage)
 	}
-	if _, position, err := message.ParseOffsetID(id); err == nil && m.catalog.Permits(c, admission.View, admission.Topic.Any()) {
+	if _, position, err := message.ParseOffsetID(id); err == nil && m.catalog.Permits(c, admission.Browse, anyMessage) {
 		found, _, _ := messageOp.All(ctx, m, c, int64(position)) // the search by ID meets the same errors
 		page.Items = slices.DeleteFunc(found, func(found Message) bool {
 			stored, at, err := message.ParseOffsetID(found.OffsetID)

@@ -49,6 +49,9 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 			}
 		}
 		page.Next = s.At.String()
+		if err := m.noteReading(ctx, c, topic, page.Items); err != nil {
+			return err
+		}
 		if err := each(page); err != nil {
 			return err
 		}

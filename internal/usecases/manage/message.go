@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/message"
@@ -45,6 +46,7 @@ type Message struct {
 	Body        string            `json:"body,omitempty" doc:"If it is UTF-8."`
 	BodyBase64  []byte            `json:"body_base64,omitempty" doc:"If it is not."`
 	BodyGBK     string            `json:"body_gbk,omitempty" doc:"The text of body_base64, if that looks like GBK. Only searches and lookups have it."`
+	Hidden      bool              `json:"hidden,omitempty" doc:"The body and the user properties are left out, because of the setting restrict-bodies."`
 	State       letters.State     `json:"state,omitempty" enum:"new,resent,dismissed" doc:"Of a dead letter, in the routes for those and for one position."`
 }
 
@@ -85,6 +87,7 @@ type reader struct {
 	decodes   bool          // GBK
 	size      int           // so far
 	meter     *memory.Meter // may be nil
+	viewer    *admin.Admin  // decides which bodies are shown; nil: the records were delivered to a group
 }
 
 // What a described message takes of memory.
@@ -104,7 +107,7 @@ func reading[T any](ctx context.Context, d reader, work func(*reader) (T, error)
 
 // reader is the reader of a scan's results.
 func (q *scan) reader(s Shard) reader {
-	return reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true}
+	return reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true, viewer: s.admin()}
 }
 
 func (d *reader) full() bool { return d.size >= maxUnpacked || d.meter.Short() }
@@ -119,6 +122,10 @@ func (d *reader) message(r *message.Record) Message {
 		Topic: string(r.Topic), Queue: r.QueueID, Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
 		Keys: strings.FieldsFunc(p[message.PropertyKeys], func(c rune) bool { return c == ' ' }), Properties: p,
 		Born: moment(r.BornTime), Stored: moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
+	}
+	if d.viewer != nil && d.viewer.CheckBody(r) != nil {
+		m.hide()
+		return m
 	}
 	body := r.Body
 	if r.SysFlag&message.FlagCompressed != 0 {
@@ -175,7 +182,7 @@ func (s Shard) Record(position int64) (*message.Record, error) {
 }
 
 var messageOp = Define("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
-	return reading(ctx, reader{shard: s.Name, decodes: true}, func(d *reader) (Message, error) {
+	return reading(ctx, reader{shard: s.Name, decodes: true, viewer: s.admin()}, func(d *reader) (Message, error) {
 		r, err := s.Record(position)
 		if err != nil {
 			return Message{}, err
@@ -188,5 +195,9 @@ var messageOp = Define("message", func(ctx context.Context, s Shard, position in
 
 // Message reads a message.
 func (m *Service) Message(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
-	return messageOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
+	found, err := messageOp.admitted(ctx, m, c, admission.Browse, anyMessage, at.Shard, at.Position)
+	if err == nil {
+		err = m.noteLook(ctx, c, found)
+	}
+	return found, err
 }

@@ -50,7 +50,15 @@ type scan struct {
 
 func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan, error) {
 	s, err := m.parseScan(topic, q)
-	return s, cmp.Or(m.Admit(c, admission.View, admission.Topic.Named(topic)), err)
+	return s, cmp.Or(m.admitScan(c, s), err)
+}
+
+// admitScan asks for the right to the messages of a scan. A condition on what is hidden from the caller would reveal that.
+func (m *Service) admitScan(c *broker.Caller, s *scan) error {
+	if err := m.Admit(c, admission.Browse, admission.Topic.Named(s.Topic)); err != nil || s.SQL+s.Body == "" {
+		return err
+	}
+	return m.catalog.AdmitBodies(c, s.Topic)
 }
 
 // parseScan is newScan without admission.
@@ -187,7 +195,15 @@ type Found struct {
 }
 
 // Search is [Service.Messages] for those who tell their readers what was left out.
-func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (found Found, _ error) {
+func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Found, error) {
+	found, err := m.search(ctx, c, topic, q)
+	if err == nil {
+		err = m.noteLook(ctx, c, found.Items...)
+	}
+	return found, err
+}
+
+func (m *Service) search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (found Found, _ error) {
 	s, err := m.newScan(c, topic, q)
 	op := scanOp
 	switch {

@@ -36,7 +36,7 @@ var offsetsOp = Define("offsets", func(_ context.Context, s Shard, o offsetsOf) 
 
 // Offsets lists how far a group is in the queues of a topic; with a member, how far that one is.
 func (m *Service) Offsets(ctx context.Context, c *broker.Caller, group, topic, member string, p Paging) (Page[Progress], error) {
-	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
+	if err := m.Admit(c, admission.View, admission.Consumption(group, topic)); err != nil {
 		return Page[Progress]{}, err
 	}
 	parts, missing, err := offsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
@@ -53,7 +53,7 @@ var deleteOffsetsOp = Define("delete-offsets", func(ctx context.Context, s Shard
 
 // DeleteOffsets forgets how far a group, or a member, has consumed a topic. That is refused while members subscribe it.
 func (m *Service) DeleteOffsets(ctx context.Context, c *broker.Caller, group, topic, member string) error {
-	if err := m.Admit(c, admission.ChangeOffsets, admission.Group.Named(group)); err != nil {
+	if err := m.Admit(c, admission.ChangeOffsets, admission.Consumption(group, topic)); err != nil {
 		return err
 	}
 	_, missing, err := deleteOffsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})

@@ -283,7 +283,7 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 		action = admission.View
 	}
 	to, err := m.parsePlace("to", r.To)
-	if err = cmp.Or(m.Admit(c, action, admission.Group.Named(group)), err, r.validate(group)); err != nil {
+	if err = cmp.Or(m.admitReset(c, action, group, &r), err, r.validate(group)); err != nil {
 		return Moves{}, err
 	}
 	checked := reset{Reset: r, Of: offsetsOf{group, r.Topic, r.Member}, Place: to}
@@ -300,6 +300,14 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 	}
 	checked.DryRun = false
 	return checked.run(ctx, m, c)
+}
+
+// admitReset asks for each group that a reset names, with its topic, as the classic protocol does.
+func (m *Service) admitReset(c *broker.Caller, action admission.Action, group string, r *Reset) error {
+	if err := m.Admit(c, action, admission.Consumption(group, r.Topic)); err != nil || r.LikeGroup == "" {
+		return err
+	}
+	return m.Admit(c, action, admission.Consumption(r.LikeGroup, r.Topic))
 }
 
 func (r *Reset) validate(group string) error {

@@ -93,7 +93,7 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 	}
 	for _, topic := range topics {
 		page, err := m.Messages(ctx, c, topic, MessageQuery{Key: id})
-		if err := whole(page.Missing, err); err != nil {
+		if err := cmp.Or(whole(page.Missing, err), m.catalog.AdmitBodies(c, topic)); err != nil {
 			return nil, err
 		}
 		for _, found := range page.Items {

@@ -25,6 +25,8 @@ type Receive struct {
 	FromLatest      bool   // a new group skips old messages
 	Shard           string
 	Queue           *int32
+	// Readmit, if it is set, judges the caller's credential again before messages are returned: shards cannot verify a token or a session.
+	Readmit func() error
 }
 
 // Delivery is a message that was received.
@@ -80,8 +82,14 @@ func (s *Service) Receive(ctx context.Context, c *broker.Caller, r Receive) ([]D
 		return nil, err
 	}
 	list, err := Deliveries(ctx, got, r.Group, s.catalog.Config())
-	if err != nil && len(got.Messages) > 0 {
+	if err == nil && len(list) > 0 && r.Readmit != nil {
+		err = r.Readmit()
+	}
+	if err == nil {
+		return list, nil
+	}
+	if len(got.Messages) > 0 {
 		_ = session.Release(ctx, got.Receipts()...) // otherwise they come again after their invisible time
 	}
-	return list, err
+	return nil, err
 }

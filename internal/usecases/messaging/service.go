@@ -34,7 +34,7 @@ func (s *Service) producer(c *broker.Caller, topic string) (*gateway.Session, er
 }
 
 func (s *Service) consumer(c *broker.Caller, group, topic string) (*gateway.Session, error) {
-	return s.open(c, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(group), Topic: []byte(topic)})
+	return s.open(c, admission.Consume, admission.Consumption(group, topic))
 }
 
 // MaySend reports whether the caller's rights, the environment and the topic's configuration allow a send. It creates nothing.

@@ -88,9 +88,12 @@ func (c *choice) listLetters(ctx context.Context, cmd *cobra.Command, api *cli.U
 	g := cli.Grid{Header: []any{"DIED", "ID", "STATE", "REASON", "TOPIC", "ATTEMPTS", "CONSUMER", "KEYS", "BODY"}}
 	for _, d := range list {
 		body := cmp.Or(d.Body, d.BodyGBK)
-		if body == "" && len(d.BodyBase64) > 0 {
+		switch {
+		case d.Hidden:
+			body = "(hidden)"
+		case body == "" && len(d.BodyBase64) > 0:
 			body = "(binary)"
-		} else if d.Truncated {
+		case d.Truncated:
 			body += "…"
 		}
 		g.Add(cli.Moment(d.Stored.UnixMilli()), cmp.Or(d.ID, d.OffsetID), string(d.State), cli.OrDash(d.Reason), cli.OrDash(d.OriginTopic), d.Attempts,

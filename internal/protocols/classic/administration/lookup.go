@@ -43,12 +43,15 @@ func earliestStoreTime(ctx context.Context, r *request) *protocol.Command {
 }
 
 // VIEW_MESSAGE_BY_ID (33): the record at a position.
-func viewMessage(_ context.Context, r *request) *protocol.Command {
+func viewMessage(ctx context.Context, r *request) *protocol.Command {
 	var h protocol.ViewMessageRequest
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
 	raw, err := r.admin().Record(message.Position(h.Offset))
+	if err == nil {
+		err = r.admin().Show(ctx, raw)
+	}
 	if err != nil {
 		return r.fail(err)
 	}

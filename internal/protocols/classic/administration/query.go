@@ -39,6 +39,9 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 		q.Max = mostQueried
 	}
 	res, err := r.admin().Query(ctx, &q)
+	if err == nil {
+		err = r.admin().Show(ctx, res.Records)
+	}
 	if err != nil {
 		return r.fail(err)
 	}

@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/message"
+)
+
+// mayRead reports whether the caller may read the messages of a topic. It does not count as a denied request.
+func (a *Admin) mayRead(topic []byte) (yes bool) {
+	if a.caller.Key == "" {
+		return true
+	}
+	a.f.Store.WithAdmission(func(s *admission.State) {
+		yes = admission.Permits(s, &a.caller.Identity, admission.ReadMessages, admission.Resource{Kind: admission.Topic, Name: topic})
+	})
+	return yes
+}
+
+// mayReadRecord is mayRead for a stored message.
+func (a *Admin) mayReadRecord(rec *message.Record) (yes bool) {
+	if a.caller.Key == "" {
+		return true
+	}
+	a.f.Store.WithAdmission(func(s *admission.State) {
+		s.Denials = nil
+		yes = admission.CheckMessage(s, &a.caller.Identity, rec) == nil
+	})
+	return yes
+}
+
+// CheckBody is [admission.CheckBody] for the caller.
+func (a *Admin) CheckBody(rec *message.Record) (err error) {
+	if a.f.Store.Config().RestrictBodies {
+		a.f.Store.WithAdmission(func(s *admission.State) { err = admission.CheckBody(s, &a.caller.Identity, rec) })
+	}
+	return err
+}
+
+// Show decides whether the caller gets whole records, and audits the look if bodies are restricted.
+func (a *Admin) Show(ctx context.Context, records []byte) error {
+	if !a.f.Store.Config().RestrictBodies {
+		return nil
+	}
+	shown := map[string][]string{}
+	err := eachRecord(records, func(_ []byte, rec *message.Record) error {
+		if !admission.IsTraceTopic(rec.Topic) {
+			shown[string(rec.Topic)] = append(shown[string(rec.Topic)], audit.MessageName(a.f.Store.Config().Name, int64(rec.Position)))
+		}
+		return a.CheckBody(rec)
+	})
+	if err != nil {
+		return err
+	}
+	for topic, messages := range shown {
+		a.f.Audit.Note(ctx, a.caller, audit.Look(topic, messages))
+	}
+	return nil
+}
+
+// eachRecord calls f for each of a run of records, until that fails.
+func eachRecord(records []byte, f func(raw []byte, rec *message.Record) error) error {
+	for len(records) > 0 {
+		var rec message.Record
+		n, err := rec.Parse(records)
+		if err == nil {
+			err = f(records[:n], &rec)
+		}
+		if err != nil {
+			return err
+		}
+		records = records[n:]
+	}
+	return nil
+}

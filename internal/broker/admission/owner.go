@@ -1,0 +1,70 @@
+package admission
+
+import (
+	"bytes"
+
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Owner is what a message belongs to, wherever it is stored.
+type Owner struct {
+	Topic []byte // that its producer has sent it to
+	Group []byte // of a retry or a dead letter
+	Dead  bool
+}
+
+// OwnerOf returns the owner of a stored message. The names alias the record.
+func OwnerOf(rec *message.Record) (o Owner) {
+	o.Topic = rec.Topic
+	if holdsWaiting(o.Topic) {
+		o.Topic = propertyOr(rec, message.PropertyRealTopic, o.Topic)
+	}
+	rest, retry := bytes.CutPrefix(o.Topic, []byte(message.RetryPrefix))
+	if !retry {
+		rest, o.Dead = bytes.CutPrefix(o.Topic, []byte(message.DLQPrefix))
+	}
+	if retry || o.Dead {
+		group, popped, named := bytes.Cut(rest, []byte("+"))
+		if o.Group, o.Topic = group, propertyOr(rec, message.PropertyRetryTopic, o.Topic); named {
+			o.Topic = popped
+		}
+	}
+	o.Topic = OwnerTopic(o.Topic)
+	return o
+}
+
+// OwnerTopic is [OwnerOf] for a request that names a topic: the parent of a lite topic, and otherwise the topic itself.
+func OwnerTopic(name []byte) []byte {
+	if !message.IsLight(name) {
+		return name
+	}
+	if parent, _, ok := queue.SplitLite(string(name)); ok {
+		return name[litePrefixBytes:][:len(parent)]
+	}
+	return name
+}
+
+// litePrefixBytes is the length of what precedes the parent in the name of a lite topic.
+const litePrefixBytes = len(message.LightPrefix + "$")
+
+func propertyOr(rec *message.Record, name string, otherwise []byte) []byte {
+	if value, ok := message.Property(rec.Properties, name); ok {
+		return value
+	}
+	return otherwise
+}
+
+// holdsWaiting reports whether a topic holds messages that are not in their own topic yet, or will never be.
+func holdsWaiting(topic []byte) bool {
+	switch string(topic) {
+	case message.TopicSchedule, message.TopicTimer, message.TopicHalf, message.TopicTransactionStale, message.TopicUndelivered:
+		return true
+	}
+	return false
+}
+
+// IsTraceTopic reports whether clients send their traces to a topic by default.
+func IsTraceTopic(topic []byte) bool {
+	return string(topic) == message.TopicTrace || hasPrefix(topic, message.SystemTopicPrefix+"TRACE_DATA_")
+}

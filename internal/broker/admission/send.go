@@ -1,0 +1,82 @@
+package admission
+
+import "time"
+
+// Load is the messages that a request wants to store.
+type Load struct {
+	Part
+	More   []Part // of a request with several topics
+	Memory int    // bytes that the request takes while it waits for a limit
+	OneWay bool
+	Reply  bool // the messages are replies
+	NoWait bool // the request is refused instead of delayed
+}
+
+// Part is a message, or a batch of them, for one topic.
+type Part struct {
+	Topic, Body []byte
+	Batch       bool
+}
+
+// Len is the number of parts.
+func (l *Load) Len() int { return 1 + len(l.More) }
+
+// At returns a part.
+func (l *Load) At(i int) *Part {
+	if i == 0 {
+		return &l.Part
+	}
+	return &l.More[i-1]
+}
+
+// Limiter is the rate limits of a shard. Package throttle implements it. user is "" for an anonymous caller.
+type Limiter interface {
+	// Unlimited reports cheaply that no limit applies. False means that one may.
+	Unlimited(topic []byte, user string) bool
+	// Delay returns how long a load has to wait, or its refusal. It charges nothing. A positive delay reserves the load's memory.
+	Delay(user string, load Load) (time.Duration, error)
+	// Charge takes all parts of a load from the limits, also beyond them.
+	Charge(user string, load Load)
+	// Refund undoes Charge.
+	Refund(user string, load Load)
+}
+
+// AdmittedSend is the result of [CheckSend]. Storing a message needs it as an argument.
+type AdmittedSend struct {
+	sender *Identity
+	// Delay is how long the request has to be held before it is stored. If it is positive, the holder releases the load's memory.
+	Delay time.Duration
+}
+
+// Copied stands in for the result of [CheckSend] where the broker stores a copy of a message that was admitted before: a due timer, a commit,
+// a retry or a dead letter. It is refused for a client's message.
+func Copied() AdmittedSend { return AdmittedSend{} }
+
+// Sender is who was admitted; nil for [Copied].
+func (a AdmittedSend) Sender() *Identity { return a.sender }
+
+// CheckSend applies the rights and the rate limits to all parts of a load, and charges all of them or none. A caller that then stores nothing
+// refunds the load. limits is nil for a spool, which has no leader to count for it. CheckSend keeps id, and does not allocate unless it refuses.
+func CheckSend(s *State, limits Limiter, id *Identity, load *Load) (AdmittedSend, error) {
+	if err := CheckSender(s, id, load); err != nil {
+		return AdmittedSend{}, err
+	}
+	if limits == nil || load.More == nil && limits.Unlimited(load.Topic, id.User) {
+		return AdmittedSend{sender: id}, nil
+	}
+	delay, err := limits.Delay(id.User, *load)
+	if err != nil {
+		return AdmittedSend{}, err
+	}
+	limits.Charge(id.User, *load)
+	return AdmittedSend{id, delay}, nil
+}
+
+// CheckSender is the part of [CheckSend] that is repeated after a delay: the rights.
+func CheckSender(s *State, id *Identity, load *Load) error {
+	err := Check(s, id, Send, Resource{Kind: Topic, Name: load.Topic})
+	for i := 0; err == nil && i < len(load.More); i++ {
+		err = Check(s, id, Send, Resource{Kind: Topic, Name: load.More[i].Topic})
+	}
+	return err
+}
