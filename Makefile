@@ -37,14 +37,14 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data
 
-# These play the scenarios of package conformance again, in further set-ups. make test leaves them to make test-slow.
-SETUPS := ^(TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor.*)$$
+# These play the scenarios of package conformance again in further set-ups, or the matrix of guards. make test leaves them to make test-slow.
+SETUPS := ^(TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor.*|TestTheMatrixOfGuards)$$
 
 test: format arch ## formatting, architecture rules and the tests of every package of the main module (needs only Go)
 	@$(TEST) -skip '$(SETUPS)' $(call packages,./...)
 
-test-slow: generated ## generated files, further set-ups of the scenarios, and the other modules: real processes, database drivers, examples
-	@$(TEST) -run '$(SETUPS)' ./internal/protocols/classic ./internal/protocols/grpcapi ./internal/testing/conformance
+test-slow: generated ## generated files, further set-ups of the scenarios, the matrix of guards, and the other modules: real processes, database drivers, examples
+	@$(TEST) -run '$(SETUPS)' ./internal/protocols/classic ./internal/protocols/grpcapi ./internal/testing/conformance ./internal/testing/guards
 	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) $(call packages,./test/... ./examples/...)
 
 check: test test-slow ## both

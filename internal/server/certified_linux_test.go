@@ -1,14 +1,8 @@
 package server_test
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -18,32 +12,14 @@ import (
 
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
-
-// clientAuthority writes an authority into a file. The function adds a certificate from it to the configuration of a client.
-func clientAuthority(t *testing.T, file string) func(config *tls.Config, user string, valid time.Duration) *tls.Config {
-	public, private, err := ed25519.GenerateKey(nil)
-	require.NoError(t, err)
-	ca := &x509.Certificate{Subject: pkix.Name{CommonName: "clients"}, NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true}
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, public, private)
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
-	return func(config *tls.Config, user string, valid time.Duration) *tls.Config {
-		own, key, err := ed25519.GenerateKey(nil)
-		require.NoError(t, err)
-		der, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{Subject: pkix.Name{CommonName: user}, NotAfter: time.Now().Add(valid)}, ca, own, private)
-		require.NoError(t, err)
-		config = config.Clone()
-		config.Certificates = []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}
-		return config
-	}
-}
 
 // startSecured starts nodes that require TLS and authentication, with the administrator root. It returns the file of their certificate.
 func startSecured(t *testing.T, clientCAFile string, all ...*member) (file string, trusting *tls.Config) {
 	file = filepath.Join(t.TempDir(), "server.pem")
-	trusting = issue(t, file, time.Hour)
+	trusting = testenv.ServerCertificate(t, file, time.Hour)
 	for _, m := range all {
 		m.change = func(o *server.Options) {
 			o.Settings.Shards = 1
@@ -58,7 +34,7 @@ func startSecured(t *testing.T, clientCAFile string, all ...*member) (file strin
 func TestAClientCertificateIsAUserOnEveryNode(t *testing.T) {
 	t.Parallel()
 	caFile, all := filepath.Join(t.TempDir(), "clients.pem"), []*member{newMember(t), newMember(t), newMember(t)}
-	certified, foreign := clientAuthority(t, caFile), clientAuthority(t, caFile+".other")
+	certified, foreign := testenv.ClientAuthority(t, caFile), testenv.ClientAuthority(t, caFile+".other")
 	_, trusting := startSecured(t, caFile, all...)
 	defer stopAll(all)
 	for _, m := range all {

@@ -1,15 +1,9 @@
 package server_test
 
 import (
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"io"
-	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -22,25 +16,10 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
-
-// issue writes a certificate for loopback with its key into a file, and returns the configuration of a client that trusts only it.
-func issue(t *testing.T, file string, valid time.Duration) *tls.Config {
-	public, private, err := ed25519.GenerateKey(nil)
-	require.NoError(t, err)
-	template := &x509.Certificate{NotAfter: time.Now().Add(valid), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	require.NoError(t, err)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	require.NoError(t, err)
-	text := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
-	require.NoError(t, os.WriteFile(file, text, 0o600))
-	trusting := &tls.Config{RootCAs: x509.NewCertPool()}
-	trusting.RootCAs.AppendCertsFromPEM(text)
-	return trusting
-}
 
 // fetch gets a page, over TLS if there is a configuration.
 func fetch(t *testing.T, config *tls.Config, address string) (status int, body string) {
@@ -73,7 +52,7 @@ func dialWith(t *testing.T, config *tls.Config, address string) *remoting.Client
 func TestAClusterEnforcesTLSAndTakesANewCertificate(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "server.pem")
-	old := issue(t, file, 29*24*time.Hour)
+	old := testenv.ServerCertificate(t, file, 29*24*time.Hour)
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all {
 		m.change = func(o *server.Options) {
@@ -118,7 +97,7 @@ func TestAClusterEnforcesTLSAndTakesANewCertificate(t *testing.T) {
 	}
 	awaitAlarms(old, len(all))
 
-	renewed := issue(t, file, 31*24*time.Hour)
+	renewed := testenv.ServerCertificate(t, file, 31*24*time.Hour)
 	awaitAlarms(&tls.Config{InsecureSkipVerify: true}, 0)
 	for _, m := range all {
 		dialWith(t, renewed, m.addr)

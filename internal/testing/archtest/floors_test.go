@@ -54,6 +54,7 @@ var floors = []room{
 	{path: "internal/testing/testenv", floor: 0, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/guards", floor: 9, onlyBy: "nobody"},  // tests only
 
 	{path: "internal/base/compress", floor: 1},
 	{path: "internal/base/place", floor: 1},

@@ -1,2 +1,2 @@
-// Package testenv gives tests what they need from the machine: the metaq binary, and one rule for a tool or a right that is missing.
+// Package testenv gives tests what they need from the machine: the metaq binary, certificates, and one rule for a tool or a right that is missing.
 package testenv

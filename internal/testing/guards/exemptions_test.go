@@ -1,0 +1,96 @@
+package guards
+
+import (
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/metaqio/metaq/internal/testing/doctest"
+)
+
+var updateManual = flag.Bool("update", false, "write the exemptions into docs/security.md")
+
+// exemption is the cells in which a guard does not stop a way.
+type exemption struct {
+	columns       []*column
+	any, without  trait // a way needs one of the first, if there are some, and none of the second
+	unplayable    bool  // there is no such request; otherwise the test shows that it is served
+	guard         string
+	requests, why string
+}
+
+func (e *exemption) covers(w *way, col *column) bool {
+	return slices.Contains(e.columns, col) && (e.any == 0 || w.traits&e.any != 0) && w.traits&e.without == 0
+}
+
+// exemptions are tried in this order.
+var exemptions = []exemption{
+	{
+		columns: except(columns, withoutCredential, withoutRule, topicDenied, groupDenied), any: copies, unplayable: true,
+		guard: "All but keys and rules", requests: "Backups, imports and salvage",
+		why: "They are an administrator's work, and copy messages that were accepted before.",
+	}, {
+		columns: []*column{byToken, tokenRevoked}, any: overGRPC, unplayable: true, guard: "Tokens", requests: "gRPC",
+		why: "Its clients have keys and certificates.",
+	}, {
+		columns: duringWait, without: waits, unplayable: true, guard: "A right that is withdrawn during a wait", requests: "Requests that do not wait for messages",
+		why: "They are judged when they are served.",
+	}, {
+		columns: []*column{topicDenied}, any: ofGroup, guard: "A rule for the topic", requests: "Reading, resending and dismissing dead letters",
+		why: "Dead letters belong to their group.",
+	}, {
+		columns: []*column{groupDenied}, without: namesGroup | ofCluster, guard: "A rule for a group", requests: "Sends, their transactions and recalls, and lookups in a topic",
+		why: "They name no consumer group.",
+	}, {
+		columns: []*column{readOnly}, any: followsRoute, guard: "A read-only topic", requests: "Ordinary classic sends",
+		why: "The route leads clients away. As in RocketMQ, a client with an old route is still served.",
+	}, {
+		columns: []*column{drained}, any: drains, guard: "A shard that is being removed", requests: "Acknowledge-and-send",
+		why: "The consumer could not finish the shard's messages otherwise.",
+	}, {
+		columns: []*column{readOnly, sizeLimit, drained}, without: stores, guard: "A read-only topic, a size limit, a shard that is being removed",
+		requests: "All that stores no new message", why: "A commit, a due timer, a retry or a dead letter was accepted before, and is never refused a second time.",
+	}, {
+		columns: []*column{rateLimit, unapproved}, without: stores | delivers, guard: "Rate limits, an ended approval",
+		requests: "Acknowledgements, decisions, lookups and an operator's changes", why: "They finish or inspect work that was admitted before.",
+	}, {
+		columns: []*column{rateLimit, breaker}, any: peeks, guard: "Rate limits, an open breaker", requests: "A classic peek",
+		why: "It takes no message, and so never gets past the first ones.",
+	}, {
+		columns: []*column{breaker}, without: delivers, guard: "An open breaker", requests: "All but deliveries to the group",
+		why: "Producers go on, and consumers finish the messages that they have.",
+	},
+}
+
+// exemptionOf returns the exemption of a cell, or nil.
+func exemptionOf(w *way, col *column) *exemption {
+	for i := range exemptions {
+		if exemptions[i].covers(w, col) {
+			return &exemptions[i]
+		}
+	}
+	return nil
+}
+
+func TestTheManualListsTheExemptions(t *testing.T) {
+	cells, exempt := map[*exemption]int{}, 0
+	for _, w := range ways {
+		for _, col := range columns {
+			cells[exemptionOf(w, col)]++
+		}
+	}
+	var table strings.Builder
+	table.WriteString("| Guard | Does not apply to | Why |\n| --- | --- | --- |\n")
+	for i := range exemptions {
+		e := &exemptions[i]
+		assert.Positive(t, cells[e], "no cell has the exemption of %s from %s", e.requests, e.guard)
+		exempt += cells[e]
+		fmt.Fprintf(&table, "| %s | %s | %s |\n", e.guard, e.requests, e.why)
+	}
+	t.Logf("%d rows and %d columns make %d cells, of which %d have one of %d exemptions", len(ways), len(columns), len(ways)*len(columns), exempt, len(exemptions))
+	doctest.Generated(t, "docs/security.md", "exemptions", table.String(), *updateManual)
+}

@@ -1,0 +1,203 @@
+package guards
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
+)
+
+const (
+	// longestWait is the limit of the HTTP API.
+	longestWait = 20 * time.Second
+	// withdrawalTime is how soon the manual says that a change of rights counts.
+	withdrawalTime = time.Second
+)
+
+func TestTheMatrixOfGuards(t *testing.T) {
+	// The topics of the other columns would keep the shard from being removed, and a removal begins with a wait for clients to get new routes.
+	for name, list := range map[string][]*column{"stable": except(columns, drained), "shrinking": {drained}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			playAll(t, list)
+		})
+	}
+}
+
+func playAll(t *testing.T, list []*column) {
+	w := startCluster(t)
+	for _, col := range list {
+		t.Run(col.name, func(sub *testing.T) {
+			faults, err := w.play(col)
+			// An election ends requests and refills rate limits, so the column says nothing. On a slow machine there may be one at any time.
+			for w.currentTerms() != w.terms {
+				w.stop()
+				w = startCluster(t)
+				faults, err = w.play(col)
+			}
+			require.NoError(sub, err)
+			for _, fault := range faults {
+				assert.Fail(sub, fault)
+			}
+		})
+	}
+}
+
+// play makes the requests of a column, and returns what is wrong.
+func (w *cluster) play(col *column) (faults []string, _ error) {
+	cells, err := w.cellsOf(col)
+	if err != nil {
+		return nil, err
+	}
+	if col.waiting {
+		err = w.actDuringWait(col, cells)
+	} else {
+		err = w.actUnderGuard(col, cells)
+	}
+	var mu sync.Mutex
+	each(cells, func(c *cell) {
+		if fault := c.judge(col); fault != "" {
+			mu.Lock()
+			defer mu.Unlock()
+			faults = append(faults, fmt.Sprintf("%v, with %s: %s", c.way, col.name, fault))
+		}
+	})
+	return faults, err
+}
+
+func each(cells []*cell, f func(*cell)) {
+	var g errgroup.Group
+	g.SetLimit(8)
+	for _, c := range cells {
+		g.Go(func() error { f(c); return nil })
+	}
+	_ = g.Wait() // there are no errors
+}
+
+// cellsOf makes the users, topics and groups of a column.
+func (w *cluster) cellsOf(col *column) (cells []*cell, err error) {
+	users := map[string]credential{}
+	var set definitions.Set
+	define := func(name string) {
+		settings := definitions.TopicSettings{Queues: new(int32(1))}
+		if col != drained { // so that gRPC and HTTP choose the shard; a shard with topics of its own cannot be removed
+			settings.Attributes = map[string]string{entry.AttributeShard: shard}
+		}
+		set.Topics, set.Groups = append(set.Topics, definitions.Topic{Name: name, TopicSettings: settings}), append(set.Groups, definitions.Group{Name: name})
+	}
+	define(carrier)
+	for i, way := range ways {
+		if e := exemptionOf(way, col); e != nil && e.unplayable {
+			continue
+		}
+		as, known := users[way.needs.name]
+		if !known {
+			if as, err = col.user(w, col.id+"-"+way.needs.name, way.needs.role, col.rules(col, way.needs)); err != nil {
+				return nil, err
+			}
+			users[way.needs.name] = as
+		}
+		cells = append(cells, &cell{cluster: w, way: way, name: fmt.Sprintf("%s-%03d", col.id, i), as: as, began: make(chan struct{})})
+		define(cells[len(cells)-1].name)
+	}
+	return cells, w.administer("POST", "/definitions", set, nil)
+}
+
+func (c *cell) act() { c.answer, c.refusal = c.way.act(c) }
+
+func (w *cluster) actUnderGuard(col *column, cells []*cell) (err error) {
+	each(cells, func(c *cell) { c.way.prepare(c) })
+	var undo func() error
+	if col.guardCluster != nil {
+		if undo, err = col.guardCluster(w); err != nil {
+			return err
+		}
+	}
+	if col.guardCell != nil {
+		each(cells, col.guardCell)
+	}
+	each(cells, (*cell).act)
+	if undo != nil {
+		return undo()
+	}
+	return nil
+}
+
+// actDuringWait has all requests wait, withdraws their rights, and then stores their messages.
+func (w *cluster) actDuringWait(col *column, cells []*cell) (err error) {
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	counted, users := 0, map[string]credential{}
+	for _, c := range cells {
+		waiter := *c // so that the preparation does not change what the request reads
+		waiter.wait, users[c.as.user] = longestWait, c.as
+		ended := make(chan struct{})
+		requests.Go(func() {
+			defer close(ended)
+			waiter.act()
+			c.answer, c.refusal = waiter.answer, waiter.refusal
+		})
+		if c.way.traits&uncounted == 0 {
+			counted++
+		}
+		c.awaitWait(counted, ended)
+	}
+	if col.withdraw != nil {
+		for _, as := range users {
+			err = errors.Join(err, col.withdraw(w, as))
+		}
+		<-time.After(withdrawalTime)
+	}
+	each(cells, func(c *cell) { c.way.prepare(c) })
+	return err
+}
+
+// awaitWait returns when the cell's request waits. By then the shard's gauge counts so many requests.
+func (c *cell) awaitWait(counted int, ended <-chan struct{}) {
+	c.eventually("the request to wait", func() bool {
+		select {
+		case <-ended:
+			c.must("", cmp.Or(c.refusal, errors.New("the request has not waited")))
+		case <-c.began:
+			return true
+		default:
+		}
+		n, err := c.waiting()
+		c.must("", err)
+		return n >= counted && c.way.traits&uncounted == 0
+	})
+}
+
+// judge returns what is wrong with the outcome of the cell's request, or "".
+func (c *cell) judge(col *column) string {
+	served, done := col.refusal == nil || exemptionOf(c.way, col) != nil, c.way.tookEffect(c)
+	switch {
+	case c.broken != nil:
+		return fmt.Sprintf("the set-up has failed: %v", c.broken)
+	case served && !done:
+		return fmt.Sprintf("the request is not served: %v", c.refusal)
+	case served:
+		return ""
+	case done:
+		return "the guard does not stop the request"
+	case c.refusal != nil && !col.refusal.MatchString(c.refusal.Error()):
+		return fmt.Sprintf("the request fails for another reason: %v", c.refusal)
+	case c.refusal == nil && c.way.traits&(delivers|shows) == 0 && !c.goesElsewhere(col):
+		return "the request reports success, and has no effect"
+	}
+	return ""
+}
+
+// goesElsewhere reports whether the server has chosen another shard for the cell's message.
+func (c *cell) goesElsewhere(col *column) bool {
+	return col == drained && (c.lists("/messages?key={id}", `"`+controlShard+`"`) || c.isHalfIn(controlShard))
+}
