@@ -153,6 +153,20 @@ func (s *Service) Holds(g *entry.Group) (held bool) {
 	return held || KeptOpen(g)
 }
 
+// Resumed reports whether the delivery to a group was held after a time (ms), and has been resumed. It is for failures that are found late.
+func (s *Service) Resumed(g *entry.Group, after int64) (resumed bool) {
+	c := s.find(g.Name)
+	s.update(g.Name, c, func(int64) {
+		for _, e := range slices.Backward(c.History) {
+			if e.What == Closed || e.What == Recovered && asksToHold(g) {
+				resumed = e.At.UnixMilli() >= after
+				return
+			}
+		}
+	})
+	return resumed
+}
+
 // Operate notes that a user has set AttributeOpen, or has removed it: then a breaker that has tripped is closed too.
 func (s *Service) Operate(group string, open bool, user string) {
 	c := s.circuit(group)

@@ -147,6 +147,7 @@ type round struct {
 	count, size int     // of their messages
 	full        bool
 	cold, spent []*feed // the index is on the disk; the first message has had its last attempt
+	held        []*feed // by a gate
 }
 
 // round takes what the ready feeds have. exhausted says that none is left.
@@ -159,6 +160,9 @@ func (r *receive) round(ctx context.Context) (_ Result, exhausted bool, err erro
 		if exhausted = f == nil; !exhausted {
 			err = n.pop(f)
 		}
+	}
+	for _, f := range n.held {
+		r.table.release(f, true, 0)
 	}
 	tx.Batch.Done = func(b *shard.Batch) {
 		r.store.Landed(b)
@@ -187,13 +191,14 @@ func (n *round) pop(f *feed) error {
 		n.table.release(f, false, 0)
 		return nil
 	}
+	g := &n.store.Groups.Get(q.Group).Group
 	if out, ok := n.src.Pops.InOrder(q.Group, q.Topic, 0); ok {
 		repeated := out.Attempt != "" && out.Attempt == string(q.Attempt)
 		switch left := out.Until - n.store.Now(); {
 		case !repeated && left > 0:
 			n.table.release(f, false, time.Duration(left+1)*time.Millisecond)
 			return nil
-		case !repeated && lastAttemptFailed(&out, &n.store.Groups.Get(q.Group).Group):
+		case !repeated && lastAttemptFailed(&out, g) && n.pass.SpendsAttempt(q, g, &out):
 			n.spent = append(n.spent, f)
 			return nil
 		case n.count > 0 && bits.OnesCount64(out.Left) > int(q.Max): // unacknowledged messages come again together
@@ -209,9 +214,10 @@ func (n *round) pop(f *feed) error {
 	case err != nil:
 		n.table.release(f, false, 0)
 		return err
-	case got.Held:
-		n.full, n.result.held = true, got.Patience(time.Hour)
-		n.table.release(f, true, 0)
+	case got.Held: // a breaker learns of the failures in other feeds only if the round goes on
+		n.full, n.result.held, n.held = !n.pass.BreakerHolds(g), got.Patience(time.Hour), append(n.held, f)
+	case got.Idle() && got.Blocked != 0: // a probe passes over retries
+		n.table.release(f, false, got.Patience(time.Hour))
 	case got.Taken() == 0:
 		n.result.More = got.More && q.Only == popping.Ask
 		n.full = n.result.More

@@ -1,6 +1,10 @@
 package popping
 
-import "github.com/metaqio/metaq/internal/storage/view/queue"
+import (
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+)
 
 // Package lite receives each lite topic by ordered pops of its light queue. The receipts name the parent topic, by which access is decided.
 
@@ -9,6 +13,17 @@ func (p *Pass) Check(r *Request) error {
 	_, err := p.checkPop(r)
 	return err
 }
+
+// SpendsAttempt reports whether the pop of a light queue, whose time is over, counts as an attempt. It does not while a breaker holds the group.
+func (p *Pass) SpendsAttempt(r *Request, g *entry.Group, o *pop.InOrder) bool {
+	w := p.poppers.find(r.Group, r.Topic)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return p.spendsAttempt(w.cursor(PopTopic, 0), g, o)
+}
+
+// BreakerHolds reports whether a breaker holds the delivery to a group.
+func (p *Pass) BreakerHolds(g *entry.Group) bool { return p.breakers.Holds(g) }
 
 // OnOrderedChange sets a function that is called when an acknowledgement, or a new invisible time, of an ordered pop is stored. It must not
 // block. REQUIRES: the service is not in use yet.

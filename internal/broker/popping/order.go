@@ -3,6 +3,7 @@ package popping
 import (
 	"math/bits"
 
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
@@ -19,7 +20,8 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		q.got.Rest++
 		return
 	}
-	if !again && !p.passes(q) {
+	spent := !again && p.spendsAttempt(q.by.cursor(kind, id), &q.group.Group, o)
+	if !again && (!p.passes(q) || q.noRetries) {
 		return
 	}
 	if q.Only == Ask {
@@ -32,7 +34,7 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		q.got.take(queue.Entry{Offset: o.Base + message.QueueOffset(bits.TrailingZeros64(rest)), Position: places[i].Position, Size: places[i].Size})
 	}
 	count := o.Count
-	if !again && !o.Uncounted {
+	if spent {
 		count++
 	}
 	start := len(p.places)
@@ -44,6 +46,26 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.places[start:]})
 	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets)})
 	q.by.cursor(kind, id).flying++
+}
+
+// spendsAttempt reports whether an ordered pop whose time is over counts as an attempt. Such pops have no timer, so this also tells the breaker
+// of the failure, once. REQUIRES: the mu of the cursor's popper.
+func (s *Service) spendsAttempt(c *cursor, g *entry.Group, o *pop.InOrder) bool {
+	switch {
+	case o.Uncounted:
+		return false
+	case o.Count < 0: // it was no delivery: package lite restarts the count
+		return true
+	case s.breakers.Resumed(g, o.Time):
+		return false
+	}
+	if c.failed != o.Time {
+		c.failed = o.Time
+		for range bits.OnesCount64(o.Left) {
+			s.breakers.Failed(g.Name, breaker.Failure{First: o.Count == 0, Delivered: o.Time})
+		}
+	}
+	return !s.breakers.Holds(g)
 }
 
 // until notes when a queue that is blocked may give something again.

@@ -54,6 +54,7 @@ type cursor struct {
 	flying  int32               // so many are on their way
 	broken  bool                // one of them did not count, so none behind it does
 	awaited bool                // a pop by message group waits until none is on its way
+	failed  int64               // ms; the time of the last ordered pop whose failure the breaker has counted
 	ahead   *ahead
 }
 
