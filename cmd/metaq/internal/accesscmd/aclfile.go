@@ -84,8 +84,40 @@ func readACL(text string) (*aclFile, error) {
 	if len(f.accounts) == 0 {
 		return nil, errors.New(`has no accounts: a plain_acl.yml lists them below "accounts:"`)
 	}
+	f.dropRepeats()
 	f.refuseNamesakes()
 	return f, nil
+}
+
+// dropRepeats leaves out an account that would import the same as an earlier one. ACL 1.0 needs such a repeat for a second whiteRemoteAddress.
+func (f *aclFile) dropRepeats() {
+	first := map[string]*aclAccount{}
+	f.accounts = slices.DeleteFunc(f.accounts, func(a *aclAccount) bool {
+		name := strings.ToLower(a.Name)
+		other := cmp.Or(first[name], a)
+		if first[name] = other; other == a || !a.agreesWith(other) {
+			return false
+		}
+		for _, l := range a.lines {
+			if l.Status == imported {
+				l.Status, l.Result = leftOut, fmt.Sprintf("repeats the account of line %d", other.lines[0].Line)
+			}
+			f.lines = append(f.lines, l)
+		}
+		return true
+	})
+}
+
+// agreesWith reports whether two accounts have no fault, and the same secret, role and rules.
+func (a *aclAccount) agreesWith(b *aclAccount) bool {
+	sorted := func(rules []access.Rule) (texts []string) {
+		for _, r := range rules {
+			texts = append(texts, r.String())
+		}
+		slices.Sort(texts)
+		return texts
+	}
+	return !a.hasFailed() && !b.hasFailed() && a.Secret == b.Secret && a.Administrator == b.Administrator && slices.Equal(sorted(a.Rules), sorted(b.Rules))
 }
 
 // refuseNamesakes fails accounts with the same name, because nothing says which of them is meant.
@@ -96,7 +128,7 @@ func (f *aclFile) refuseNamesakes() {
 		if other := first[name]; other == nil {
 			first[name] = a
 		} else if name != "" {
-			const why = "line %d has the same accessKey, in which case does not count here: keep one of the two"
+			const why = "line %d has the same accessKey, in which case does not count here, and the two accounts differ: keep one of them"
 			a.fail(fmt.Sprintf(why, other.lines[0].Line))
 			other.fail(fmt.Sprintf(why, a.lines[0].Line))
 		}

@@ -86,3 +86,20 @@ func FuzzACLFile(f *testing.F) {
 		}
 	})
 }
+
+func TestAnAccountMayBeRepeatedIfItImportsTheSame(t *testing.T) {
+	const first = "accounts:\n- {accessKey: shop, secretKey: s, whiteRemoteAddress: 10.1.*.*, topicPerms: [a=PUB, b=SUB]}\n"
+	const repeat = "- {accessKey: Shop, secretKey: s, whiteRemoteAddress: 10.2.*.*, topicPerms: [b=SUB, a=PUB], admin: false}\n"
+	f, err := readACL(first + repeat + repeat)
+	require.NoError(t, err)
+	require.Len(t, f.accounts, 1)
+	require.False(t, f.accounts[0].hasFailed())
+	require.Contains(t, f.report(), aclLine{4, "accessKey: Shop", leftOut, "repeats the account of line 2"})
+
+	for _, change := range [][2]string{{"secretKey: s", "secretKey: t"}, {"a=PUB", "a=DENY"}, {", a=PUB", ""}, {"false", "true"}, {"admin", "other"}} {
+		f, err := readACL(first + repeat + strings.Replace(repeat, change[0], change[1], 1))
+		require.NoError(t, err)
+		require.Len(t, f.accounts, 2)
+		require.True(t, f.accounts[0].hasFailed() && f.accounts[1].hasFailed(), change)
+	}
+}
