@@ -117,6 +117,12 @@ func (n *node) requireRecords(name string, format int) {
 		}
 		require.ErrorContains(t, xatest.Prepare(t.Context(), n.address, nil, "1:cc:", "spread", "late"), "rolled back before")
 	}
+	if format >= 12 {
+		for _, text := range []string{"100/h", "20/m", "90/m"} {
+			n.awaitAnswer(text, "limit", "list", "--token-file", n.path("session"))
+		}
+		n.awaitAnswer(fmt.Sprintf("Topic:%0127d", 499), "access", "rule", "list", "many", "--token-file", n.path("session"))
+	}
 }
 
 // requireImports looks at the shards copying and sealed, and for the one that was dropped.

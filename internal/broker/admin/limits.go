@@ -1,18 +1,18 @@
 package admin
 
 import (
-	"strconv"
+	"context"
 
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/limits"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-// storedLimit converts a value of a limit to a plain number.
+// storedLimit converts a value of a limit to its canonical form.
 func storedLimit(attribute string) func(string) string {
 	return func(value string) string {
-		if n, err := limits.Parse(attribute, value); err == nil {
-			return strconv.FormatInt(n, 10)
+		if stored, err := limits.Canonical(attribute, value); err == nil {
+			return stored
 		}
 		return value
 	}
@@ -29,11 +29,19 @@ func checkLimits(before, after map[string]string) error {
 		if name == budget.Attribute {
 			_, err = budget.ParseLimit(value)
 		} else {
-			_, err = limits.Parse(name, value)
+			_, err = limits.Canonical(name, value)
 		}
 		if err != nil {
 			return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
 		}
 	}
 	return nil
+}
+
+// requireLimitFormat raises the data format for a new limit that older releases would ignore. It fails while a node runs such a release.
+func (a *Admin) requireLimitFormat(ctx context.Context, before, after map[string]string) error {
+	if before[limits.Messages] == after[limits.Messages] || !limits.NeedsDataFormat(after) {
+		return nil
+	}
+	return a.f.Store.RequireFormat(ctx, limits.DataFormat)
 }

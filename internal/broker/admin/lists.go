@@ -179,8 +179,13 @@ func (a *Admin) putGroups(ctx context.Context, groups []entry.Group) error {
 		if err != nil {
 			return inList(err, i, len(groups), g.Name)
 		}
-		if _, exists := a.f.Store.Group(g.Name); !exists {
+		old, exists := a.f.Store.Group(g.Name)
+		if !exists {
 			created++
+		}
+		attributes, _ := changeGroupAttributes(old.Attributes, g.Attributes) // planGroup has checked them
+		if err := a.requireLimitFormat(ctx, old.Attributes, attributes); err != nil {
+			return err
 		}
 		var done func()
 		audited, done = a.auditGroup(ctx, g.Name)

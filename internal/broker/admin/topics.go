@@ -149,6 +149,11 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 			return nil, err
 		}
 	}
+	if edited != nil {
+		if err := a.requireLimitFormat(ctx, nil, edited.Attributes); err != nil {
+			return nil, err
+		}
+	}
 	return &topicChange{old, row, edited}, nil
 }
 

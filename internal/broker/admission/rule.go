@@ -18,7 +18,7 @@ const (
 	Deny    = "Deny"
 )
 
-// MaxRules bounds the rules of a user, who has to fit into one record.
+// MaxRules bounds the rules of a user.
 const MaxRules = 500
 
 // maxSources bounds the addresses of a rule. One ACL 1.0 range can need a dozen networks.

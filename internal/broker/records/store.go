@@ -5,14 +5,18 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// MaxBytes bounds a record. It is half of what the smallest log takes in one entry.
+// MaxBytes bounds a record. It is half of what the smallest log takes in one entry. Only a principal may be larger, in LargeFormat.
 const MaxBytes = 64 << 10
+
+// LargeFormat is the data format that a record above MaxBytes needs. An older release could neither change it nor copy it to a shard.
+const LargeFormat = 12
 
 // ErrConflict says that a record did not have the expected version. Nothing was written.
 var ErrConflict = refusal.New(refusal.Conflict, "somebody else has changed this meanwhile: look at it again, and repeat the request")
@@ -52,13 +56,16 @@ func (c Change) size() int {
 	return len(c.put.Table) + len(c.put.Key) + len(c.put.Value) + framing
 }
 
+// Large reports whether the record exceeds MaxBytes.
+func (c Change) Large() bool { return c.size() > MaxBytes }
+
 func (c Change) check() error {
 	switch {
 	case c.err != nil:
 		return fmt.Errorf("encode record %q of %s: %w", c.put.Key, c.put.Table, c.err)
 	case c.put.Key == "":
 		return refusal.New(refusal.InvalidParameter, "a record of %s needs a name", c.put.Table)
-	case c.size() > MaxBytes:
+	case c.Large() && c.put.Table != admission.Principals: // the log bounds those
 		return refusal.New(refusal.InvalidParameter, "a record of %s would have %d bytes, the limit is %d", c.put.Table, c.size(), MaxBytes)
 	}
 	return nil

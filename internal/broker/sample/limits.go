@@ -14,7 +14,9 @@ type Slowed struct {
 	Limit string // limit.messages, limit.bytes, degradation or DiskLimit
 	Reads bool   // readers are slowed, not senders
 	Shard string // for DiskLimit: the node
-	Share int64  // messages or bytes a second that the limit allows in this shard
+	Share int64  // messages or bytes a second that the limit allows in this shard, rounded up
+
+	SharePerHour float64 // messages; 0 unless whole messages a second are too coarse
 
 	Since, Last time.Time // the first and the latest delay, without a pause of 10 s between them
 

@@ -30,8 +30,14 @@ func (s *Service) Allow(r gate.Reader) (g gate.Grant) {
 		}
 		l.allow(&g, now, s.shardsOf(r.Topic, now))
 		l.mu.Unlock()
+	} else if s.readers.Load() > 0 {
+		s.lift(subject{groupKind, r.Group.Name, true})
 	}
-	if rate := s.userRate(r.User); rate != (limits.Rate{}) && g.Wait == 0 {
+	if rate := s.userRate(r.User); rate == (limits.Rate{}) {
+		if r.User != "" && s.readers.Load() > 0 {
+			s.lift(subject{userKind, r.User, true})
+		}
+	} else if g.Wait == 0 {
 		now := s.node.now()
 		l := s.limiter(subject{userKind, r.User, true}, now)
 		l.mu.Lock()
@@ -40,6 +46,16 @@ func (s *Service) Allow(r gate.Reader) (g gate.Grant) {
 		l.mu.Unlock()
 	}
 	return g
+}
+
+// lift clears the limiter of a limit that has been removed. Otherwise the unlimited reads would become a debt of the next limit.
+func (s *Service) lift(of subject) {
+	if l := s.find(of); l != nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.group = nil
+		l.setRate(0, limits.Rate{})
+	}
 }
 
 // allow narrows a grant. REQUIRES: mu.
@@ -73,9 +89,6 @@ func (s *Service) Delivered(r gate.Reader, d gate.Delivery) {
 	}
 }
 
-// maxRead is the longest time between Allow and Delivered. A limiter that was not asked within it belongs to a limit that has been removed.
-const maxRead = 10 * time.Second
-
 func (s *Service) charge(of subject, messages, bytes int) {
 	l := s.find(of)
 	if l == nil {
@@ -84,10 +97,6 @@ func (s *Service) charge(of subject, messages, bytes int) {
 	now := s.node.now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now-l.used > maxRead {
-		l.group = nil
-		l.setRate(now, limits.Rate{})
-	}
 	l.take(now, messages, bytes)
 }
 

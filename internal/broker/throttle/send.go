@@ -266,7 +266,7 @@ func (p *Pass) overload(l *limiter, index int, wait time.Duration, crowded bool)
 	var cause string
 	switch index {
 	case messageBucket:
-		cause = fmt.Sprintf("is over its limit of %d messages a second", int64(b.Rate()))
+		cause = "is over its limit of " + limits.DescribeMessages(b.Rate())
 	case byteBucket:
 		cause = fmt.Sprintf("is over its limit of %s a second", units.FormatSize(int64(b.Rate())))
 	default:

@@ -2,6 +2,7 @@ package throttle
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -76,7 +77,7 @@ type limiter struct {
 }
 
 func (l *limiter) setRate(now time.Duration, r limits.Rate) {
-	l.buckets[messageBucket].SetRate(now, float64(r.Messages))
+	l.buckets[messageBucket].SetRate(now, r.MessagesPerSecond())
 	l.buckets[byteBucket].SetRate(now, float64(r.Bytes))
 }
 
@@ -166,9 +167,12 @@ func (s *Service) Slowed() (list []sample.Slowed) {
 		for i := range l.buckets {
 			if b, d := &l.buckets[i], &l.buckets[i].delays; d.last != 0 && now-d.last <= forgetAfter {
 				list = append(list, sample.Slowed{
-					Kind: l.kind, Name: l.name, Limit: bucketNames[i], Reads: l.reads, Shard: shard, Share: (int64(b.Rate()) + b.shards - 1) / b.shards,
+					Kind: l.kind, Name: l.name, Limit: bucketNames[i], Reads: l.reads, Shard: shard, Share: int64(math.Ceil(b.Rate() / float64(b.shards))),
 					Since: s.node.timeOf(d.since), Last: s.node.timeOf(d.last), Delayed: d.delayed, Refused: d.refused, Dropped: d.dropped, Waited: d.waited,
 				})
+				if i == messageBucket {
+					list[len(list)-1].SharePerHour = limits.HourlyShare(b.Rate(), b.shards)
+				}
 			}
 		}
 		l.mu.Unlock()

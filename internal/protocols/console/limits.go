@@ -53,7 +53,9 @@ func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
 		if s.Reads {
 			requests = v.T("Readers wait")
 		}
-		if s.Limit == limits.Messages {
+		if s.SharePerHour > 0 {
+			allowed = kit.Figure(limits.HourlyText(s.SharePerHour))
+		} else if s.Limit == limits.Messages {
 			allowed = optional(s.Share, kit.Rate)
 		}
 		if s.Ongoing {
@@ -81,7 +83,11 @@ func (v *view) limitTable(list []limiting.Limits) *ui.Table {
 		if l.Shard != "" {
 			name.Note += " · " + l.Shard
 		}
-		t.Add(name, optional(l.Messages, kit.Amount), optional(l.Bytes, kit.Size), optional(l.Size, kit.Size), optional(l.DiskBytes, kit.Size), kit.Text(v.Named(importances, l.Importance)),
+		messages := optional(l.Messages, kit.Amount)
+		if l.MessagesPerHour > 0 {
+			messages = kit.Figure(l.MessagesText())
+		}
+		t.Add(name, messages, optional(l.Bytes, kit.Size), optional(l.Size, kit.Size), optional(l.DiskBytes, kit.Size), kit.Text(v.Named(importances, l.Importance)),
 			kit.Buttons(v.button(admission.Change, "", "Edit", kit.With(at("limits", "set"), "kind", l.Kind, "subject", l.Name))))
 	}
 	return t
@@ -129,14 +135,16 @@ func (v *view) setLimits() (*action, error) {
 		return format(n)
 	}
 	presets, change := map[string]string{
-		limits.Messages: exact(now.Messages, kit.Digits), limits.Bytes: exact(now.Bytes, sizes.FormatSize), limits.Size: exact(now.Size, sizes.FormatSize),
+		limits.Messages: now.MessagesText(), limits.Bytes: exact(now.Bytes, sizes.FormatSize), limits.Size: exact(now.Size, sizes.FormatSize),
 		budget.Attribute: exact(now.DiskBytes, sizes.FormatSize), limits.Importance: now.Importance,
 	}, limiting.Change{}
 	for _, attribute := range limiting.Attributes[kind] {
 		f := v.Field(limitNames[attribute], attribute, presets[attribute])
 		if attribute == limits.Importance {
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(importances, limits.Low, limits.Normal, limits.High)...)
-		} else if attribute != limits.Messages {
+		} else if attribute == limits.Messages {
+			f = f.Hinting(v.T("A number, or a rate by the minute or hour, such as 20/m or 100/h."))
+		} else {
 			f = f.Hinting(v.T("A size, such as 256KiB or 10MiB."))
 		}
 		a.fields, change[attribute] = append(a.fields, f), v.Param(attribute)

@@ -20,6 +20,7 @@ import (
 // Limits of the bodies of requests, in bytes.
 const (
 	maxBody    = 256 << 10 // unless it has messages
+	maxRules   = 2 << 20   // with access rules: four times what a user can have, for white space
 	maxBulk    = 20 << 20  // of an import
 	firstBytes = 16 << 10  // that have to arrive before a large body gets memory, so that announcing one takes nothing from others
 )
@@ -45,6 +46,9 @@ const messageRoom = "messageRoom"
 
 // bulkBody is the key of the operations to which an administrator may send maxBulk bytes.
 const bulkBody = "bulkBody"
+
+// rulesBody is the key of the operations whose body may have maxRules bytes.
+const rulesBody = "rulesBody"
 
 // readBody reads the body of a request. A body above maxBody first waits for its memory.
 func (a *API) readBody(w *heldAnswer, r *http.Request, op *huma.Operation, c *broker.Caller) ([]byte, error) {
@@ -83,6 +87,9 @@ func (a *API) bodyLimit(op *huma.Operation, c *broker.Caller) (limit int64, sett
 	limit = maxBody
 	if times, ok := op.Metadata[messageRoom].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
+	}
+	if op.Metadata[rulesBody] != nil {
+		limit = maxRules
 	}
 	if op.Metadata[bulkBody] != nil && a.opts.Manage.Permits(c, admission.Configure, admission.Cluster.Any()) {
 		limit = maxBulk

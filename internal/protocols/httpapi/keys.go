@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/danielgtaylor/huma/v2"
+
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -31,11 +33,14 @@ type (
 	}
 )
 
+// withRules lets a request have all rules of a user.
+func withRules(op *huma.Operation) { op.Metadata = map[string]any{rulesBody: true} }
+
 func keyRoutes(r routes, s *access.Service) {
 	route(r, "POST /services", "add-service", "Add a service with a key and rules",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body access.NewService }) (access.CreatedKey, error) {
 			return s.AddService(ctx, c, in.Body)
-		})
+		}, withRules)
 	route(r, "GET /keys", "list-keys", "List access keys, without their secrets", func(_ context.Context, c *broker.Caller, q *userQuery) (manage.Page[access.Key], error) {
 		list, err := s.Keys(c, q.User)
 		return manage.PageOf(list, q.Paging, func(k access.Key) string { return fmt.Sprintf("%s %016x %s", k.User, k.Created.UnixMilli(), k.ID) }), err
@@ -49,7 +54,7 @@ func keyRoutes(r routes, s *access.Service) {
 	route(r, "POST /access/import", "import-account", "Take over an account of another broker",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body access.ImportedAccount }) (access.ImportResult, error) {
 			return s.Import(ctx, c, in.Body)
-		})
+		}, withRules)
 }
 
 func accessRuleRoutes(r routes, s *access.Service) {
@@ -59,7 +64,7 @@ func accessRuleRoutes(r routes, s *access.Service) {
 	})
 	routeNoContent(r, "POST /users/{user}/rules", "set-access-rules", "Add or replace access rules", func(ctx context.Context, c *broker.Caller, in *userAnd[newRules]) (none, error) {
 		return none{}, s.PutRules(ctx, c, in.User, in.Body.Rules)
-	})
+	}, withRules)
 	routeNoContent(r, "DELETE /users/{user}/rules", "delete-access-rules", "Delete access rules", func(ctx context.Context, c *broker.Caller, in *ruleSelection) (none, error) {
 		return none{}, s.DeleteRules(ctx, c, in.User, in.Policy, in.Resource)
 	})

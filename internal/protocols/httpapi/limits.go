@@ -38,7 +38,7 @@ type LimitedName struct {
 }
 
 type limitsChange struct {
-	Messages   *numberOrText `json:"messages,omitempty" doc:"Messages a second in all shards together. In each field, an empty string removes the limit."`
+	Messages   *numberOrText `json:"messages,omitempty" doc:"Messages in all shards together: a number a second, or a text like 20/m or 100/h. In each field, an empty string removes the limit."`
 	Bytes      *numberOrText `json:"bytes,omitempty" doc:"Bytes a second in all shards together: a number, or a size like 10MiB."`
 	Size       *numberOrText `json:"size,omitempty" doc:"Of a topic: the largest body."`
 	Importance *string       `json:"importance,omitempty" doc:"Of a topic: low, normal or high."`

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 
+	"github.com/metaqio/metaq/internal/base/weaksecret"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -31,7 +32,7 @@ func (s *Service) PutAccount(ctx context.Context, c *broker.Caller, change Accou
 	if err := s.broker.Admit(c, admission.ManageServices, on); err != nil {
 		return err
 	}
-	return s.upsert(ctx, c, change.Name, func(a *account) (*audit.Change, error) {
+	err := s.upsert(ctx, c, change.Name, func(a *account) (*audit.Change, error) {
 		if a.Name != "" && !a.IsService() || change.Administrator != nil && *change.Administrator {
 			if err := s.broker.Admit(c, admission.ManageUsers, on); err != nil {
 				return nil, err
@@ -39,6 +40,10 @@ func (s *Service) PutAccount(ctx context.Context, c *broker.Caller, change Accou
 		}
 		return s.applyAccountChange(a, change)
 	})
+	if warning := weaksecret.OfKey(change.Secret); err == nil && warning != "" { // mqadmin shows nothing of a successful answer
+		s.opts.Log.Warn("a key has a very short secret", "user", canonical(change.Name), "warning", warning)
+	}
+	return err
 }
 
 // InitWithKey makes the first administrator, with a key and without a password. It does nothing if there are users. It is for the server itself, and

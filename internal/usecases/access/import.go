@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/weaksecret"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -24,6 +25,7 @@ type ImportedAccount struct {
 type ImportResult struct {
 	Outcome string `json:"outcome" enum:"created,updated,unchanged"`
 	Other   []Rule `json:"other,omitempty" doc:"Rules that the user has besides the imported ones. They stay."`
+	Warning string `json:"warning,omitempty" doc:"If the secret is very short."`
 }
 
 // Import creates a user with a key and rules, atomically. It can be repeated: a user who has a key with this secret gets the role and the rules again.
@@ -63,11 +65,12 @@ func (s *Service) applyImport(a *account, in ImportedAccount) (event *audit.Chan
 		return nil, result, err
 	}
 	a.setAdministrator(in.Administrator)
-	if _, _, err = a.putRules(in.Rules); err != nil {
+	if _, _, err = s.putRules(a, in.Rules); err != nil {
 		return nil, result, err
 	}
+	result.Warning = weaksecret.OfKey(in.Secret)
 	var imported account
-	_, _, _ = imported.putRules(in.Rules) // they were valid above
+	_, _, _ = imported.mergeRules(in.Rules) // they were valid above
 	for _, r := range a.rules {
 		if _, found := slices.BinarySearchFunc(imported.rules, r, compareRules); !found {
 			result.Other = append(result.Other, r)

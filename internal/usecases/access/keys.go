@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/metaqio/metaq/internal/base/weaksecret"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -32,7 +33,8 @@ type Key struct {
 // CreatedKey is a new key.
 type CreatedKey struct {
 	Key
-	Secret string `json:"secret,omitempty" doc:"Only if it was generated, and only this once."`
+	Secret  string `json:"secret,omitempty" doc:"Only if it was generated, and only this once."`
+	Warning string `json:"warning,omitempty" doc:"If the given secret is very short."`
 }
 
 // Keys lists the keys of a user, or of all users for "", by user and then oldest first.
@@ -89,6 +91,7 @@ func (s *Service) addKey(a *account, secret string) (created CreatedKey, err err
 			a.Name, MaxKeys, a.keys[0].ID)
 	}
 	signing := protocol.NewSigningKey(secret)
+	created.Warning = weaksecret.OfKey(secret)
 	created.Key = Key{a.Name, strings.ToLower(rand.Text()[:8]), s.records.Now()}
 	a.keys = append(a.keys, admission.Key{ID: created.ID, Created: created.Created, Signing: signing[:]})
 	return created, nil

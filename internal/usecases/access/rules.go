@@ -3,11 +3,14 @@ package access
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -36,7 +39,7 @@ func (s *Service) PutRules(ctx context.Context, c *broker.Caller, user string, r
 		if len(rules) == 0 {
 			return nil, invalid("give at least one rule")
 		}
-		replaced, stored, err := a.putRules(rules)
+		replaced, stored, err := s.putRules(a, rules)
 		if len(stored) == 0 {
 			return nil, err
 		}
@@ -48,8 +51,29 @@ func compareRules(a, b Rule) int {
 	return cmp.Or(cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Resource, b.Resource))
 }
 
-// putRules merges rules into the account's sorted rules. It returns those that it replaced and those that it stored, without the unchanged ones.
-func (a *account) putRules(rules []Rule) (replaced, stored []Rule, err error) {
+// maxRuleBytes bounds the JSON of a user's rules. admission.MaxRules of them fit with the longest names, all actions and a dozen IPv6 networks each.
+const maxRuleBytes = 512 << 10
+
+// putRules is mergeRules that refuses more than a user's record has room for.
+func (s *Service) putRules(a *account, rules []Rule) (replaced, stored []Rule, err error) {
+	if replaced, stored, err = a.mergeRules(rules); len(stored) == 0 {
+		return nil, nil, err
+	}
+	encoded, _ := json.Marshal(a.rules)                    // they have only strings
+	room := s.broker.Shard().MaxBatch() - records.MaxBytes // the log entry also has the account and the audit event
+	const text = "the rules of %s would have %d bytes as JSON, and the limit is %d"
+	switch size := len(encoded); {
+	case size > maxRuleBytes:
+		return nil, nil, invalid(text+": cover several names with a prefix, or several sources with a network", a.Name, size, min(room, maxRuleBytes))
+	case size > room:
+		why := fmt.Sprintf(text+": raise ring-bytes to 8MiB or more", a.Name, size, room)
+		return nil, nil, &refusal.Error{Reason: refusal.InvalidParameter, Setting: "ring-bytes", Text: why}
+	}
+	return replaced, stored, nil
+}
+
+// mergeRules merges rules into the account's sorted rules. It returns those that it replaced and those that it stored, without the unchanged ones.
+func (a *account) mergeRules(rules []Rule) (replaced, stored []Rule, err error) {
 	if len(rules) > admission.MaxRules {
 		return nil, nil, errTooManyRules(a.Name)
 	}

@@ -57,7 +57,7 @@ type Options struct {
 	Folder string                // the data folder, for [Service.Recover]
 	Settle func(context.Context) // waits a moment for all shards to know that there are users, or of changed keys and rules
 	Spread func(context.Context) // waits a moment for all nodes to know of a changed account; may be nil
-	Log    *slog.Logger          // for failed sign-ins, which come at any rate
+	Log    *slog.Logger          // for failed sign-ins, which come at any rate, and short secrets
 }
 
 // Service has the use cases. They check the caller's role, and change something only at the leader.
@@ -152,7 +152,14 @@ func (s *Service) principalChange(ctx context.Context, stored *records.Row[admis
 	case !needed:
 		return []records.Change{principals.Delete(stored.Key)}, nil
 	}
-	return []records.Change{principals.Put(stored.Key, p)}, s.broker.RequireFormat(ctx, DataFormat)
+	put, format := principals.Put(stored.Key, p), DataFormat
+	if put.Large() {
+		format = records.LargeFormat
+	}
+	if p.Limit.MessagesPerHour > 0 {
+		format = max(format, limits.DataFormat)
+	}
+	return []records.Change{put}, s.broker.RequireFormat(ctx, format)
 }
 
 func (s *Service) hasOtherAdministrator(than string) bool {

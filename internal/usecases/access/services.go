@@ -51,7 +51,7 @@ func (s *Service) addService(ctx context.Context, c *broker.Caller, n NewService
 			return nil, err
 		}
 		*a = account{User: u}
-		_, _, err := a.putRules(n.Rules)
+		_, _, err := s.putRules(a, n.Rules)
 		if err == nil && complete != nil {
 			err = complete(a)
 		}

@@ -202,7 +202,7 @@ func (s *Service) reconfigures(r *Request) bool {
 		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
 		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
 		limit := s.limitOf(r)
-		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && limit != limits.RateOf(t.Attributes).Messages)
+		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && float64(limit) != limits.RateOf(t.Attributes).MessagesPerSecond())
 	case Group:
 		g, ok := s.b.Group(r.Name)
 		return ok && g.BroadcastEnable != r.Broadcast

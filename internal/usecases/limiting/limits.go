@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -137,7 +136,7 @@ func (s *Service) appendTopic(list []Limits, name string) []Limits {
 // Change has new values by attribute, such as limits.Messages, as people write them. An empty value removes a limit.
 type Change map[string]string
 
-// Checked returns the change with plain numbers, or says what is wrong with it.
+// Checked returns the change with canonical values, or says what is wrong with it.
 func (ch Change) Checked(kind string) (Change, error) {
 	possible, checked := Attributes[kind], Change{}
 	if possible == nil {
@@ -164,8 +163,7 @@ func storedValue(attribute, text string) (string, error) {
 		_, err := budget.ParseLimit(text)
 		return text, err
 	case attribute != limits.Importance:
-		n, err := limits.Parse(attribute, text)
-		return strconv.FormatInt(n, 10), err
+		return limits.Canonical(attribute, text)
 	case text != limits.Low && text != limits.Normal && text != limits.High:
 		return "", invalid("importance is %.40q; low, normal and high are possible", text)
 	}
@@ -200,7 +198,7 @@ func (s *Service) Set(ctx context.Context, c *broker.Caller, kind, name string, 
 func (ch Change) apply(rate *limits.Rate) {
 	next := limits.RateOf(ch)
 	if _, ok := ch[limits.Messages]; ok {
-		rate.Messages = next.Messages
+		rate.Messages, rate.MessagesPerHour = next.Messages, next.MessagesPerHour
 	}
 	if _, ok := ch[limits.Bytes]; ok {
 		rate.Bytes = next.Bytes

@@ -18,10 +18,12 @@ type Slowed struct {
 	Limit   string    `json:"limit" doc:"Such as limit.messages, limit.bytes, degradation, or disk for a node's budget of disk reads."`
 	Reads   bool      `json:"reads" doc:"Readers are slowed, not senders."`
 	Shard   string    `json:"shard" doc:"For the limit disk: the node."`
-	Share   int64     `json:"share" doc:"Messages (for limit.messages) or bytes a second that the limit allows in this shard; 0: what the disk can give."`
+	Share   int64     `json:"share" doc:"Messages (for limit.messages) or bytes a second that the limit allows in this shard, rounded up; 0: what the disk can give."`
 	Ongoing bool      `json:"ongoing" doc:"It was still slowed at the last sample."`
 	Since   time.Time `json:"since" doc:"The first delay after a pause of 10 s."`
 	Last    time.Time `json:"last" doc:"The latest delay."`
+
+	SharePerHour float64 `json:"share_per_hour,omitempty" doc:"The exact share of limit.messages, if that is below one a second, or the limit is no whole number a second."`
 
 	Delayed      int64 `json:"delayed" doc:"Sends that have waited, or times that a reader was held."`
 	Refused      int64 `json:"refused" doc:"Sends."`
@@ -51,7 +53,7 @@ func (s *Service) AllSlowed(c *broker.Caller, q Query) (list []Slowed, missing [
 		if q.matches(x.Kind, x.Name) {
 			list = append(list, Slowed{
 				Kind: x.Kind, Name: x.Name, Limit: x.Limit, Reads: x.Reads, Shard: x.Shard, Share: x.Share, Ongoing: x.Ongoing, Since: x.Since.UTC(), Last: x.Last.UTC(),
-				Delayed: x.Delayed, Refused: x.Refused, Dropped: x.Dropped, WaitedMillis: x.Waited.Milliseconds(),
+				SharePerHour: x.SharePerHour, Delayed: x.Delayed, Refused: x.Refused, Dropped: x.Dropped, WaitedMillis: x.Waited.Milliseconds(),
 			})
 		}
 	}

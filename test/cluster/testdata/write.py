@@ -90,7 +90,7 @@ def add_imports(program: str, host: str, folder: Path) -> None:
 
 
 def add_records(program: str, host: str, number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 11, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12, keeps the administrator's password, and returns the session."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
@@ -128,6 +128,11 @@ def add_records(program: str, host: str, number: int, name: str, spools: bool, f
         run("access user add shop --role service --owner ada --pub spread --secret-stdin", stdin="the secret of format 7", token=session)
         run("access rule set shop Cluster:* --actions get", token=session)
         run("access rule set shop Topic:partial --actions all --deny --policy default --from 127.0.0.0/8", token=session)
+    if number >= 12:
+        run("access user add many --role service", token=session)
+        run("access rule set many --actions pub " + " ".join(f"Topic:{i:0127}" for i in range(500)), token=session)
+        for subject in ("topic partial --messages 100/h", "group fifo --messages 20/m", "user many --messages 90/m"):
+            run(f"limit set {subject}", token=session)
     return session
 
 

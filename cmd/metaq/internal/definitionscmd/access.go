@@ -30,30 +30,50 @@ type account struct {
 
 // rate is a user's limit. A zero is refused, and so differs from a missing value.
 type rate struct {
-	Messages *int64 `json:"messages,omitempty"`
-	Bytes    *int64 `json:"bytes,omitempty"`
+	Messages        *messageRate `json:"messages,omitempty"`
+	Bytes           *int64       `json:"bytes,omitempty"`
+	MessagesPerHour *int64       `json:"messages_per_hour,omitempty"`
 }
+
+// messageRate is read like 1000 or 20/m. What rateOf makes is a number, as in the HTTP API.
+type messageRate string
+
+// MarshalJSON implements json.Marshaler.
+func (m messageRate) MarshalJSON() ([]byte, error) { return []byte(m), nil }
 
 func rateOf(limit limits.Rate) (r rate) {
 	if limit.Messages > 0 {
-		r.Messages = &limit.Messages
+		r.Messages = new(messageRate(strconv.FormatInt(limit.Messages, 10)))
 	}
 	if limit.Bytes > 0 {
 		r.Bytes = &limit.Bytes
 	}
+	if limit.MessagesPerHour > 0 {
+		r.MessagesPerHour = &limit.MessagesPerHour
+	}
 	return r
 }
 
-// request returns the body that sets exactly this limit.
-func (r rate) request() (map[string]string, error) {
-	text := func(n *int64) string {
-		if n == nil {
-			return ""
-		}
-		return strconv.FormatInt(*n, 10)
+// change returns the change that sets exactly this limit.
+func (r rate) change() (limiting.Change, error) {
+	change := limiting.Change{limits.Messages: "", limits.Bytes: ""}
+	if r.Bytes != nil {
+		change[limits.Bytes] = strconv.FormatInt(*r.Bytes, 10)
 	}
-	_, err := limiting.Change{limits.Messages: text(r.Messages), limits.Bytes: text(r.Bytes)}.Checked(limiting.User)
-	return map[string]string{"messages": text(r.Messages), "bytes": text(r.Bytes)}, err
+	if r.Messages != nil {
+		change[limits.Messages] = cmp.Or(strings.ReplaceAll(strings.TrimSuffix(string(*r.Messages), ".0"), "_", ""), "0") // as other numbers of the file
+	}
+	change, err := change.Checked(limiting.User)
+	if err != nil || r.MessagesPerHour == nil {
+		return change, err
+	}
+	given := limits.RateOf(change)
+	change[limits.Messages] = fmt.Sprintf("%d/h", *r.MessagesPerHour)
+	change, err = change.Checked(limiting.User)
+	if exact := limits.RateOf(change); err == nil && r.Messages != nil && given != exact && given.MessagesText() != strconv.FormatInt(exact.Messages, 10) {
+		err = fmt.Errorf("its limit has messages: %s and messages_per_hour: %d, which disagree: keep one of the two", *r.Messages, *r.MessagesPerHour)
+	}
+	return change, err
 }
 
 // exportAccess lists all services, and the people who have rules or a limit.
@@ -87,7 +107,7 @@ func (p *plan) planAccount(a account) {
 		kind = "person"
 	}
 	rules, err := normalized(a.Rules)
-	limit, badLimit := a.Limit.request()
+	limit, badLimit := a.Limit.change()
 	if !p.accept(kind, name, cmp.Or(p.checkAccount(a, name), err, badLimit)) {
 		return
 	}
@@ -103,10 +123,11 @@ func (p *plan) planAccount(a account) {
 			return p.api.Do(ctx, http.MethodPatch, path, access.UserChange{Owner: &a.Owner}, nil)
 		})
 	}
-	if changed := definitions.Differences(account{Limit: rateOf(old.Limit)}, account{Limit: a.Limit}); len(changed) > 0 {
+	if changed := definitions.Differences(account{Limit: rateOf(old.Limit)}, account{Limit: rateOf(limits.RateOf(limit))}); len(changed) > 0 {
 		differences = append(differences, changed...)
 		requests = append(requests, func(ctx context.Context) error {
-			return p.api.Do(ctx, http.MethodPatch, "/limits/user/"+url.PathEscape(name), limit, nil)
+			body := map[string]string{"messages": limit[limits.Messages], "bytes": limit[limits.Bytes]}
+			return p.api.Do(ctx, http.MethodPatch, "/limits/user/"+url.PathEscape(name), body, nil)
 		})
 	}
 	if added := without(rules, p.rules[name], sameRule); len(added) > 0 {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -59,11 +58,7 @@ func row(l limiting.Limits) []any {
 	if l.Shard != "" {
 		l.Name += " on " + l.Shard
 	}
-	messages := "-"
-	if l.Messages > 0 {
-		messages = strconv.FormatInt(l.Messages, 10)
-	}
-	return []any{l.Kind, l.Name, messages, size(l.Bytes), size(l.Size), cli.OrDash(l.Importance), size(l.DiskBytes)}
+	return []any{l.Kind, l.Name, cli.OrDash(l.MessagesText()), size(l.Bytes), size(l.Size), cli.OrDash(l.Importance), size(l.DiskBytes)}
 }
 
 func size(bytes int64) string {
@@ -78,7 +73,7 @@ const none = "none"
 
 // limitFlags are the flags of set. With _ for -, each is also a field of the request.
 var limitFlags = []struct{ name, attribute, usage string }{
-	{"messages", limits.Messages, "`COUNT` of messages a second, like 1000"},
+	{"messages", limits.Messages, "`COUNT` of messages a second, like 1000, or a minute or an hour, like 20/m and 100/h"},
 	{"bytes", limits.Bytes, "`SIZE` a second, like 10MiB"},
 	{"size", limits.Size, "of a topic: `SIZE` of the largest body, like 256KiB"},
 	{"importance", limits.Importance, "of a topic: `LEVEL` low, normal or high, which decides when an overloaded node paces it"},
@@ -91,7 +86,7 @@ func newSet() *cobra.Command {
 		Long: "Limits the sends to a topic, the reads of a group, or the sends and, separately, the reads of a user.\n" +
 			"A rate is for the whole cluster. What is not given stays, and the value none removes a limit.",
 		Example: "  metaq limit set topic clicks --messages 5000 --size 64KiB --importance low\n  metaq limit set group reports --bytes 20MiB\n" +
-			"  metaq limit set user crawler --messages none",
+			"  metaq limit set group robot --messages 20/m\n  metaq limit set user crawler --messages none",
 	}
 	for _, f := range limitFlags {
 		cmd.Flags().String(f.name, "", f.usage)

@@ -33,7 +33,9 @@ func newSlowed() *cobra.Command {
 			if s.Reads {
 				requests = "reads"
 			}
-			if s.Limit == limits.Messages {
+			if s.SharePerHour > 0 {
+				allowed = limits.HourlyText(s.SharePerHour)
+			} else if s.Limit == limits.Messages {
 				allowed = strconv.FormatInt(s.Share, 10)
 			}
 			if s.Ongoing {
