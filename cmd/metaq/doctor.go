@@ -14,6 +14,7 @@ func newDoctor() *cobra.Command {
 		GroupID: cli.GroupCheck,
 		Short:   "Check machine, configuration and data, and say what to do",
 		Long: "Checks the machine (open files, disk, clock, kernel), the configuration (the same flags as `metaq server`) and the data folder.\n" +
+			"It names files with secrets that other users can read.\n" +
 			"It changes nothing. The exit code is 1 when a check failed; warnings are no failure.",
 		Example: "  metaq doctor\n  metaq doctor /var/lib/metaq --config /etc/metaq/broker.conf\n  metaq doctor --output json",
 		Args:    cli.Args(cobra.MaximumNArgs(1)),
@@ -25,7 +26,7 @@ func newDoctor() *cobra.Command {
 		if len(args) == 1 {
 			dir = args[0]
 		}
-		list := doctor.Examine(flags.sources(), dir)
+		list := doctor.Examine(flags.sources(), dir, cli.LoginFile())
 		if err := printFindings(cmd, *output, list); err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/knadh/koanf/v2"
+
+	"github.com/metaqio/metaq/internal/base/weaksecret"
 )
 
 // Sources are the places that settings come from. A later one wins: defaults, files in order, environment, flags, assignments.
@@ -23,6 +25,8 @@ type Report struct {
 	Origins  map[string]string // setting -> "broker.conf: maxMessageSize", "METAQ_BIND", "--set"; defaults are not in it
 	Notes    []string          // what was read and sets nothing: RocketMQ keys that are not needed, variables that are no settings
 	Warnings []string          // what is allowed but probably a mistake
+
+	SecretFiles []string // those of Sources.Files that have a secret
 }
 
 // A ProblemsError lists everything that is wrong with a configuration.
@@ -39,6 +43,8 @@ type loader struct {
 	warnings []string
 	notes    []string
 	problems []string
+
+	secretFiles []string
 }
 
 // separator of koanf's paths; no name of a setting contains it, so values stay flat.
@@ -66,13 +72,16 @@ func Load(src Sources) (Settings, Report, error) {
 	if lacksSecondCopy(l.role, s) {
 		l.warnings = append(l.warnings, l.role.place()+": "+noSecondCopy)
 	}
+	if warning := weaksecret.OfKey(s.InitialUser.Secret); warning != "" {
+		l.warnings = append(l.warnings, l.given[initialUser].place()+": "+warning)
+	}
 	for _, broken := range s.Validate() {
 		l.problems = append(l.problems, l.reword(broken))
 	}
 	if len(l.problems) == 0 {
 		l.checkAdvertised(s)
 	}
-	report := Report{Origins: map[string]string{}, Notes: l.notes, Warnings: l.warnings}
+	report := Report{Origins: map[string]string{}, Notes: l.notes, Warnings: l.warnings, SecretFiles: l.secretFiles}
 	for setting, p := range l.given {
 		report.Origins[setting] = p.origin
 	}
@@ -140,6 +149,7 @@ func (l *loader) source(pairs map[string]pair, namesrv bool) {
 		if !ok {
 			continue
 		}
+		l.noteSecret(p, setting)
 		_, own := byName[key]
 		if before, twice := from[setting]; twice && own && out[setting] != value {
 			l.problem(p.place(), "%s sets the same to another value; keep one of them", before)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/units"
+	"github.com/metaqio/metaq/internal/base/weaksecret"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
@@ -118,6 +119,9 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	}
 	if warning := daemon.SecretWarning(secret); warning != "" {
 		n.log.Warn("cluster-secret-file", "warning", warning)
+	}
+	if warning := weaksecret.OfCluster(secret); warning != "" {
+		n.log.Warn("cluster-secret", "warning", warning)
 	}
 	files, err := n.opts.Disk.List(filepath.Join(folder, s.Shard))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

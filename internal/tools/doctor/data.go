@@ -16,7 +16,7 @@ import (
 )
 
 // checkConfiguration loads the configuration as a server would, and goes on with the defaults when it is wrong.
-func checkConfiguration(f *findings, sources daemon.Sources) daemon.Settings {
+func checkConfiguration(f *findings, sources daemon.Sources) (_ daemon.Settings, secretFiles []string) {
 	s, report, err := daemon.Load(sources)
 	for _, note := range report.Notes {
 		f.ok("configuration", note)
@@ -28,17 +28,17 @@ func checkConfiguration(f *findings, sources daemon.Sources) daemon.Settings {
 		for _, p := range problems.Problems {
 			f.add(Fail, "settings", p, "")
 		}
-		return daemon.Defaults()
+		return daemon.Defaults(), report.SecretFiles
 	}
 	if err != nil {
 		f.add(Fail, "settings", err.Error(), "")
-		return daemon.Defaults()
+		return daemon.Defaults(), report.SecretFiles
 	}
 	f.ok("settings", fmt.Sprintf("fine; %d of %d are set", len(report.Origins), len(daemon.Table)))
 	if s.Durability == daemon.DurabilityAsync {
 		f.ok("durability", fmt.Sprintf("async: a power cut may cost the acknowledged messages of the last %s", s.SyncInterval))
 	}
-	return s
+	return s, report.SecretFiles
 }
 
 // checkData looks at a data folder from outside; a running server is not disturbed.

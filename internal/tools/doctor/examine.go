@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"slices"
+
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -16,7 +18,7 @@ const (
 
 // A Finding is what one check says.
 type Finding struct {
-	Area  string `json:"area"` // machine, configuration or data
+	Area  string `json:"area"` // machine, configuration, secrets or data
 	Check string `json:"check"`
 	State State  `json:"state"`
 	Found string `json:"found"`
@@ -35,16 +37,18 @@ func (f *findings) add(s State, check, found, do string) {
 	f.list = append(f.list, Finding{Area: f.area, Check: check, State: s, Found: found, Do: do})
 }
 
-// Examine runs all checks. dir replaces the data folder of the configuration.
-func Examine(sources daemon.Sources, dir string) []Finding {
+// Examine runs all checks. dir replaces the data folder of the configuration. loginFile has the saved logins of commands, and need not exist.
+func Examine(sources daemon.Sources, dir, loginFile string) []Finding {
 	configuration := &findings{area: "configuration"}
-	settings := checkConfiguration(configuration, sources)
+	settings, secretFiles := checkConfiguration(configuration, sources)
 	if dir != "" {
 		settings.Data = dir
 	}
 	machine := &findings{area: "machine"}
 	checkMachine(machine, settings)
+	secrets := &findings{area: "secrets"}
+	checkSecrets(secrets, settings, secretFiles, loginFile)
 	data := &findings{area: "data"}
 	checkData(data, settings)
-	return append(append(machine.list, configuration.list...), data.list...)
+	return slices.Concat(machine.list, configuration.list, secrets.list, data.list)
 }

@@ -64,6 +64,9 @@ func importAccount(ctx context.Context, c cli.Call, a *aclAccount) error {
 	for _, r := range result.Other {
 		a.lines[0].Result += "; keeps a rule that is not in the file: " + r.String()
 	}
+	if result.Warning != "" {
+		cli.Done(c.Cmd, "warning: %s: %s", strings.ToLower(a.Name), result.Warning)
+	}
 	return err
 }
 

@@ -55,6 +55,9 @@ func postForKey(ctx context.Context, c cli.Call, path string, in any) error {
 		done += ", and the secret is shown only this once"
 	}
 	cli.Done(c.Cmd, "%s", done)
+	if k.Warning != "" {
+		cli.Done(c.Cmd, "warning: %s", k.Warning)
+	}
 	if k.Secret == "" && c.Format != cli.FormatJSON {
 		return nil
 	}

@@ -36,12 +36,18 @@ type Contexts struct {
 	Path string `json:"-"` // empty if the user has no home folder
 }
 
+// LoginFile is the path of the saved logins; "" if the user has no home folder.
+func LoginFile() string {
+	path := os.Getenv(LoginFileVariable)
+	if folder, err := os.UserConfigDir(); path == "" && err == nil {
+		return filepath.Join(folder, "metaq", "logins.json")
+	}
+	return path
+}
+
 // LoadContexts reads the saved logins. A missing file has none.
 func LoadContexts() (*Contexts, error) {
-	c := &Contexts{ByName: map[string]Context{}, Path: os.Getenv(LoginFileVariable)}
-	if folder, err := os.UserConfigDir(); c.Path == "" && err == nil {
-		c.Path = filepath.Join(folder, "metaq", "logins.json")
-	}
+	c := &Contexts{ByName: map[string]Context{}, Path: LoginFile()}
 	info, err := os.Stat(c.Path)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // service accounts often have a home folder that is not theirs
 		return c, nil
