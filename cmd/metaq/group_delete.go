@@ -40,7 +40,7 @@ func newGroupDelete() *cobra.Command {
 			return err
 		}
 		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			if err := warnOfMembers(ctx, cmd, c, api, group); err != nil {
+			if err := warnOfMembers(ctx, cmd, c, api, group); err != nil && !cli.Forbidden(err) { // a warning is no reason to need a right
 				return err
 			}
 			if err := cli.Confirm(cmd, *yes, what); err != nil {
@@ -71,12 +71,14 @@ func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api
 		return err
 	}
 	auto, err := firstSetting(ctx, c, api, "autoCreateSubscriptionGroup")
-	if err != nil {
+	if err != nil && !cli.Forbidden(err) {
 		return err
 	}
 	const again = "Members go on consuming and committing, and so create the group again, with "
 	next := again + "the settings that it has now. To delete it for good, stop them first"
 	switch {
+	case err != nil:
+		next = "To delete it for good, stop them first"
 	case auto.Value == "false":
 		next = "Members get no messages until the group is created again"
 	case auto.Source == "": // Apache RocketMQ
@@ -108,7 +110,9 @@ func deleteGroup(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *
 		return fallback.DeleteGroup(ctx, c, group, d)
 	}
 	found, err := apiclient.All[manage.TopicSummary](ctx, api, "/topics?system=true&search="+url.QueryEscape("%"+group), 0)
-	if err != nil {
+	if cli.Forbidden(err) { // the server finds the topics by itself
+		err = nil
+	} else if err != nil {
 		return nil, err
 	}
 	for _, t := range found {

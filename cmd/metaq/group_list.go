@@ -30,7 +30,7 @@ func newGroupList() *cobra.Command {
 				return err
 			}
 			lags, err := readLags(ctx, server, c)
-			if err != nil {
+			if err != nil && !cli.Forbidden(err) {
 				cli.Done(cmd, "warning: the lag is not shown: %v", err)
 			}
 			shown := []listedGroup{}

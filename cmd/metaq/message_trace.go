@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/message"
 )
 
 func newMessageTrace() *cobra.Command {
@@ -26,7 +27,9 @@ func newMessageTrace() *cobra.Command {
 			in := *topics
 			if len(in) == 0 {
 				var err error
-				if in, err = c.TraceTopics(ctx); err != nil {
+				if in, err = c.TraceTopics(ctx); cli.Forbidden(err) { // the caller may not list topics
+					in = []string{message.TopicTrace}
+				} else if err != nil {
 					return err
 				}
 			}

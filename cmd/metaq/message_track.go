@@ -56,6 +56,9 @@ func track(ctx context.Context, c *admin.Client, api *cli.UseCases, m admin.Mess
 		return c.Track(ctx, m)
 	}
 	groups, err := apiclient.All[manage.Consumption](ctx, api, cli.Path("messages", m.Broker, m.Position, "groups"), 0)
+	if cli.Forbidden(err) { // RocketMQ's requests need rights only on the topic and its groups
+		return c.Track(ctx, m)
+	}
 	tracks := []admin.Track{}
 	for _, g := range groups {
 		if g.Committed == nil { // the shard is led by an older release

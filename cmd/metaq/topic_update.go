@@ -29,7 +29,7 @@ func newTopicUpdate() *cobra.Command {
 		}
 		return server.RunOn(cmd, flags.broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			notes, err := unreadNotes(ctx, c, args[0], change)
-			if err != nil {
+			if err != nil && !cli.Forbidden(err) { // a note is no reason to need a right
 				return err
 			}
 			if api != nil {

@@ -28,7 +28,7 @@ func measureTopics(ctx context.Context, cmd *cobra.Command, server *cli.Admin, c
 	if api != nil {
 		summaries, err = apiclient.All[manage.TopicSummary](ctx, api, "/topics?system=true&limit=1000&search="+url.QueryEscape(search), 0)
 	}
-	if err != nil {
+	if err != nil && !cli.Forbidden(err) {
 		cli.Done(cmd, "note: the sizes of topics are left out: %v", err)
 	}
 	usage := map[string]*manage.TopicUsage{}

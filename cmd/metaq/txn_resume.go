@@ -42,6 +42,9 @@ func resume(ctx context.Context, c *admin.Client, api *cli.UseCases, id string) 
 		return fmt.Errorf("offset id: %w", err)
 	}
 	m, err := c.ByID(ctx, "", id)
+	if cli.Forbidden(err) { // RocketMQ's request needs no right to read the message
+		return c.ResumeTransaction(ctx, id)
+	}
 	if err != nil {
 		return err
 	}

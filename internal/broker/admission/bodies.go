@@ -11,9 +11,6 @@ import (
 // RestrictBodies is the name of the setting behind [State.RestrictsBodies].
 const RestrictBodies = "restrict-bodies"
 
-// toolsGroup is the group as which commands and RocketMQ's tools pull messages to show them.
-const toolsGroup = "TOOLS_CONSUMER"
-
 // RestrictsLook reports whether a pull of a group only shows messages to somebody, and needs the right to their bodies.
 func (s *State) RestrictsLook(group []byte) bool {
 	return s.RestrictsBodies && string(group) == toolsGroup

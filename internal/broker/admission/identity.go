@@ -58,5 +58,12 @@ func (id *Identity) isServer() bool {
 
 // looksAtMessages reports whether a person pulls as the group of command-line tools, which only shows what a viewer may see.
 func (id *Identity) looksAtMessages(action Action, on *Resource) bool {
-	return action == Consume && id.Role != "" && id.Protocol == Classic && on.Kind == Group && string(on.Name) == toolsGroup
+	return id.Role != "" && id.readsAsTool(action, on)
+}
+
+// toolsGroup is the group with which commands, mqadmin and the Go client read messages at given offsets.
+const toolsGroup = "TOOLS_CONSUMER"
+
+func (id *Identity) readsAsTool(action Action, on *Resource) bool {
+	return action == Consume && id.Protocol == Classic && on.Kind == Group && string(on.Name) == toolsGroup
 }

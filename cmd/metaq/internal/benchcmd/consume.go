@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -93,7 +94,7 @@ func (f *benchFlags) consume(ctx context.Context, cmd *cobra.Command, c *admin.C
 		return nil, err
 	}
 	if r.ownGroup {
-		defer func() { err = errors.Join(err, dropGroup(ctx, c, o.Group)) }()
+		defer func() { err = errors.Join(err, dropGroup(ctx, f.server, c, o.Group)) }()
 	}
 	if r.ownGroup && f.usesGRPC() {
 		if err := createGroupAt(ctx, c, o.Group, f.topic, r.from); err != nil {
@@ -110,13 +111,19 @@ func (f *benchFlags) consume(ctx context.Context, cmd *cobra.Command, c *admin.C
 func popGroup() string { return fmt.Sprintf("metaq-bench-pop-%d", time.Now().UnixNano()) }
 
 // dropGroup deletes a group that a run had for itself.
-func dropGroup(ctx context.Context, c *admin.Client, name string) error {
+func dropGroup(ctx context.Context, server *cli.Remote, c *admin.Client, name string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
-	if err := c.DeleteGroup(ctx, name, true); err != nil && !errors.Is(err, admin.ErrNotThere) {
-		return err
+	err := c.DeleteGroup(ctx, name, true)
+	if cli.Forbidden(err) { // that request first lists all groups, and the use case does not
+		if api, _ := (&cli.Admin{Remote: server}).UseCases(ctx, c, ""); api != nil {
+			err = api.Do(ctx, http.MethodDelete, cli.Path("groups", name), nil, nil)
+		}
 	}
-	return nil
+	if errors.Is(err, admin.ErrNotThere) || cli.ProblemCode(err) == "group-not-found" {
+		return nil
+	}
+	return err
 }
 
 func consumeGrid(r *bench.ConsumeResult) cli.Grid {

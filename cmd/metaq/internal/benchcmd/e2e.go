@@ -44,7 +44,7 @@ func newE2E() *cobra.Command {
 			}
 			if common.usesGRPC() && !cmd.Flags().Changed("group") {
 				o.Consume.Group = popGroup()
-				defer func() { err = errors.Join(err, dropGroup(ctx, c, o.Consume.Group)) }()
+				defer func() { err = errors.Join(err, dropGroup(ctx, common.server, c, o.Consume.Group)) }()
 				if err := createGroupAt(ctx, c, o.Consume.Group, common.topic, admin.Latest()); err != nil {
 					return err
 				}

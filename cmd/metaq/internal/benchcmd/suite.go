@@ -222,7 +222,7 @@ func drain(topic string, batch int, pop bool) func(*suite, context.Context, stri
 		o := bench.ConsumeOptions{Target: f.target(r, false), Connections: 1, Batch: batch, Encoding: s.encoding, Duration: 4 * s.duration, Pop: pop}
 		if pop {
 			o.Group = popGroup()
-			defer func() { err = errors.Join(err, dropGroup(ctx, s.c, o.Group)) }()
+			defer func() { err = errors.Join(err, dropGroup(ctx, s.server, s.c, o.Group)) }()
 		}
 		if o.Starts, err = f.starts(ctx, s.c, o.Target, admin.Earliest(), true); err != nil {
 			return suiteRow{}, err

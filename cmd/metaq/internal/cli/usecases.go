@@ -39,20 +39,28 @@ func (a *Admin) RunOn(cmd *cobra.Command, broker string, fn func(ctx context.Con
 		if err != nil {
 			return err
 		}
-		return fn(ctx, c, api)
+		err = fn(ctx, c, api)
+		if api != nil && api.Shards == nil && api.requests == 1 && Forbidden(err) { // RocketMQ's requests need other rules, which the key may have
+			if second := fn(ctx, c, nil); !Forbidden(second) {
+				return second
+			}
+		}
+		return err
 	})
 }
 
 // UseCases runs the use cases of one MetaQ server or cluster.
 type UseCases struct {
 	apiclient.Client
-	Shards  []string       // all of the server, the control shard first
+	Shards  []string       // all of the server, the control shard first; nil for a caller without a right on the cluster
 	brokers []admin.Broker // that the command is about
 	names   *admin.Client  // knows the current leaders; nil unless the brokers are replicated
+
+	requests int // calls of Do and Once
 }
 
-// UseCases finds the server whose shards are the brokers that a command is about. It returns nil if there is none, or if the caller has no access
-// to it: with Apache RocketMQ, older releases, and independent brokers behind one name server.
+// UseCases finds the server whose shards are the brokers that a command is about. It returns nil if there is none: with Apache RocketMQ,
+// older releases, and independent brokers behind one name server.
 func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*UseCases, error) {
 	all, err := c.Brokers(ctx)
 	if err != nil {
@@ -63,11 +71,17 @@ func (a *Admin) UseCases(ctx context.Context, c *admin.Client, broker string) (*
 		return nil, fmt.Errorf("broker %s %w", broker, admin.ErrNotThere)
 	}
 	u := &UseCases{Client: a.client(brokers[0].Addr, true), brokers: brokers}
-	if shards, _ := c.Shards(ctx); slices.Contains(shards, brokers[0]) { // without an answer, requests are not repeated
+	replicated, _ := c.Shards(ctx) // without an answer, the brokers count as independent, and requests are not repeated
+	if slices.Contains(replicated, brokers[0]) {
 		u.names = c
 	}
 	var shards struct{ Items []string }
-	if err := u.Do(ctx, http.MethodGet, "/shards/names", nil, &shards); err != nil {
+	err = u.Do(ctx, http.MethodGet, "/shards/names", nil, &shards)
+	u.requests = 0
+	switch {
+	case Forbidden(err) && (len(brokers) == 1 || len(replicated) == len(all)): // use cases of topics and groups need no right on the cluster
+		return u, nil
+	case err != nil:
 		return nil, u.unlessAbsent(err)
 	}
 	if slices.ContainsFunc(brokers, func(b admin.Broker) bool { return !slices.Contains(shards.Items, b.Name) }) {
@@ -93,7 +107,7 @@ func (u *UseCases) unlessAbsent(err error) error {
 	switch {
 	case classicCode(err) == protocol.RespRequestCodeNotSupported, answered && p.Status == http.StatusNotFound:
 		return nil
-	case classicCode(err) == protocol.RespNoPermission, answered && p.Status == http.StatusForbidden: // the caller may still have a right to RocketMQ's requests
+	case Forbidden(err): // the caller may still have a right to RocketMQ's requests
 		return nil
 	case answered, u.names != nil:
 		return err
@@ -103,6 +117,7 @@ func (u *UseCases) unlessAbsent(err error) error {
 
 // Do is [apiclient.Client.Do], repeated while the leaders of a cluster change. It is for requests that do no harm if they are served twice.
 func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) error {
+	u.requests++
 	var first error
 	for deadline := time.Now().Add(failoverTimeouts * u.Timeout); ; {
 		err := u.Client.Do(ctx, method, path, in, out)
@@ -124,6 +139,7 @@ func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) err
 
 // Once makes a request without a body or a result, and does not repeat it.
 func (u *UseCases) Once(ctx context.Context, method, path string) error {
+	u.requests++
 	return u.Client.Do(ctx, method, path, nil, nil)
 }
 
