@@ -58,16 +58,17 @@ func (t *Table) notify(group string) {
 	}
 }
 
-// tell tells the members of a group that it changed; members that broadcast do not care.
+// tell tells the members of a group that it changed; members that broadcast or speak gRPC do not care.
 func (t *Table) tell(group string) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	for c := range t.groups[group] {
+	classic := t.rosterOf(group).classic
+	for c := range classic {
 		if c.consumers[group].Model != Broadcasting {
 			c.Peer.ConsumersChanged(group)
 		}
 	}
-	time.AfterFunc(max(changesPause, time.Duration(len(t.groups[group]))*memberPause), func() {
+	time.AfterFunc(max(changesPause, time.Duration(len(classic))*memberPause), func() {
 		if !t.changes.over(group) {
 			t.tell(group)
 		}

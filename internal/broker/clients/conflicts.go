@@ -98,9 +98,10 @@ func differences(group string, subgroups map[string][]Member, ordered bool) Conf
 // AllConflicts lists the conflicts of all groups, by group.
 func (t *Table) AllConflicts() (list []Conflict) {
 	t.reporting.Lock()
-	defer t.reporting.Unlock()
-	for _, group := range slices.Sorted(maps.Keys(t.conflicts)) {
-		list = append(list, t.conflicts[group]...)
+	groups := slices.Sorted(maps.Keys(t.conflicts))
+	t.reporting.Unlock()
+	for _, group := range groups {
+		list = append(list, t.Conflicts(group)...)
 	}
 	return list
 }
@@ -109,6 +110,9 @@ func (t *Table) AllConflicts() (list []Conflict) {
 func (t *Table) report(group string) {
 	t.reporting.Lock()
 	defer t.reporting.Unlock()
+	if !t.takeUnreported(group) {
+		return
+	}
 	was, now := t.conflicts[group], t.Conflicts(group)
 	for _, c := range now {
 		if !slices.ContainsFunc(was, func(o Conflict) bool { return o.Kind == c.Kind }) {

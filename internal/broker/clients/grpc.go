@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -12,21 +13,11 @@ const ConsumePop = "CONSUME_POP"
 // grpc reports whether the client speaks gRPC. Such members always pop all queues, and take no part in the division of queues.
 func (c *Client) grpc() bool { return c.Identity().Protocol == admission.GRPC }
 
-// listPullers updates the list of a group's members that may pull. REQUIRES: mu.
-func (t *Table) listPullers(group string) {
-	delete(t.pullers, group)
-	for c := range t.groups[group] {
-		if !c.grpc() && c.consumers[group].Type != ConsumePop {
-			t.pullers[group] = append(t.pullers[group], c)
-		}
-	}
-}
-
 // Puller finds a connected member that pulls a topic. popMode says that members pop the topic if they let the server assign their queues.
 func (t *Table) Puller(group, topic string, popMode bool) (m Member, found bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	for _, c := range t.pullers[group] {
+	for c := range t.rosterOf(group).pullers {
 		n := c.consumers[group]
 		_, divides := c.divides[group]
 		if n.Of([]byte(topic)) != nil && (!popMode || divides || n.Model == Broadcasting || n.Type == ConsumeActively) {
@@ -75,15 +66,13 @@ func (t *Table) arbitrate(c *Client, h *Heartbeat) (changed []string, accepted b
 // namesakes lists the other connections with the client's ID. A single server has no index of IDs, so the heartbeat's groups are searched too.
 // REQUIRES: mu.
 func (t *Table) namesakes(c *Client, h *Heartbeat) (list []*Client) {
-	sets := []map[*Client]struct{}{t.byID[c.ID], t.asking[c.ID]}
+	all := slices.AppendSeq(slices.Collect(maps.Keys(t.byID[c.ID])), maps.Keys(t.asking[c.ID]))
 	for _, n := range h.Consumers {
-		sets = append(sets, t.groups[n.Group])
+		all = append(all, t.rosterOf(n.Group).byID[c.ID]...)
 	}
-	for _, set := range sets {
-		for other := range set {
-			if other != c && other.ID == c.ID && !slices.Contains(list, other) {
-				list = append(list, other)
-			}
+	for _, other := range all {
+		if other != c && !slices.Contains(list, other) {
+			list = append(list, other)
 		}
 	}
 	return list

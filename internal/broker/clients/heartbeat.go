@@ -65,11 +65,7 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 		} else {
 			n.subgroup = old.subgroup
 		}
-		if c.consumers == nil {
-			c.consumers = map[string]*Consumer{}
-		}
-		c.consumers[n.Group] = n
-		link(t.groups, n.Group, c)
+		t.addMember(c, n)
 	}
 	slices.Sort(changed)
 	changed = slices.Compact(changed)

@@ -147,8 +147,8 @@ func (t *Table) Asker(group string, topic []byte, caller *Caller) *Client {
 func (t *Table) Newest(group, id string) (found *Client) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	for c := range t.groups[group] {
-		if c.ID == id && (found == nil || c.seen.After(found.seen)) {
+	for _, c := range t.rosterOf(group).byID[id] {
+		if found == nil || c.seen.After(found.seen) {
 			found = c
 		}
 	}

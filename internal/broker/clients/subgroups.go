@@ -84,22 +84,19 @@ func (c *Consumer) subgroupName() string {
 
 // regroup finds the subgroups of a group whose members have changed. REQUIRES: mu.
 func (t *Table) regroup(group string) {
-	t.listPullers(group)
 	list, now := slices.Clone(t.splits[group].All()), time.Now()
 	for i := range list {
 		if list[i].Members > 0 {
 			list[i].Members, list[i].left = 0, now
 		}
 	}
-	for c := range t.groups[group] {
-		n := c.consumers[group]
-		i := slices.IndexFunc(list, func(g Subgroup) bool { return g.Name == n.subgroup })
-		switch {
+	for name, members := range t.rosterOf(group).subgroups {
+		n := anyOf(members).consumers[group]
+		switch i := slices.IndexFunc(list, func(g Subgroup) bool { return g.Name == name }); {
 		case i >= 0:
-			list[i].Consumer = n
-			list[i].Members++
-		case n.subgroup != "" && len(list) <= maxSubgroups:
-			list = append(list, Subgroup{Name: n.subgroup, Consumer: n, Members: 1, Came: now})
+			list[i].Consumer, list[i].Members = n, len(members)
+		case len(list) <= maxSubgroups:
+			list = append(list, Subgroup{Name: name, Consumer: n, Members: len(members), Came: now})
 		}
 	}
 	if len(list) > maxSubgroups {

@@ -26,14 +26,14 @@ type Table struct {
 	all       map[*Client]struct{}
 	byID      map[string]map[*Client]struct{} // all, by client ID; only in a cluster
 	departed  map[departure]time.Time         // recent unregistrations; only in a cluster
-	pullers   map[string][]*Client            // the members of each group that may pull
+	rosters   map[string]*roster              // the members of each group again, indexed
 	splits    map[string]*Split               // of groups whose members differ
 	retired   map[string]struct{}             // subgroups whose offsets are still to be deleted
 
 	changes changes
 
 	reporting sync.Mutex            // guards the following; taken before mu
-	conflicts map[string][]Conflict // by group
+	conflicts map[string][]Conflict // by group, as they were last reported
 }
 
 // start is when this node began to serve, and the groups that had offsets then.
@@ -55,7 +55,7 @@ func newTable() *Table {
 		groups: map[string]map[*Client]struct{}{}, producers: map[string]map[*Client]struct{}{}, asking: map[string]map[*Client]struct{}{},
 		all: map[*Client]struct{}{}, byID: map[string]map[*Client]struct{}{}, departed: map[departure]time.Time{},
 		changes: changes{groups: map[string]bool{}},
-		pullers: map[string][]*Client{},
+		rosters: map[string]*roster{},
 		splits:  map[string]*Split{}, retired: map[string]struct{}{}, conflicts: map[string][]Conflict{},
 	}
 }
@@ -108,9 +108,9 @@ func membership(client *Client, group string, topic []byte, members map[*Client]
 	return nil
 }
 
-func put(m *map[string]struct{}, k string) {
+func put[K comparable](m *map[K]struct{}, k K) {
 	if *m == nil {
-		*m = map[string]struct{}{}
+		*m = map[K]struct{}{}
 	}
 	(*m)[k] = struct{}{}
 }
@@ -149,9 +149,7 @@ func (t *Table) leaveLocked(c *Client, producer, consumer string, everything boo
 	}
 	for g := range c.consumers {
 		if everything || g == consumer {
-			delete(c.consumers, g)
-			delete(c.divides, g)
-			unlink(t.groups, g, c)
+			t.removeMember(c, g)
 			t.regroup(g)
 			changed = append(changed, g)
 		}
