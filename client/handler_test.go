@@ -175,6 +175,7 @@ func TestACopyOfADeadLetterIsWhatWasSent(t *testing.T) {
 				Topic: "T", Body: make([]byte, 8<<10), Tag: "paid", Keys: []string{"k", "l"}, OrderKey: "7", Flag: 3, Properties: map[string]string{"a": "b"},
 				Delay: time.Minute,
 			}
+			m.Properties["INNER_MULTI_DISPATCH"] = "%LMQ%first"
 			first := must(p.Send(ctx, m))
 			srv.Advance(2 * time.Minute)
 			switch way {
@@ -191,7 +192,7 @@ func TestACopyOfADeadLetterIsWhatWasSent(t *testing.T) {
 			again := must(p.Send(ctx, letter.Message()))
 			require.Equal(t, int64(1), again.Offset)
 			d := must(puller(t, c, "P", client.Subscribe("T", "")).Poll(ctx, 2))[1]
-			m.Delay = 0
+			m.Delay, m.Properties = 0, map[string]string{"a": "b"}
 			require.Equal(t, m, d.Message())
 			require.NotEqual(t, first.ID, d.ID())
 			require.Equal(t, 1, d.Attempt)

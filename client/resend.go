@@ -22,10 +22,11 @@ var history = []string{
 	message.PropertyPopReceipt, message.PropertyPopReceiptOffset, message.PropertyFirstPopTime, message.PropertyOriginGroup,
 	message.PropertyTimerEnqueueMs, message.PropertyTimerDequeueMs, message.PropertyTimerRollTimes, message.PropertyTimerDelayLevel,
 	message.PropertyDLQOriginTopic, message.PropertyDLQOriginMessageID, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient,
-	message.PropertyDLQAttempts, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME", retry.PropertyReadFrom, propertyApart,
+	message.PropertyDLQAttempts, message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME",
+	retry.PropertyReadFrom, propertyApart,
 }
 
-// Message gives a new message with what the producer of d has sent, to be changed or passed on. It has no id and no delay, and shares the body.
+// Message gives a new message with what the producer of d has sent, to be changed or passed on. It has no id, delay or light queues, and shares the body.
 // Of a dead letter the topic is that of the first attempt, as the servers know it, or "" if it does not tell. See also [Producer.Resend].
 func (d *Delivery) Message() *Message {
 	m := &Message{Topic: d.Topic, Body: d.Body, Tag: d.Tag(), Keys: d.Keys(), OrderKey: d.OrderKey(), Flag: d.Flag, Properties: map[string]string{}}

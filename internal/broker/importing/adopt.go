@@ -207,12 +207,12 @@ func (a *adopter) commit(ctx context.Context, half *message.Record) (bool, error
 }
 
 func (a *adopter) send(r *sending.Request) error {
-	r.StoreHost = a.host
+	r.StoreHost, r.Properties = a.host, sending.Confine(r.Properties, string(r.Topic))
 	a.tx.Begin(a.batch)
 	_, err := a.pass.Send(admission.Copied(), r)
 	a.tx.Pause()
 	if errors.Is(err, store.ErrCold) {
-		return refusal.New(refusal.TopicNotFound, "shard %s has no topic %s, or none of the light queues that the message names", a.Store.Config().Name, r.Topic)
+		return refusal.New(refusal.TopicNotFound, "shard %s has no topic %s", a.Store.Config().Name, r.Topic)
 	}
 	return err
 }

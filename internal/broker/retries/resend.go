@@ -102,7 +102,7 @@ func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, 
 	}
 	retry, _ := s.store.Topic(c.route.To)
 	c.send = sending.NextAttempt(&rec, c.route.To)
-	c.send.Arrived, c.send.Reconsumed, c.send.Properties = true, 0, rec.Properties
+	c.send.Arrived, c.send.Reconsumed, c.send.Properties = true, 0, sending.Confine(rec.Properties, c.route.To)
 	c.send.QueueID = rand.Int32N(max(min(retry.ReadQueues, retry.WriteQueues), 1))
 	for _, name := range ofAttempts {
 		c.send.Properties = message.AppendWithout(nil, c.send.Properties, name)

@@ -82,7 +82,7 @@ func (m *Message) Destination() (topic string, queue int32) {
 func (m *Message) request() *sending.Request {
 	topic, queue := m.Destination()
 	r := sending.Copy(&m.Record, []byte(topic), queue)
-	r.Properties = message.AppendWithout(nil, m.Record.Properties, message.PropertyMultiQueueOffset)
+	r.Properties = sending.Confine(m.Record.Properties, topic)
 	switch {
 	case m.IsHalf():
 		r.Resumed = !m.Committed

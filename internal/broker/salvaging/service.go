@@ -103,7 +103,7 @@ func (w *writer) send(m *Message, host netip.AddrPort) error {
 	return err
 }
 
-// provide makes what the broker makes by itself: topics of retries and dead letters, and light queues.
+// provide makes what the broker makes by itself: topics of retries and dead letters, and lite topics.
 func (w *writer) provide(ctx context.Context, m *Message) error {
 	if topic, _ := m.Destination(); message.IsDLQTopic(topic) {
 		return w.registry.EnsureQueue(ctx, topic)

@@ -2,11 +2,11 @@ package messaging
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -15,7 +15,7 @@ import (
 var ofFirstSend = []string{
 	message.PropertyUniqueKey, message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf,
 	message.PropertyProducerGroup, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
-	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME",
+	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyCRC32, "__STARTDELIVERTIME",
 }
 
 // SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
@@ -29,8 +29,15 @@ func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref)
 	case old.Compression != "":
 		return Sent{}, invalid("the %s body of the message is damaged, or too large to be decompressed", old.Compression)
 	}
-	maps.DeleteFunc(old.Properties, func(name, _ string) bool {
-		return slices.Contains(ofFirstSend, name) || strings.HasPrefix(name, "TIMER_")
-	})
+	var pairs [][2]string
+	for name, value := range old.Properties {
+		if !slices.Contains(ofFirstSend, name) && !strings.HasPrefix(name, "TIMER_") {
+			pairs = append(pairs, [2]string{name, value})
+		}
+	}
+	clear(old.Properties)
+	for _, p := range sending.ConfinePairs(pairs, old.Topic) {
+		old.Properties[p[0]] = p[1]
+	}
 	return s.Send(ctx, c, old.Topic, Outgoing{BodyBase64: old.Bytes(), OrderKey: old.OrderKey, Properties: old.Properties})
 }

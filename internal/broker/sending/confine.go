@@ -1,0 +1,52 @@
+package sending
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Confine returns the properties for the copy of a message in a topic, as a replay, resend, salvage or import makes it, without those that lead to
+// another topic. Of its light queues only lite topics of that topic stay. RETRY_TOPIC, which its retries would claim to come from, stays only if it
+// names that topic, or if the copy is itself a retry or dead letter; the copy then belongs to the topic that RETRY_TOPIC names.
+//
+// Delays and transactions only put off the arrival in the same topic. Whether they still hold is the caller's decision.
+func Confine(props []byte, topic string) []byte {
+	drop := []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset}
+	if origin, ok := message.Property(props, message.PropertyRetryTopic); ok && !message.HasLights(topic) {
+		topic = string(origin)
+	} else if string(origin) != topic {
+		drop = append(drop, message.PropertyRetryTopic)
+	}
+	separator := []byte{message.LightSeparator}
+	names, dispatched := message.Property(props, message.PropertyMultiDispatch)
+	own := slices.DeleteFunc(bytes.Split(names, separator), func(name []byte) bool {
+		parent, _, isLite := queue.SplitLite(string(name))
+		return !isLite || parent != topic
+	})
+	if dispatched && len(own) == 0 {
+		drop = append(drop, message.PropertyLiteTopic)
+	}
+	return message.AppendPropertyAt(message.AppendWithout(nil, props, drop...), 0, message.PropertyMultiDispatch, bytes.Join(own, separator))
+}
+
+// ConfinePairs is Confine for a list of names and values.
+func ConfinePairs(pairs [][2]string, topic string) [][2]string {
+	leads := func(p [2]string) bool { return slices.Contains(leading, p[0]) }
+	var props []byte
+	for _, p := range pairs {
+		if leads(p) && message.ValidProperty(p[0], p[1]) {
+			props = message.AppendProperty(props, p[0], p[1])
+		}
+	}
+	pairs = slices.DeleteFunc(slices.Clone(pairs), leads)
+	for name, value := range message.Properties(Confine(props, topic)) {
+		pairs = append(pairs, [2]string{string(name), string(value)})
+	}
+	return pairs
+}
+
+// leading are the properties that Confine looks at.
+var leading = []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyLiteTopic, message.PropertyRetryTopic}
