@@ -6,10 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // get asks a broker for a list that the classic protocol has no word for: by HTTP, which is served on the same port. what
@@ -44,7 +45,7 @@ func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.V
 		return fmt.Errorf("ask %s for %s, which only servers of ours list: %w", b.Addr, what, err)
 	}
 	defer answer.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxFrame))
+	body, err := bounded.ReadAll(answer.Body, maxFrame)
 	if err != nil {
 		return fmt.Errorf("read %s of %s: %w", what, b.Addr, err)
 	}
@@ -53,7 +54,7 @@ func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.V
 		_ = json.Unmarshal(body, &problem) // what is no JSON says nothing
 		return fmt.Errorf("%s does not list %s: %s", b.Addr, what, cmp.Or(problem.Message, answer.Status))
 	}
-	if err := json.Unmarshal(body, into); err != nil {
+	if err := bounded.UnmarshalJSON(body, into, maxListed); err != nil {
 		return fmt.Errorf("read %s of %s: %w", what, b.Addr, err)
 	}
 	return nil
@@ -75,3 +76,6 @@ func (c *Client) doAuthorized(client *http.Client, r *http.Request) (*http.Respo
 	r.SetBasicAuth(key.AccessKey, key.SecretKey)
 	return client.Do(r)
 }
+
+// maxListed bounds the items of a list that a server answers with.
+const maxListed = 1 << 20

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -172,6 +173,13 @@ type Message struct {
 
 // ToMessage makes a message of a record, which may be changed afterwards.
 func ToMessage(broker string, r *message.Record) Message {
+	return toMessage(broker, r, new(maxUnpacked))
+}
+
+// maxUnpacked is the size of decompressed bodies after which no further one of an answer is decompressed.
+const maxUnpacked = compress.MaxSize / 2
+
+func toMessage(broker string, r *message.Record, room *int) Message {
 	m := Message{
 		Queue: Queue{Topic: string(r.Topic), Broker: broker, ID: r.QueueID}, Offset: int64(r.QueueOffset), Properties: map[string]string{},
 		OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)), Born: r.BornTime, Stored: r.StoreTime,
@@ -182,14 +190,15 @@ func ToMessage(broker string, r *message.Record) Message {
 		m.Properties[string(name)] = string(value)
 	}
 	m.ID, m.Tag, m.Keys = m.Properties[message.PropertyUniqueKey], m.Properties[message.PropertyTags], m.Properties[message.PropertyKeys]
-	m.Body, m.Packed = unpack(r)
+	m.Body, m.Packed = unpack(r, room)
 	return m
 }
 
-// parseMessages reads a run of records.
-func (c *Client) parseMessages(broker string, b []byte) (messages []Message, err error) {
+// parseMessages reads a run of records. After maxUnpacked bytes it sets *next to the offset of the first message that it leaves out; if next is nil, it
+// leaves the other bodies packed.
+func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages []Message, err error) {
 	var r message.Record
-	for len(b) > 0 {
+	for room := maxUnpacked; len(b) > 0; {
 		n, err := r.Parse(b)
 		if err != nil {
 			return messages, err
@@ -197,8 +206,12 @@ func (c *Client) parseMessages(broker string, b []byte) (messages []Message, err
 		if err := r.CheckBody(); err != nil {
 			return messages, fmt.Errorf("message %d of queue %d: %w", r.QueueOffset, r.QueueID, err)
 		}
+		if room <= 0 && next != nil {
+			*next = int64(r.QueueOffset)
+			break
+		}
 		b = b[n:]
-		m := ToMessage(broker, &r)
+		m := toMessage(broker, &r, &room)
 		m.Topic = c.ns.Unwrap(m.Topic)
 		messages = append(messages, m)
 	}
@@ -223,7 +236,7 @@ func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags st
 		return Pulled{}, err
 	}
 	p := Pulled{Next: r.Next, Min: r.Min, Max: r.Max}
-	p.Messages, err = c.parseMessages(q.Broker, r.Bytes)
+	p.Messages, err = c.parseMessages(q.Broker, r.Bytes, &p.Next)
 	return p, err
 }
 
@@ -292,7 +305,7 @@ func (c *Client) at(ctx context.Context, b Broker, topic string, p message.Posit
 	if err != nil {
 		return Message{}, err
 	}
-	found, err := c.parseMessages(b.Name, answer.Body)
+	found, err := c.parseMessages(b.Name, answer.Body, nil)
 	if err != nil {
 		return Message{}, err
 	}
@@ -319,7 +332,7 @@ func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n in
 		if answer.Code == protocol.RespQueryNotFound {
 			continue
 		}
-		messages, err := c.parseMessages(b.Name, answer.Body)
+		messages, err := c.parseMessages(b.Name, answer.Body, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,9 @@ import (
 	"path/filepath"
 	"runtime"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/base/compress"
 )
 
 // Folder keeps each body in a file.
@@ -59,7 +62,7 @@ func (f *Folder) Get(_ context.Context, ref string) ([]byte, error) {
 	if !filepath.IsLocal(ref) || filepath.Base(ref) != ref {
 		return nil, fmt.Errorf("body %q: the reference is no file name", ref)
 	}
-	body, err := os.ReadFile(filepath.Join(f.path, ref))
+	body, err := bounded.ReadFile(filepath.Join(f.path, ref), compress.MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("read body: %w", err)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/metaqio/metaq/internal/base/bucket"
+	"github.com/metaqio/metaq/internal/base/compress"
 )
 
 // Bucket keeps each body in an object of a bucket.
@@ -74,5 +75,5 @@ func (b *Bucket) read(ctx context.Context, ref string) ([]byte, error) {
 	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve it
 		return nil, fmt.Errorf("the reference %q leads out of the bucket", ref)
 	}
-	return bucket.Read(ctx, b.s3, b.name, ref)
+	return bucket.Read(ctx, b.s3, b.name, ref, compress.MaxSize)
 }

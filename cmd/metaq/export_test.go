@@ -33,7 +33,7 @@ func exported(t *testing.T, dir string) map[string]table.Message {
 	for _, name := range parquetFiles(t, dir) {
 		content, err := os.ReadFile(name)
 		require.NoError(t, err)
-		file, err := table.NewReader(content)
+		file, err := table.NewReader(bytes.NewReader(content), int64(len(content)))
 		require.NoError(t, err)
 		for m, err := file.Next(); !errors.Is(err, io.EOF); m, err = file.Next() {
 			require.NoError(t, err)

@@ -12,10 +12,15 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
-// maxConfigBytes bounds what is read as a configuration file.
-const maxConfigBytes = mib
+// Limits of a configuration file. All settings of a RocketMQ broker are fewer than 1,000.
+const (
+	maxConfigBytes    = mib
+	maxConfigSettings = 4096
+)
 
 // file adds a configuration file.
 func (l *loader) file(path string) {
@@ -49,17 +54,11 @@ func (l *loader) file(path string) {
 
 // readText reads a small text file however an editor has saved it.
 func readText(path string) (string, error) {
-	info, err := os.Stat(path)
+	b, err := bounded.ReadFile(path, maxConfigBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return "", errors.New("there is no such configuration file")
 	case err != nil:
-		return "", fmt.Errorf("read configuration: %w", err)
-	case info.Size() > maxConfigBytes:
-		return "", fmt.Errorf("has %d bytes, which no configuration file has", info.Size())
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
 		return "", fmt.Errorf("read configuration: %w", err)
 	}
 	return decodeText(b)

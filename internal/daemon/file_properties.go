@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/magiconair/properties"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // What tools print around a configuration.
@@ -28,6 +30,9 @@ var (
 	pathComment  = regexp.MustCompile(`(^|[\s\p{Zs}])([#＃]($|\D)|[!;]\s).*|\s//.*`)
 )
 
+// maxContinuations bounds the further lines of a value. For each, the value so far is searched for a comment.
+const maxContinuations = 256
+
 // parseProperties reads Java properties, and allows for what people add to them: quotes, comments behind values, output of tools.
 func parseProperties(content string) (pairs []pair, err error) {
 	parser := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
@@ -47,7 +52,9 @@ func parseProperties(content string) (pairs []pair, err error) {
 			continue
 		}
 		for continues(line) && i+1 < len(lines) {
-			i++
+			if i++; i-number >= maxContinuations {
+				return nil, fmt.Errorf("line %d: the value goes on for more than %d lines, which is the limit", number, maxContinuations)
+			}
 			line = line[:len(line)-1] + strings.TrimLeft(lines[i], " \t\f")
 		}
 		parsed, err := parser.LoadBytes([]byte(line + "\n")) // line by line, for the library keeps no line numbers
@@ -58,6 +65,9 @@ func parseProperties(content string) (pairs []pair, err error) {
 			p := pair{key: key, literal: strings.TrimSpace(value), line: number, inProperties: true} // RocketMQ trims too
 			p.value = strings.TrimSpace(bareValue(p, strings.Contains(line, `\#`)))
 			pairs = append(pairs, p)
+		}
+		if err := bounded.Check(len(pairs), maxConfigSettings, "settings"); err != nil {
+			return nil, err
 		}
 	}
 	return pairs, nil

@@ -11,12 +11,15 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // parseYAML reads all documents of a file. They may be parts or alternatives, so they must not contradict each other.
 func parseYAML(content string) (pairs []pair, err error) {
 	decoder, seen := yaml.NewDecoder(strings.NewReader(jsonAsYAML(content))), map[string]pair{}
 	var aliases aliasCounter
+	var names nameCounter
 	for {
 		var document yaml.Node
 		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
@@ -26,6 +29,9 @@ func parseYAML(content string) (pairs []pair, err error) {
 		}
 		if err := aliases.check(&document); err != nil {
 			return nil, err
+		}
+		if err := names.check(&document); err != nil {
+			return nil, explainYAML(content, err)
 		}
 		more, err := yamlPairs(document.Content[0])
 		if err != nil {
@@ -40,6 +46,32 @@ func parseYAML(content string) (pairs []pair, err error) {
 		}
 		pairs = append(pairs, more...)
 	}
+}
+
+// nameCounter counts the names in a file's maps. The library compares each name of a map with each other one, and makes an error of every equal pair.
+type nameCounter int
+
+// check refuses too many names, and the first repeated one.
+func (c *nameCounter) check(n *yaml.Node) error {
+	if n.Kind == yaml.MappingNode {
+		*c += nameCounter(len(n.Content) / 2)
+		if err := bounded.Check(int(*c), maxConfigSettings, "settings"); err != nil {
+			return err
+		}
+		first := map[string][]*yaml.Node{}
+		for entry := range slices.Chunk(n.Content, 2) {
+			if earlier, twice := first[entry[0].Value]; twice && earlier[0].Kind == entry[0].Kind {
+				return (&yaml.Node{Kind: yaml.MappingNode, Content: slices.Concat(earlier, entry)}).Decode(new(map[string]yaml.Node))
+			}
+			first[entry[0].Value] = entry
+		}
+	}
+	for _, child := range n.Content {
+		if err := c.check(child); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // yamlPairs reads one document.

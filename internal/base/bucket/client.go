@@ -8,6 +8,8 @@ import (
 	"io/fs"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // Open makes a client for an address, and returns the bucket's name. It makes no request. The address decides TLS, region and the form of requests.
@@ -33,13 +35,25 @@ var Whole = minio.PutObjectOptions{
 	SendContentMd5:       true, // so the service checks the body; buckets with Object Lock demand it
 }
 
-// Read returns the content of an object.
-func Read(ctx context.Context, s3 *minio.Client, bucket, key string) ([]byte, error) {
-	object, _, _, err := minio.Core{Client: s3}.GetObject(ctx, bucket, key, minio.GetObjectOptions{})
+// Stream begins to read an object. The error of one that is said to have more than limit bytes is a [*bounded.Error].
+func Stream(ctx context.Context, s3 *minio.Client, bucket, key string, limit int64) (io.ReadCloser, error) {
+	object, info, _, err := minio.Core{Client: s3}.GetObject(ctx, bucket, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, err
 	}
-	content, err := io.ReadAll(object)
+	if err := bounded.Check(info.Size, limit, "bytes"); err != nil {
+		return nil, errors.Join(err, object.Close())
+	}
+	return object, nil
+}
+
+// Read returns the content of an object of at most limit bytes.
+func Read(ctx context.Context, s3 *minio.Client, bucket, key string, limit int64) ([]byte, error) {
+	object, err := Stream(ctx, s3, bucket, key, limit)
+	if err != nil {
+		return nil, err
+	}
+	content, err := bounded.ReadAll(object, limit)
 	return content, errors.Join(err, object.Close())
 }
 

@@ -3,6 +3,7 @@ package compress
 import (
 	"bytes"
 	"compress/zlib"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -72,7 +74,7 @@ func writeAll(w io.WriteCloser, body []byte) error {
 	return w.Close()
 }
 
-// Unpack gives a body as its producer knew it.
+// Unpack gives a body as its producer knew it. The error of one above MaxSize is a [*bounded.Error].
 func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 	var r io.Reader
 	var err error
@@ -89,16 +91,16 @@ func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 		if plain, err = zstdDecoder().DecodeAll(body, nil); err == nil {
 			return plain, nil
 		}
+		if errors.Is(err, zstd.ErrDecoderSizeExceeded) {
+			err = &bounded.Error{Limit: MaxSize, Unit: "bytes"}
+		}
 	default:
 		err = fmt.Errorf("compression type %d is unknown", sysFlag&message.FlagCompressionMask>>8)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)
 	}
-	plain, err := io.ReadAll(io.LimitReader(r, MaxSize+1))
-	if err == nil && len(plain) > MaxSize {
-		err = fmt.Errorf("it has more than %d bytes", MaxSize)
-	}
+	plain, err := bounded.ReadAll(r, MaxSize)
 	if err != nil {
 		return nil, fmt.Errorf("unpack body: %w", err)
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/message"
 )
@@ -89,7 +90,8 @@ func (r Reader) fetch(ctx context.Context, ref *Reference) (body []byte, err err
 		return nil, fmt.Errorf("%w: it is said to have %d bytes in %d pieces, more than allowed", ErrLost, ref.Size, len(ref.Pieces))
 	}
 	if ref.Ref != "" {
-		if body, err = r.Get(ctx, ref.Ref); errors.Is(err, fs.ErrNotExist) {
+		body, err = r.Get(ctx, ref.Ref)
+		if _, large := errors.AsType[*bounded.Error](err); large || errors.Is(err, fs.ErrNotExist) {
 			err = errors.Join(ErrLost, err)
 		}
 		if err != nil {

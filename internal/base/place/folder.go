@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	iofs "io/fs"
 	"iter"
 	"path"
@@ -15,6 +14,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // partSuffix ends the name of a file that is being written. The name begins with a dot, so that readers of the folder skip the file.
@@ -167,13 +168,32 @@ func (f *folder) syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-func (f *folder) Get(_ context.Context, name string) ([]byte, error) {
-	file, err := f.fs.Open(f.path(name))
+func (f *folder) Get(_ context.Context, name string, limit int64) ([]byte, error) {
+	file, _, err := f.open(name, limit)
 	if err != nil {
 		return nil, err
 	}
-	content, err := io.ReadAll(file)
+	content, err := bounded.ReadAll(file, limit)
 	return content, errors.Join(err, file.Close())
+}
+
+func (f *folder) Open(_ context.Context, name string, limit int64) (Content, int64, error) {
+	return f.open(name, limit)
+}
+
+func (f *folder) open(name string, limit int64) (vfs.File, int64, error) {
+	file, err := f.fs.Open(f.path(name))
+	if err != nil {
+		return nil, 0, err
+	}
+	info, err := file.Stat()
+	if err == nil {
+		err = bounded.Check(info.Size(), limit, "bytes")
+	}
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return file, info.Size(), nil
 }
 
 func (f *folder) List(_ context.Context, dir string) ([]File, error) {

@@ -20,8 +20,10 @@ type Place interface {
 	Create(name string) (Draft, error)
 	// Has says whether a file exists, and is durable.
 	Has(ctx context.Context, name string) (bool, error)
-	// Get reads a file. The error of a missing one is [io/fs.ErrNotExist].
-	Get(ctx context.Context, name string) ([]byte, error)
+	// Get reads a file of at most limit bytes. The error of a missing one is [io/fs.ErrNotExist], and of a larger one a *bounded.Error.
+	Get(ctx context.Context, name string, limit int64) ([]byte, error)
+	// Open is Get for a file that need not fit in memory. That of a bucket is copied to a temporary file.
+	Open(ctx context.Context, name string, limit int64) (content Content, size int64, err error)
 	// List returns the files directly in a folder, in the order of their names. A missing folder is empty.
 	List(ctx context.Context, folder string) ([]File, error)
 	// Walk yields all files at any depth, and ends after an error.
@@ -37,6 +39,12 @@ type File struct {
 	Name     string // with its folder
 	Size     int64
 	Modified time.Time
+}
+
+// Content is an open file.
+type Content interface {
+	io.ReaderAt
+	io.Closer
 }
 
 // Draft is a file that readers do not see yet.

@@ -1,9 +1,15 @@
 package place
 
 import (
+	"errors"
+	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
@@ -22,10 +28,10 @@ func TestAFolderKeepsWhatWasPutOverAPowerCut(t *testing.T) {
 	files, err := p.List(ctx, "a/b")
 	require.NoError(t, err)
 	require.Len(t, files, 2)
-	content, err := p.Get(ctx, files[0].Name)
+	content, err := p.Get(ctx, files[0].Name, 5)
 	require.NoError(t, err)
 	require.Equal(t, "a/b/1", string(content))
-	_, err = p.Get(ctx, "a/b/3")
+	_, err = p.Get(ctx, "a/b/3", 5)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }
 
@@ -89,11 +95,33 @@ func TestADraftIsHiddenAndReplacesNothing(t *testing.T) {
 	require.NoError(t, PutNew(ctx, p, final, []byte("first")))
 	require.ErrorIs(t, d.Publish(ctx), fs.ErrExist)
 	d.Discard()
-	content, err := Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "root").Get(ctx, final)
+	content, err := Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "root").Get(ctx, final, 1<<20)
 	require.NoError(t, err)
 	require.Equal(t, "first", string(content))
 	for file, err := range p.Walk(ctx) {
 		require.NoError(t, err)
 		require.Equal(t, final, file.Name)
+	}
+}
+
+func TestAFileIsReadOnlyToALimit(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.ServeContent(w, r, "", time.Unix(1, 0), strings.NewReader("abcdef"))
+	}))
+	defer server.Close()
+	bucket, err := Open(server.URL+"/bkt?region=here", Private, keys)
+	require.NoError(t, err)
+	folder, ctx := Folder(vfs.NewMem(), "root"), t.Context()
+	require.NoError(t, folder.Put(ctx, "a", []byte("abcdef")))
+	for _, p := range []Place{folder, bucket} {
+		_, err := p.Get(ctx, "a", 5)
+		require.ErrorContains(t, err, "more than 5 bytes")
+		_, _, err = p.Open(ctx, "a", 5)
+		require.ErrorContains(t, err, "more than 5 bytes")
+		file, size, err := p.Open(ctx, "a", 6)
+		require.NoError(t, err)
+		content, err := io.ReadAll(io.NewSectionReader(file, 0, size))
+		require.NoError(t, errors.Join(err, file.Close()))
+		require.Equal(t, "abcdef", string(content))
 	}
 }

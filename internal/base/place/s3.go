@@ -19,6 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/bucket"
 )
 
@@ -96,12 +97,31 @@ func (p *s3) Put(ctx context.Context, name string, content []byte) error {
 	})
 }
 
-func (p *s3) Get(ctx context.Context, name string) (content []byte, err error) {
+func (p *s3) Get(ctx context.Context, name string, limit int64) (content []byte, err error) {
 	err = p.do(ctx, "s3:GetObject and s3:ListBucket", func(ctx context.Context) error {
-		content, err = bucket.Read(ctx, p.client, p.name, p.prefix+name)
+		content, err = bucket.Read(ctx, p.client, p.name, p.prefix+name, limit)
 		return err
 	})
 	return content, err
+}
+
+func (p *s3) Open(ctx context.Context, name string, limit int64) (_ Content, size int64, err error) {
+	file, err := newTemporary()
+	if err != nil {
+		return nil, 0, err
+	}
+	err = p.do(ctx, "s3:GetObject and s3:ListBucket", func(ctx context.Context) error {
+		object, err := bucket.Stream(ctx, p.client, p.name, p.prefix+name, limit)
+		if err != nil {
+			return err
+		}
+		size, err = io.Copy(file, bounded.Reader(object, limit))
+		return errors.Join(err, object.Close())
+	})
+	if err != nil {
+		return nil, 0, errors.Join(err, file.Close())
+	}
+	return file, size, nil
 }
 
 func (p *s3) Has(ctx context.Context, name string) (bool, error) {
@@ -151,19 +171,36 @@ func (p *s3) Delete(ctx context.Context, name string) error {
 	})
 }
 
+// temporary is a file that ends with Close.
+type temporary struct{ *os.File }
+
+func newTemporary() (temporary, error) {
+	file, err := os.CreateTemp("", "metaq-bucket-")
+	if err != nil {
+		return temporary{}, fmt.Errorf("%w (TMPDIR names the folder for temporary files)", err)
+	}
+	_ = os.Remove(file.Name()) // so that a killed process leaves nothing; on Windows, Close removes the file
+	return temporary{file}, nil
+}
+
+func (t temporary) Close() error {
+	err := t.File.Close()
+	_ = os.Remove(t.Name()) // see newTemporary
+	return err
+}
+
 // upload is a draft in a temporary file, which one request stores.
 type upload struct {
-	*os.File
+	temporary
 	place *s3
 	key   string
 }
 
 func (p *s3) Create(name string) (Draft, error) {
-	file, err := os.CreateTemp("", "metaq-upload-")
+	file, err := newTemporary()
 	if err != nil {
-		return nil, fmt.Errorf("%w (TMPDIR names the folder for temporary files)", err)
+		return nil, err
 	}
-	_ = os.Remove(file.Name()) // so that a killed process leaves nothing; on Windows, Discard removes the file
 	return &upload{file, p, p.prefix + name}, nil
 }
 
@@ -189,7 +226,4 @@ func (u *upload) Publish(ctx context.Context) error {
 	})
 }
 
-func (u *upload) Discard() {
-	_ = u.Close()           // the content is not needed
-	_ = os.Remove(u.Name()) // see Create
-}
+func (u *upload) Discard() { _ = u.Close() } // the content is not needed

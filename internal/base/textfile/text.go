@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // MaxBytes is the size of the largest file that Read and ReadFile accept.
@@ -25,12 +27,9 @@ func Decode(content []byte) (string, error) {
 
 // Read decodes a stream of at most MaxBytes.
 func Read(r io.Reader) (string, error) {
-	content, err := io.ReadAll(io.LimitReader(r, MaxBytes+1))
+	content, err := bounded.ReadAll(r, MaxBytes)
 	if err != nil {
 		return "", err
-	}
-	if len(content) > MaxBytes {
-		return "", fmt.Errorf("the file has more than %d bytes, which is the limit for text", MaxBytes)
 	}
 	return Decode(content)
 }

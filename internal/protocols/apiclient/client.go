@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
@@ -95,7 +96,7 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	defer answer.Body.Close()
 	if answer.StatusCode >= http.StatusMultipleChoices {
 		p := new(problem.Problem)
-		if json.NewDecoder(answer.Body).Decode(p) != nil || p.Code == "" {
+		if decode(answer, p) != nil || p.Code == "" {
 			return fmt.Errorf("%s answers %s: it is no MetaQ server with an HTTP API", r.URL.Host, answer.Status)
 		}
 		return p
@@ -106,7 +107,28 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	if read, ok := out.(Reading); ok {
 		return read(answer.Body)
 	}
-	return json.NewDecoder(answer.Body).Decode(out)
+	return decode(answer, out)
+}
+
+// Limits of an answer in JSON. A page has about 16 MiB of messages from each shard, and escapes can make that six times as much.
+const (
+	maxAnswerBytes = 512 << 20
+	maxAnswerItems = 1 << 20
+)
+
+func decode(answer *http.Response, into any) error {
+	var text []byte
+	err := bounded.Check(answer.ContentLength, maxAnswerBytes, "bytes")
+	if err == nil {
+		text, err = bounded.ReadAll(answer.Body, maxAnswerBytes)
+	}
+	if err == nil {
+		err = bounded.UnmarshalJSON(text, into, maxAnswerItems)
+	}
+	if err != nil {
+		return fmt.Errorf("read the server's answer: %w", err)
+	}
+	return nil
 }
 
 // Doer makes requests as a [Client] does.

@@ -202,6 +202,9 @@ func TestSettingsAreChangedAllOrNone(t *testing.T) {
 	require.Equal(t, int32(1), a.Code)
 	require.Contains(t, a.Remark, "bad is no setting")
 	require.Equal(t, int32(1), c.call(protocol.ReqUpdateBrokerConfig, nil, []byte("a=\\u00zz")).Code)
+	for _, code := range []int32{protocol.ReqUpdateBrokerConfig, protocol.ReqUpdateColdDataFlowCtrConfig} {
+		require.Contains(t, c.call(code, nil, make([]byte, 1<<20+1)).Remark, "more than 1048576 bytes")
+	}
 	require.Empty(t, calls)
 
 	fixed := start(t, rigOptions{}).client(t)

@@ -11,6 +11,7 @@ import (
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/message"
 )
@@ -22,6 +23,25 @@ const (
 	maxMessageGroupBytes = 63
 	maxRecoveryTime      = time.Hour
 )
+
+var gzipMagic = []byte{0x1f, 0x8b}
+
+// sendRequestWithin is sendRequest for one of several messages. *room is how many bytes their bodies may still be decompressed to.
+func sendRequestWithin(room *int, topic string, m *v2.Message, maxBodyBytes int) (*sending.Request, error) {
+	if m.GetSystemProperties().GetBodyEncoding() != v2.Encoding_GZIP || !bytes.HasPrefix(m.GetBody(), gzipMagic) {
+		return sendRequest(topic, m, maxBodyBytes)
+	}
+	if *room <= 0 {
+		return nil, refuse(v2.Code_MESSAGE_BODY_TOO_LARGE, "the request's earlier bodies decompress to %d bytes, which is the limit: send fewer messages at a time", compress.MaxSize)
+	}
+	r, err := sendRequest(topic, m, maxBodyBytes)
+	if err != nil {
+		*room -= maxBodyBytes // as much may have been decompressed
+		return nil, err
+	}
+	*room -= len(r.Body)
+	return r, nil
+}
 
 // sendRequest checks a message and translates it. The queue is left open.
 func sendRequest(topic string, m *v2.Message, maxBodyBytes int) (*sending.Request, error) {
@@ -54,7 +74,7 @@ var autoCreateTopic = []byte(message.TopicAutoCreate)
 func setBody(r *sending.Request, body []byte, encoding v2.Encoding, limit int) error {
 	switch {
 	case encoding != v2.Encoding_GZIP || len(body) == 0:
-	case bytes.HasPrefix(body, []byte{0x1f, 0x8b}):
+	case bytes.HasPrefix(body, gzipMagic):
 		plain, err := gzip.NewReader(bytes.NewReader(body))
 		if err == nil {
 			body, err = io.ReadAll(io.LimitReader(plain, int64(limit)+1))

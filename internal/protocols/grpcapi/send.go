@@ -6,6 +6,7 @@ import (
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/timers"
@@ -30,6 +31,7 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 	}
 	entries := make([]*v2.SendResultEntry, len(messages))
 	var broken map[string]error // message groups in which a message has failed
+	room := compress.MaxSize
 	for i, m := range messages {
 		group, failure := m.GetSystemProperties().GetMessageGroup(), err
 		entries[i] = &v2.SendResultEntry{MessageId: m.GetSystemProperties().GetMessageId()}
@@ -37,7 +39,7 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 			failure = broken[group]
 		}
 		if failure == nil {
-			failure = c.send(ctx, route, m, entries[i])
+			failure = c.send(ctx, route, m, entries[i], &room)
 		}
 		if entries[i].Status = c.status(failure); failure != nil && group != "" && broken[group] == nil {
 			if broken == nil {
@@ -82,10 +84,10 @@ func (c call) routeFor(ctx context.Context, messages []*v2.Message) (*gateway.Ro
 	return c.session.Route(ctx, topic)
 }
 
-// send stores one message, and fills its entry.
-func (c call) send(ctx context.Context, route *gateway.Route, m *v2.Message, result *v2.SendResultEntry) error {
+// send stores one message, and fills its entry. room is as in sendRequestWithin.
+func (c call) send(ctx context.Context, route *gateway.Route, m *v2.Message, result *v2.SendResultEntry, room *int) error {
 	topic, system := route.Topic.Name, m.GetSystemProperties()
-	request, err := sendRequest(topic, m, c.server.catalog.Config().MaxMessageBytes)
+	request, err := sendRequestWithin(room, topic, m, c.server.catalog.Config().MaxMessageBytes)
 	if err != nil {
 		c.reportRefused(ctx, err)
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -32,10 +33,11 @@ const (
 	valueBytes  = 128 // more for each value in JSON
 )
 
-// Limits of the JSON of messages, whose decoding takes far more memory than its text. No batch of 1,000 messages needs as much.
+// Limits of large JSON, whose decoding takes far more memory than its text. Neither 1,000 messages nor 50,000 definitions need as much.
 const (
 	maxValues     = 1 << 20
-	maxContainers = 1 << 16 // objects and arrays
+	maxContainers = 1 << 16 // objects and arrays of a batch
+	maxBulkItems  = 1 << 18 // in the lists of an import
 )
 
 // readTime is how long a client may take for a body that has waited for memory.
@@ -77,7 +79,7 @@ func (a *API) readBody(w *heldAnswer, r *http.Request, op *huma.Operation, c *br
 	case !errors.Is(err, io.EOF):
 		return nil, problem.New(http.StatusBadRequest, "malformed-request", "read the request's body: "+err.Error(), "send it again")
 	case buffer.Len() > maxBody && takesJSON(op):
-		return buffer.Bytes(), admitValues(&w.memory, buffer.Bytes(), op)
+		return admitValues(&w.memory, buffer.Bytes(), op)
 	}
 	return buffer.Bytes(), nil
 }
@@ -133,27 +135,22 @@ func readLarge(w *heldAnswer, r *http.Request, op *huma.Operation, buffer *bytes
 	return err
 }
 
-// admitValues takes the memory for the values of a large JSON body before they are decoded.
-func admitValues(held *memory.Hold, body []byte, op *huma.Operation) error {
-	var commas, containers int64
-	for i := 0; i < len(body); i++ {
-		switch body[i] {
-		case '"':
-			i = stringEnd(body, i+1)
-		case ',':
-			commas++
-		case '{', '[':
-			containers++
-		}
+// admitValues takes the memory for the values of a large JSON body before they are decoded. It returns the body in UTF-8, in which they are counted.
+func admitValues(held *memory.Hold, body []byte, op *huma.Operation) ([]byte, error) {
+	body, err := toUTF8(body)
+	if err != nil {
+		return nil, err
 	}
+	counts, isBulk := bounded.CountJSON(body), op.Metadata[bulkBody] != nil
 	switch {
-	case op.Metadata[bulkBody] != nil:
-	case containers > maxContainers:
-		return errTooLarge("objects and arrays", maxContainers, "")
-	case commas+containers > maxValues:
-		return errTooLarge("values", maxValues, "")
+	case isBulk && counts.Items > maxBulkItems:
+		return nil, errTooLarge("items in lists", maxBulkItems, "")
+	case !isBulk && counts.Containers > maxContainers:
+		return nil, errTooLarge("objects and arrays", maxContainers, "")
+	case counts.Values > maxValues:
+		return nil, errTooLarge("values", maxValues, "")
 	}
-	return held.Take(held, valueBytes*(commas+containers))
+	return body, held.Take(held, valueBytes*counts.Values)
 }
 
 func takesJSON(op *huma.Operation) bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -66,7 +67,7 @@ func mayNeedConversion(body []byte) bool {
 	for i := 0; i < len(body); i++ {
 		switch c := body[i]; {
 		case c == '"':
-			end := stringEnd(body, i+1)
+			end := bounded.StringEnd(body, i+1)
 			if len(name) < maxFieldName && bytes.IndexByte(name, '_') > 0 && units.FieldParser(string(name)) != nil {
 				return true
 			}
@@ -82,16 +83,6 @@ func mayNeedConversion(body []byte) bool {
 
 // maxFieldName is more than the length of any field's name, and little enough to convert it to a string without an allocation.
 const maxFieldName = 32
-
-// stringEnd returns the index of the quotation mark that ends the string with the given start, or the length of the body.
-func stringEnd(body []byte, i int) int {
-	for ; i < len(body) && body[i] != '"'; i++ {
-		if body[i] == '\\' {
-			i++
-		}
-	}
-	return min(i, len(body))
-}
 
 // convertIntegers converts the values that the schema declares as integers. What does not fit the schema is left to validation.
 func convertIntegers(value any, s *huma.Schema, schemas huma.Registry, field string) (_ any, err error) {

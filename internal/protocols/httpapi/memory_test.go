@@ -17,8 +17,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/testing/testenv"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -115,4 +117,18 @@ func TestJSONWithTooManyValuesIsRefusedBeforeItIsDecoded(t *testing.T) {
 	p = r.refused("413 too-large", "POST /topics/T/batch", `{"messages":[{"keys":[`+strings.Repeat("0,", maxValues))
 	require.Equal(t, "1048576", p.Limit)
 	r.do("POST /topics/T/batch", `{"messages":[{"body":"`+strings.Repeat(`{\",`, 2*maxContainers)+`"}]}`)
+}
+
+func TestDefinitionsWithTooManyValuesAreRefusedBeforeTheyAreDecoded(t *testing.T) {
+	r := start(t)
+	empties := strings.Repeat("{},", maxBulkItems) + "{}]}"
+	// In UTF-16, one byte of the second character is a quotation mark.
+	utf16 := "\xff\xfe" + strings.Replace(strings.Join(strings.Split(`{"a?":0,"topics":[`+empties, ""), "\x00")+"\x00", "?\x00", "\x22\x4e", 1)
+	for body, limit := range map[string]string{
+		`{"topics":[` + empties: "262144", utf16: "262144", "{" + strings.Repeat(`"a":0,`, maxValues) + `"a":0}`: "1048576",
+	} {
+		var p problem.Problem
+		require.Less(t, testenv.Allocated(func() { p = r.refused("413 too-large", "POST /definitions", body) }), int64(16*len(body)))
+		require.Equal(t, limit, p.Limit)
+	}
 }

@@ -178,3 +178,9 @@ func TestChangesOfAdministratorsAreTold(t *testing.T) {
 		"put name server setting | orderMessageEnable=true" + by, "put name server setting | productEnvName=x" + by,
 	}, told)
 }
+
+func TestOversizedSettingsAreRefused(t *testing.T) {
+	r := ask(newServer(t, Options{}), connAt("127.0.0.1"), protocol.ReqUpdateNamesrvConfig, 513, make([]byte, 1<<20+1))
+	require.EqualValues(t, protocol.RespInvalidParameter, r.Code)
+	require.Contains(t, r.Remark, "more than 1048576 bytes")
+}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -161,6 +163,9 @@ func parseProperties(text string) (map[string]string, error) {
 
 // updateConfig answers 318.
 func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
+	if err := bounded.Check(len(cmd.Body), textfile.MaxBytes, "bytes"); err != nil {
+		return cmd.Reply(protocol.RespInvalidParameter, "the body is too large: "+err.Error())
+	}
 	values, err := parseProperties(string(cmd.Body))
 	if err != nil {
 		return cmd.Reply(protocol.RespSystemError, "string2Properties error: "+err.Error())

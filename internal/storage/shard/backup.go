@@ -160,6 +160,9 @@ func (s *Shard) WriteBase(w io.Writer) (err error) {
 	return err
 }
 
+// maxBasePair bounds the bytes of a key with its value. No entry of the log is as large.
+const maxBasePair = 256 << 20
+
 // ReadBase reads what [Shard.WriteBase] has written, and calls each with its keys and values, which are valid until each returns.
 func ReadBase(from io.Reader, each func(key, value []byte) error) (h BaseHeader, err error) {
 	r := bufio.NewReader(from)
@@ -175,6 +178,9 @@ func ReadBase(from io.Reader, each func(key, value []byte) error) (h BaseHeader,
 				return h, fmt.Errorf("the base is at position %d, and its log begins at %d", h.Position, h.Start)
 			}
 			return h, nil
+		}
+		if key+value > maxBasePair {
+			return h, fmt.Errorf("a row of the base has %d bytes, the limit is %d", key+value, maxBasePair)
 		}
 		pair.Reset()
 		if _, err = io.CopyN(&pair, r, key+value); err == nil {

@@ -29,6 +29,7 @@ var floors = []room{
 	{path: "internal/tools", onlyBy: "nobody"},
 	{path: "internal/testing", onlyBy: "nobody"},
 
+	{path: "internal/base/bounded", floor: -2},
 	{path: "internal/base/textfile", floor: -1},
 
 	{path: "message", floor: 0},
@@ -220,7 +221,7 @@ var floors = []room{
 var extra = map[string][]string{
 	"client":            {"message", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/internal/*": {"message", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/compress", "internal/filter", "internal/filter/sql"},
+	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 
 // An owner is a big library and the packages that may import it.

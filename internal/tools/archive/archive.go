@@ -12,6 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -87,13 +88,13 @@ func (a *Archive) someIDs(ctx context.Context) ([]string, error) {
 func (a *Archive) Read(ctx context.Context, id string) (*Manifest, error) {
 	b, err := []byte(nil), fs.ErrNotExist
 	if _, invalid := time.Parse(idLayout, id); invalid == nil {
-		b, err = a.Place.Get(ctx, manifestName(id))
+		b, err = a.Place.Get(ctx, manifestName(id), maxManifestBytes)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s has no backup %q: see `metaq backup list`", a.Place, id)
 	}
 	if err != nil {
-		return nil, err
+		return nil, damagedIfLarge(manifestName(id), err)
 	}
 	m, err := decode(b, true)
 	if err == nil && m.ID() != id {
@@ -105,9 +106,17 @@ func (a *Archive) Read(ctx context.Context, id string) (*Manifest, error) {
 	return m, nil
 }
 
+// damagedIfLarge reports a file above its limit as damaged, because no backup writes one.
+func damagedIfLarge(name string, err error) error {
+	if large, ok := errors.AsType[*bounded.Error](err); ok {
+		return fmt.Errorf("%w: %s: %w", ErrDamaged, name, large)
+	}
+	return err
+}
+
 // Unfinished is what an interrupted backup has copied; nil if there is none that can be read.
 func (a *Archive) Unfinished(ctx context.Context) *Manifest {
-	b, err := a.Place.Get(ctx, unfinishedName)
+	b, err := a.Place.Get(ctx, unfinishedName, maxManifestBytes)
 	if err != nil {
 		return nil
 	}
@@ -120,12 +129,12 @@ func (a *Archive) get(ctx context.Context, o Object) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	packed, err := a.Place.Get(ctx, o.name())
+	packed, err := a.Place.Get(ctx, o.name(), o.Bytes+o.Bytes/128+1024) // more than compression can add
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s is missing", ErrDamaged, o.name())
 	}
 	if err != nil {
-		return nil, err
+		return nil, damagedIfLarge(o.name(), err)
 	}
 	b, err := decoder().DecodeAll(packed, make([]byte, 0, o.Bytes))
 	if err != nil || int64(len(b)) != o.Bytes || sum(b) != o.SHA256 {

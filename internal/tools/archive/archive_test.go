@@ -10,8 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -101,4 +103,14 @@ func TestTheRateIsKept(t *testing.T) {
 		require.NoError(t, s.pace(t.Context(), 10<<20+burstBytes))
 		require.Equal(t, 10*time.Second, time.Since(begun).Round(time.Millisecond))
 	})
+}
+
+func TestOversizedObjectsAreDamage(t *testing.T) {
+	a, o := Archive{Place: place.Folder(vfs.NewMem(), "root")}, Object{SHA256: sum(nil), Bytes: 10}
+	require.NoError(t, a.Place.Put(t.Context(), o.name(), make([]byte, 2000)))
+	_, err := a.get(t.Context(), o)
+	require.ErrorIs(t, err, ErrDamaged)
+	require.ErrorContains(t, err, "more than 1034 bytes")
+	_, err = shard.ReadBase(bytes.NewReader(append(make([]byte, 32), bytes.Repeat([]byte{127}, 8)...)), nil)
+	require.ErrorContains(t, err, "the limit is 268435456")
 }

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -19,6 +21,9 @@ const (
 	idLayout = "20060102T150405.000Z"
 	// maxObjectBytes is above any frame that nodes can exchange.
 	maxObjectBytes = 256 << 20
+	// A manifest has an item of about 250 bytes for each object.
+	maxManifestBytes = 512 << 20
+	maxManifestItems = 1 << 21
 )
 
 var (
@@ -168,14 +173,20 @@ func (m *Manifest) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(envelope{version, sum(b), b})
+	if b, err = json.Marshal(envelope{version, sum(b), b}); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(bounded.Check(len(b), maxManifestBytes, "bytes"), bounded.Check(bounded.CountJSON(b).Items, maxManifestItems, "items in lists")); err != nil {
+		return nil, fmt.Errorf("no restore would read the manifest: %w", err)
+	}
+	return b, nil
 }
 
 // decode reads and checks a manifest. That of an unfinished backup is not complete.
 func decode(b []byte, complete bool) (*Manifest, error) {
 	var e envelope
 	m := new(Manifest)
-	err := json.Unmarshal(b, &e)
+	err := bounded.UnmarshalJSON(b, &e, maxManifestItems)
 	switch {
 	case err != nil:
 	case e.Version > version:

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -120,7 +121,7 @@ func (s *Server) log(ctx context.Context, name string, r backup.LogRequest) ([]b
 	frames.Grow(int(min(r.To-r.From, backup.LogBytes)) + bytes.MinRead)
 	err := s.do(ctx, http.MethodPost, "/backups/"+url.PathEscape(name)+"/log", r, nil, func(body io.Reader) error {
 		frames.Reset()
-		_, err := frames.ReadFrom(io.LimitReader(body, maxObjectBytes))
+		_, err := frames.ReadFrom(bounded.Reader(body, maxObjectBytes))
 		return err
 	})
 	if p, ok := errors.AsType[*problem.Problem](err); ok && p.Status == http.StatusConflict {

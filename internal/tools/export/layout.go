@@ -3,12 +3,14 @@ package export
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/place"
 )
 
@@ -91,12 +93,21 @@ func Hidden(name string) bool {
 	return strings.Contains("/"+name, "/_") || strings.Contains("/"+name, "/.")
 }
 
+// Limits of the files in which an export keeps its state. The largest have an item for each queue of a shard, and for each loss.
+const (
+	maxStateBytes = 512 << 20
+	maxStateItems = 1 << 22
+)
+
 func getJSON(ctx context.Context, p place.Place, name string, into any) error {
-	content, err := p.Get(ctx, name)
-	if err != nil {
+	content, err := p.Get(ctx, name, maxStateBytes)
+	if _, large := errors.AsType[*bounded.Error](err); err != nil && !large {
 		return err
 	}
-	if err := json.Unmarshal(content, into); err != nil {
+	if err == nil {
+		err = bounded.UnmarshalJSON(content, into, maxStateItems)
+	}
+	if err != nil {
 		return fmt.Errorf("%s in %s is damaged; restore the file, or export to a new place: %w", name, p, err)
 	}
 	return nil

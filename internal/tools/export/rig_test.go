@@ -1,6 +1,7 @@
 package export
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -117,9 +118,9 @@ func bodies(t testing.TB, p place.Place, prefix string) (all []string) {
 		if Hidden(name) || !strings.HasPrefix(name, prefix) {
 			continue
 		}
-		content, err := p.Get(context.Background(), name)
+		content, err := p.Get(context.Background(), name, 1<<30)
 		require.NoError(t, err)
-		file, err := table.NewReader(content)
+		file, err := table.NewReader(bytes.NewReader(content), int64(len(content)))
 		require.NoError(t, err, name)
 		for m, err := file.Next(); !errors.Is(err, io.EOF); m, err = file.Next() {
 			require.NoError(t, err, name)

@@ -209,7 +209,7 @@ func TestDamageIsFoundRefusedAndMended(t *testing.T) {
 	made := r.backUp(p)
 	object, manifest := "objects/"+made.Shards[0].Log[1].SHA256, "backups/"+made.ID()+".json"
 	flip := func(name string) (undo func()) {
-		good, err := p.Get(ctx, name)
+		good, err := p.Get(ctx, name, 1<<30)
 		require.NoError(t, err)
 		bad := []byte(string(good))
 		bad[len(bad)/2] ^= 1

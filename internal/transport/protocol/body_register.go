@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
 // RegisterBrokerBody is the body of 103: a broker's topics.
@@ -59,7 +61,7 @@ func (body *RegisterBrokerBody) inflate(b []byte) error {
 	if err != nil {
 		return &BodyError{Why: "has no zlib stream: " + err.Error()}
 	}
-	p := pieces{from: io.LimitReader(z, maxInflated)}
+	p := pieces{from: bounded.Reader(z, maxInflated)}
 	wrapper := &body.TopicConfigSerializeWrapper
 	if text := p.next(); p.err == nil {
 		p.err = ParseJSON(text, &wrapper.DataVersion)
@@ -108,8 +110,8 @@ type pieces struct {
 
 // charge bounds the memory that is taken by a multiple of what was read.
 func (p *pieces) charge(n int) {
-	if p.spent += n; p.err == nil && p.spent > slackMemory+memoryPerByte*p.at {
-		p.err = &BodyError{At: p.at, Why: "would take much more memory than it has bytes"}
+	if p.spent += n; p.err == nil && p.spent > slackMemory+min(memoryPerByte*p.at, maxMemory) {
+		p.err = &BodyError{At: p.at, Why: tooMuchMemory}
 	}
 }
 
@@ -126,7 +128,7 @@ func (p *pieces) word(what string) int {
 	p.at += len(p.head)
 	n := int(int32(binary.BigEndian.Uint32(p.head[:])))
 	if n < 0 || n > maxInflated {
-		p.err = &BodyError{At: p.at, Why: fmt.Sprintf("has a %s of %d", what, n)}
+		p.err = &BodyError{At: p.at, Why: fmt.Sprintf("has a %s of %d, the limit is %d", what, n, maxInflated)}
 		return 0
 	}
 	return n

@@ -3,6 +3,7 @@ package protocol
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"reflect"
 	"strconv"
 	"strings"
@@ -16,7 +17,10 @@ const (
 	// Real bodies take one or two; a list of empty objects would take a hundred.
 	slackMemory   = 1 << 20
 	memoryPerByte = 8
+	maxMemory     = 128 << 20 // besides slackMemory: that of the largest request, or of 500,000 topics
 )
+
+var tooMuchMemory = fmt.Sprintf("would take much more memory than it has bytes: the limit is %d times its size, and %d MiB", memoryPerByte, maxMemory>>20)
 
 // ParseJSON reads a body into v, a pointer to a struct of this package (or to a slice or
 // map of such; into an any for bodies of unknown shape). It takes what Java's reader
@@ -31,7 +35,7 @@ func ParseJSON(b []byte, v any) error {
 	if len(b) > maxBody {
 		return &BodyError{Why: "is longer than " + strconv.Itoa(maxBody) + " bytes"}
 	}
-	r := reader{b: b, budget: slackMemory + memoryPerByte*len(b)}
+	r := reader{b: b, budget: slackMemory + min(memoryPerByte*len(b), maxMemory)}
 	if r.space(); r.i == len(b) {
 		return r.fail("is empty")
 	}
@@ -67,7 +71,7 @@ func within(err error, step string) error {
 // charge takes n bytes from the budget.
 func (r *reader) charge(n int) error {
 	if r.budget -= n; r.budget < 0 {
-		return r.fail("would take much more memory than it has bytes")
+		return r.fail(tooMuchMemory)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/url"
@@ -18,6 +19,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/usecases/access"
@@ -26,6 +28,7 @@ import (
 const (
 	requestTime = 10 * time.Second // of a request to the provider
 	maxWaiting  = 32               // sign-ins that wait for the provider; anybody can begin one
+	maxAnswer   = 1 << 20          // bytes of an answer of the provider
 )
 
 // Options are the settings oidc-….
@@ -47,7 +50,22 @@ type Provider struct {
 
 // New makes a client. It connects at the first sign-in, so the server starts while the provider is down.
 func New(o Options) *Provider {
-	return &Provider{opts: o, client: &http.Client{Timeout: requestTime, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}}
+	transport := boundedTransport{&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
+	return &Provider{opts: o, client: &http.Client{Timeout: requestTime, Transport: transport}}
+}
+
+// boundedTransport limits answers, which the OpenID library reads whole.
+type boundedTransport struct{ next http.RoundTripper }
+
+func (t boundedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer, err := t.next.RoundTrip(r)
+	if err == nil {
+		answer.Body = struct {
+			io.Reader
+			io.Closer
+		}{bounded.Reader(answer.Body, maxAnswer), answer.Body}
+	}
+	return answer, err
 }
 
 // Attempt is one sign-in.

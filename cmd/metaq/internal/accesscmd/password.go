@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
@@ -51,8 +52,11 @@ type prompter struct {
 	state *term.State // nil: it is no terminal
 }
 
+// maxTyped bounds the bytes of all passwords that a command reads from standard input.
+const maxTyped = 2 * bufio.MaxScanTokenSize
+
 func newPrompter(cmd *cobra.Command) *prompter {
-	p := &prompter{cmd: cmd, lines: bufio.NewScanner(textfile.NewReader(cmd.InOrStdin()))}
+	p := &prompter{cmd: cmd, lines: bufio.NewScanner(textfile.NewReader(bounded.Reader(cmd.InOrStdin(), maxTyped)))}
 	if f, ok := cmd.InOrStdin().(*os.File); ok {
 		p.fd = int(f.Fd())
 		p.state, _ = term.GetState(p.fd)

@@ -1,12 +1,14 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
@@ -30,8 +32,8 @@ func ReadFile(cmd *cobra.Command, name string, limit int) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
-	if len(content) > limit {
+	content, err := bounded.ReadAll(f, int64(limit))
+	if _, large := errors.AsType[*bounded.Error](err); large {
 		if name == Stdin {
 			name = "standard input"
 		}

@@ -2,13 +2,14 @@ package definitionscmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io"
 	"regexp"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -26,6 +27,9 @@ type file struct {
 // maxFile is above the limit of other text files, which a topics.json reaches with 3,000 topics.
 const maxFile = 64 << 20
 
+// maxValues is reached by a topics.json with about 100,000 topics. The parser takes 200 bytes for each value.
+const maxValues = 1 << 21
+
 // metadataKey finds what only RocketMQ's files have.
 var metadataKey = regexp.MustCompile(`(?i)[{,]\s*["']?(topicConfigTable|subscriptionGroupTable)["']?\s*:`)
 
@@ -39,6 +43,9 @@ func readFile(ctx context.Context, c cli.Call, name string) (f file, err error) 
 	default:
 		err = daemon.ReadDocument(text, &f)
 	}
+	if _, large := errors.AsType[*bounded.Error](err); large {
+		err = fmt.Errorf("%w: split the file", err)
+	}
 	if err != nil {
 		return f, cli.Usagef("%s: %w", name, err)
 	}
@@ -51,14 +58,15 @@ func readText(cmd *cobra.Command, name string) (string, error) {
 		return "", err
 	}
 	defer in.Close()
-	content, err := io.ReadAll(io.LimitReader(in, maxFile+1))
+	content, err := bounded.ReadAll(in, maxFile)
 	if err != nil {
 		return "", err
 	}
-	if len(content) > maxFile {
-		return "", fmt.Errorf("the file has more than %d MiB: split it", maxFile>>20)
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return "", err
 	}
-	return textfile.Decode(content)
+	return text, bounded.Check(bounded.CountYAML(text), maxValues, "names and values")
 }
 
 func readMetadata(ctx context.Context, c cli.Call, name, text string) (file, error) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
@@ -149,6 +150,6 @@ func bodyStore(address string) (func(context.Context, string) ([]byte, error), e
 		if !filepath.IsLocal(ref) || filepath.Base(ref) != ref { // a producer must not choose what is read here
 			return nil, fmt.Errorf("%q is no file name: %w", ref, os.ErrNotExist)
 		}
-		return store.Get(ctx, ref)
+		return store.Get(ctx, ref, compress.MaxSize)
 	}, nil
 }

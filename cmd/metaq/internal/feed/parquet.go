@@ -14,10 +14,14 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/message"
 )
+
+// maxFileBytes is four times the largest file of an export.
+const maxFileBytes = 16 << 30
 
 // Replay is the rows of Parquet files, in the order of the files' names.
 type Replay struct {
@@ -27,12 +31,13 @@ type Replay struct {
 	Skip      int           // rows
 	Warn      func(text string)
 
-	place  place.Place
-	files  []place.File // not begun
-	file   place.File
-	reader *table.Reader // of file; nil between files
-	row    int           // the number of the last one, counted over all files
-	limit  int           // of a body at the servers; 0: not asked yet
+	place   place.Place
+	files   []place.File // not begun
+	file    place.File
+	content place.Content // of file; nil between files
+	reader  *table.Reader // of content
+	row     int           // the number of the last one, counted over all files
+	limit   int           // of a body at the servers; 0: not asked yet
 }
 
 // Open lists the files at an address, which is one file, a folder or a prefix of a bucket.
@@ -46,6 +51,9 @@ func (r *Replay) Open(ctx context.Context, address string) (*Source, error) {
 	}
 	s.next = func() (item, error) {
 		it, err := r.next(ctx, s)
+		if err != nil {
+			r.closeFile()
+		}
 		if err != nil && err != io.EOF { //nolint:errorlint // only the bare one is the end
 			return item{number: max(r.row, r.Skip) + 1}, fmt.Errorf("%s: %v", r.file.Name, err) //nolint:errorlint // as above
 		}
@@ -98,7 +106,7 @@ func (r *Replay) next(ctx context.Context, s *Source) (item, error) {
 		}
 		m, err := r.reader.Next()
 		if errors.Is(err, io.EOF) {
-			r.reader = nil
+			r.closeFile()
 			continue
 		}
 		if err != nil {
@@ -123,25 +131,35 @@ func (r *Replay) openNext(ctx context.Context, s *Source) error {
 		return io.EOF
 	}
 	r.file, r.files = r.files[0], r.files[1:]
-	content, err := r.place.Get(ctx, r.file.Name)
+	content, size, err := r.place.Open(ctx, r.file.Name, maxFileBytes)
 	if err != nil {
 		return err
 	}
-	reader, err := table.NewReader(content)
+	r.content = content
+	reader, err := table.NewReader(content, size)
 	switch {
 	case err != nil:
 		return err
 	case r.row+int(reader.Rows()) <= r.Skip || reader.Rows() == 0:
 		r.row += int(reader.Rows())
 		s.read.Add(r.file.Size)
+		r.closeFile()
 	default:
 		r.reader = reader
 	}
 	return nil
 }
 
+func (r *Replay) closeFile() {
+	if r.content != nil {
+		_ = r.content.Close() // it was only read
+	}
+	r.content, r.reader = nil, nil
+}
+
 func (r *Replay) item(ctx context.Context, m *table.Message) (item, error) {
-	out := &admin.Outgoing{ID: m.ID, Tag: m.Tag, Keys: strings.Join(m.Keys, " "), Properties: m.Properties, Flag: m.Flag, Body: m.Body}
+	properties := sending.ConfinePairs(m.Properties, r.Queues[0].Topic)
+	out := &admin.Outgoing{ID: m.ID, Tag: m.Tag, Keys: strings.Join(m.Keys, " "), Properties: properties, Flag: m.Flag, Body: m.Body}
 	queue := r.queue(m, out.Keys)
 	if err := r.fit(ctx, out); err != nil {
 		return item{}, err

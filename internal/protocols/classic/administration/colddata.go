@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/magiconair/properties"
-
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -18,8 +16,7 @@ import (
 
 // UPDATE_COLD_DATA_FLOW_CTR_CONFIG (2001): sets limit.disk.bytes of groups. A threshold is bytes in 5 s.
 func limitColdReads(ctx context.Context, r *request) *protocol.Command {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes(r.Body)
+	p, err := parseProperties(r.Body)
 	if err != nil {
 		return r.fail(refusal.New(refusal.InvalidParameter, "the body is not properties text: %v", err))
 	}

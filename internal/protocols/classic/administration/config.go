@@ -13,6 +13,8 @@ import (
 
 	"github.com/magiconair/properties"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -29,10 +31,17 @@ func getConfig(_ context.Context, r *request) *protocol.Command {
 	return a
 }
 
+func parseProperties(body []byte) (*properties.Properties, error) {
+	if err := bounded.Check(len(body), textfile.MaxBytes, "bytes"); err != nil {
+		return nil, err
+	}
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	return loader.LoadBytes(body)
+}
+
 // UPDATE_BROKER_CONFIG (25): Java properties text; all settings in it or none.
 func updateConfig(ctx context.Context, r *request) *protocol.Command {
-	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
-	p, err := loader.LoadBytes(r.Body)
+	p, err := parseProperties(r.Body)
 	if err != nil {
 		return r.Reply(protocol.RespSystemError, "the body is not properties text: "+err.Error())
 	}

@@ -1,7 +1,7 @@
 package table
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +9,9 @@ import (
 	"strings"
 
 	"github.com/parquet-go/parquet-go"
+
+	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/base/compress"
 )
 
 // Message is what a replay needs of a row.
@@ -21,41 +24,73 @@ type Message struct {
 	Body        []byte // nil: it was lost before the export
 }
 
+// Limits of a row. A message has at most 32 KiB of properties, its keys among them.
+const (
+	maxRowValues = 1 << 16
+	maxRowText   = 1 << 20 // bytes besides the body
+)
+
 // Reader reads one file, for one goroutine. Only the column body has to be there.
 type Reader struct {
-	file   *parquet.File
-	roles  []int // for each of the file's leaf columns, the one of row, or -1
-	groups []parquet.RowGroup
-	rows   parquet.Rows // of the current group
-	row    [1]parquet.Row
-	read   int64
+	content io.ReaderAt
+	file    *parquet.File
+	columns []*column // those that a replay uses
+	groups  int       // row groups that are begun
+	read    int64     // rows
+}
+
+// column reads the values of a leaf column in the current row group.
+type column struct {
+	role    int // the column of row that it stands for
+	leaf    parquet.LeafColumn
+	values  parquet.ColumnChunkValueReader // nil between row groups
+	buffer  [64]parquet.Value
+	pending []parquet.Value
 }
 
 // NewReader reads the footer of a file.
-func NewReader(content []byte) (r *Reader, err error) {
+func NewReader(content io.ReaderAt, size int64) (r *Reader, err error) {
 	defer recoverDamage(&err)
-	r = new(Reader)
-	if r.file, err = parquet.OpenFile(bytes.NewReader(content), int64(len(content)), parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true)); err != nil {
-		return nil, fmt.Errorf("the file is damaged, or is no Parquet file: %w", err)
+	r = &Reader{content: content}
+	if err = checkFooter(content, size); err == nil {
+		r.file, err = parquet.OpenFile(content, size, parquet.SkipPageIndex(true), parquet.SkipBloomFilters(true))
+	}
+	if err != nil {
+		return nil, explain("the file is damaged, or is no Parquet file", err)
 	}
 	if strings.HasPrefix(r.file.Metadata().CreatedBy, application+" ") && !hasOwnColumns(r.file.Schema()) {
 		return nil, errors.New("the file is damaged: its columns are not those of an export")
 	}
-	r.groups = r.file.RowGroups()
 	for _, path := range r.file.Schema().Columns() {
 		role, kinds := r.roleOf(path[0])
-		if leaf, _ := r.file.Schema().Lookup(path...); role >= 0 && !slices.Contains(kinds, leaf.Node.Type().Kind()) {
+		if role < 0 {
+			continue
+		}
+		leaf, _ := r.file.Schema().Lookup(path...)
+		if !slices.Contains(kinds, leaf.Node.Type().Kind()) {
 			return nil, fmt.Errorf("the column %s has the type %v, but needs %v", path[0], leaf.Node.Type(), kinds[0])
 		}
-		r.roles = append(r.roles, role)
+		r.columns = append(r.columns, &column{role: role, leaf: leaf})
 	}
 	switch {
-	case !slices.Contains(r.roles, columnBody):
+	case !r.has(columnBody):
 		return nil, errors.New("the file has no column body")
-	case slices.Contains(r.roles, columnName) != slices.Contains(r.roles, columnValue):
+	case r.has(columnName) != r.has(columnValue):
 		return nil, errors.New("the column properties has to be a map")
 	}
 	return r, nil
+}
+
+func (r *Reader) has(role int) bool {
+	return slices.ContainsFunc(r.columns, func(c *column) bool { return c.role == role })
+}
+
+// explain tells an excess from damage.
+func explain(damage string, err error) error {
+	if _, large := errors.AsType[*bounded.Error](err); large {
+		return fmt.Errorf("the file is too large to be read: %w", err)
+	}
+	return fmt.Errorf("%s: %v", damage, err) //nolint:errorlint // the caller must not take an io.EOF in it for the end
 }
 
 // hasOwnColumns finds damage in the schema, for which Parquet has no checksum.
@@ -71,7 +106,7 @@ func hasOwnColumns(s *parquet.Schema) bool {
 func (r *Reader) roleOf(name string) (role int, kinds []parquet.Kind) {
 	text := map[string]int{"shard": columnShard, "id": columnID, "tag": columnTag, "keys": columnKeys, "properties": columnName, "body": columnBody}
 	if role, ok := text[name]; ok {
-		if role == columnName && slices.Contains(r.roles, columnName) {
+		if role == columnName && r.has(columnName) {
 			role = columnValue
 		}
 		return role, []parquet.Kind{parquet.ByteArray}
@@ -95,20 +130,24 @@ func (r *Reader) Rows() int64 { return r.file.NumRows() }
 // Next returns the next row, and [io.EOF] after the last.
 func (r *Reader) Next() (m Message, err error) {
 	defer recoverDamage(&err)
-	for r.rows != nil || len(r.groups) > 0 {
-		if r.rows == nil {
-			r.rows, r.groups = r.groups[0].Rows(), r.groups[1:]
+	for r.columns[0].values != nil || r.groups < len(r.file.RowGroups()) {
+		if r.columns[0].values == nil {
+			r.beginGroup()
 		}
-		n, err := r.rows.ReadRows(r.row[:])
-		if err != nil && err != io.EOF { //nolint:errorlint // a wrapped one is of a truncated page
-			return m, fmt.Errorf("the file is damaged: %v", err) //nolint:errorlint // the caller must not take it for the end
+		m, found, err := r.readRow()
+		if err != nil {
+			return Message{}, explain("the file is damaged", err)
 		}
-		if n == 1 {
-			r.read++
-			return r.decode(r.row[0])
+		if found {
+			if r.read++; r.read > r.Rows() {
+				return Message{}, fmt.Errorf("the file is damaged: it has more than its %d rows", r.Rows())
+			}
+			return m, nil
 		}
-		_ = r.rows.Close() // it only releases buffers
-		r.rows = nil
+		for _, c := range r.columns {
+			_ = c.values.Close() // it only releases buffers
+			c.values = nil
+		}
 	}
 	if r.read != r.Rows() {
 		return m, fmt.Errorf("the file is damaged: it has %d of its %d rows", r.read, r.Rows())
@@ -116,28 +155,96 @@ func (r *Reader) Next() (m Message, err error) {
 	return m, io.EOF
 }
 
-func (r *Reader) decode(row parquet.Row) (m Message, err error) {
-	var names []parquet.Value
-	found := make([]bool, len(r.roles))
-	for _, v := range row {
-		role := r.roles[v.Column()]
-		found[v.Column()] = true
-		switch {
-		case role == columnName:
-			names = append(names, v)
-		case role == columnValue:
-			if name := names[0].ByteArray(); len(name) > 0 && len(v.ByteArray()) > 0 && isContent(name) {
-				m.Properties = append(m.Properties, [2]string{string(name), string(v.ByteArray())})
+func (r *Reader) beginGroup() {
+	chunks, held := r.file.RowGroups()[r.groups].ColumnChunks(), new(int64)
+	for _, c := range r.columns {
+		about := &r.file.Metadata().RowGroups[r.groups].Columns[c.leaf.ColumnIndex].MetaData
+		c.values = parquet.NewColumnChunkValueReader(&checkedChunk{
+			ColumnChunk: chunks[c.leaf.ColumnIndex], leaf: c.leaf, held: held,
+			codec: r.file.Metadata().RowGroups[0].Columns[c.leaf.ColumnIndex].MetaData.Codec, // the library takes it for all row groups
+			rest:  io.NewSectionReader(r.content, cmp.Or(about.DictionaryPageOffset, about.DataPageOffset), about.TotalCompressedSize),
+		})
+	}
+	r.groups++
+}
+
+// partialRow is a row whose columns are being read.
+type partialRow struct {
+	Message
+	names              []string // of the properties whose values are still to come
+	values, text, body int
+}
+
+// readRow reads the next row of the current row group, if it has one.
+func (r *Reader) readRow() (m Message, found bool, err error) {
+	var row partialRow
+	for i, c := range r.columns {
+		before := row.values
+		if err := c.readInto(&row); err != nil {
+			return m, false, err
+		}
+		if i > 0 && found != (row.values > before) {
+			return m, false, errors.New("a column ends early")
+		}
+		found = row.values > before
+	}
+	return row.Message, found, nil
+}
+
+// readInto adds the column's values of one row.
+func (c *column) readInto(row *partialRow) error {
+	for first := true; ; first = false {
+		if len(c.pending) == 0 {
+			n, err := c.values.ReadValues(c.buffer[:])
+			if n == 0 && err == io.EOF { //nolint:errorlint // a wrapped one is of a truncated page
+				return nil
 			}
-			names = names[1:]
-		case !v.IsNull():
-			m.set(role, v)
+			if n == 0 {
+				return err
+			}
+			c.pending = c.buffer[:n]
+		}
+		if !first && c.pending[0].RepetitionLevel() == 0 {
+			return nil
+		}
+		if err := row.add(c.role, c.pending[0]); err != nil {
+			return err
+		}
+		if c.pending = c.pending[1:]; c.leaf.MaxRepetitionLevel == 0 {
+			return nil
 		}
 	}
-	if slices.Contains(found, false) {
-		return m, errors.New("the file is damaged: a column ends early")
+}
+
+func (row *partialRow) add(role int, v parquet.Value) error {
+	var content []byte
+	if v.Kind() == parquet.ByteArray {
+		content = v.ByteArray()
 	}
-	return m, nil
+	if row.values++; role == columnBody {
+		row.body += len(content)
+	} else {
+		row.text += len(content)
+	}
+	if err := cmp.Or(bounded.Check(row.values, maxRowValues, "values in a row"), bounded.Check(row.text, maxRowText, "bytes in a row besides the body"),
+		bounded.Check(row.body, compress.MaxSize, "bytes in a body")); err != nil {
+		return err
+	}
+	switch {
+	case role == columnName:
+		row.names = append(row.names, string(content))
+	case role == columnValue:
+		if len(row.names) == 0 {
+			return errors.New("a property has no name")
+		}
+		if name := row.names[0]; name != "" && len(content) > 0 && isContent([]byte(name)) {
+			row.Properties = append(row.Properties, [2]string{name, string(content)})
+		}
+		row.names = row.names[1:]
+	case !v.IsNull():
+		row.set(role, v)
+	}
+	return nil
 }
 
 func (m *Message) set(role int, v parquet.Value) {

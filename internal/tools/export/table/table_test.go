@@ -24,8 +24,10 @@ func write(t testing.TB, compression string, records ...message.Record) []byte {
 	return file.Bytes()
 }
 
+func open(file []byte) (*Reader, error) { return NewReader(bytes.NewReader(file), int64(len(file))) }
+
 func readAll(file []byte) (all []Message, err error) {
-	r, err := NewReader(file)
+	r, err := open(file)
 	for err == nil {
 		var m Message
 		if m, err = r.Next(); err == nil {
@@ -72,9 +74,9 @@ func TestLargeBodiesFillRowGroupsAndNotTheFooter(t *testing.T) {
 	}
 	file := write(t, "zstd", records...)
 	require.Less(t, len(file), 64<<10)
-	r, err := NewReader(file)
+	r, err := open(file)
 	require.NoError(t, err)
-	require.Len(t, r.groups, 3)
+	require.Len(t, r.file.RowGroups(), 3)
 	got, err := readAll(file)
 	require.NoError(t, err)
 	require.Len(t, got, len(records))
@@ -121,7 +123,7 @@ func FuzzReader(f *testing.F) {
 	f.Add(write(f, "none", samples...))
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if got, err := readAll(file); err == nil {
-			r, _ := NewReader(file)
+			r, _ := open(file)
 			require.Len(t, got, int(r.Rows()))
 		}
 	})
