@@ -3,7 +3,6 @@ package compress
 import (
 	"bytes"
 	"compress/zlib"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -18,6 +17,9 @@ import (
 // MaxSize bounds what a compressed body may become, in bytes.
 const MaxSize = 256 << 20
 
+// zstdSlack is the room behind its output with which the decoder takes its fastest path.
+const zstdSlack = 16
+
 var (
 	zlibWriters = sync.Pool{New: func() any { return zlib.NewWriter(nil) }}
 	lz4Readers  = sync.Pool{New: func() any { return lz4.NewReader(nil) }}
@@ -31,7 +33,7 @@ var (
 		return e
 	})
 	zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
-		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxSize))
+		d, _ := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(MaxSize), zstd.WithDecodeAllCapLimit(true))
 		return d
 	})
 )
@@ -87,13 +89,23 @@ func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 		l.Reset(bytes.NewReader(body))
 		r = l
 	case message.FlagCompressionZSTD:
-		var plain []byte
-		if plain, err = zstdDecoder().DecodeAll(body, nil); err == nil {
-			return plain, nil
+		var h zstd.Header
+		if h.Decode(body) == nil && h.HasFCS {
+			if h.FrameContentSize > MaxSize {
+				err = &bounded.Error{Limit: MaxSize, Unit: "bytes"}
+				break
+			}
+			if plain, err := zstdDecoder().DecodeAll(body, make([]byte, 0, h.FrameContentSize+zstdSlack)); err == nil {
+				return plain, nil
+			}
 		}
-		if errors.Is(err, zstd.ErrDecoderSizeExceeded) {
-			err = &bounded.Error{Limit: MaxSize, Unit: "bytes"}
+		// A body of unknown size, or of several frames, is read as a stream: DecodeAll would take several times the limit to reach it.
+		d := zstdReaders.Get().(*zstd.Decoder) //nolint:forcetypeassert // nothing else is in the pool
+		defer zstdReaders.Put(d)
+		if window := min(zstdWindow(body), MaxSize); window > usualWindow {
+			d = newZstdReader(window)
 		}
+		r, err = d, d.Reset(bytes.NewReader(body))
 	default:
 		err = fmt.Errorf("compression type %d is unknown", sysFlag&message.FlagCompressionMask>>8)
 	}

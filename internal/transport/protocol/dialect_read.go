@@ -17,7 +17,7 @@ const (
 	// Real bodies take one or two; a list of empty objects would take a hundred.
 	slackMemory   = 1 << 20
 	memoryPerByte = 8
-	maxMemory     = 128 << 20 // besides slackMemory: that of the largest request, or of 500,000 topics
+	maxMemory     = 64 << 20 // besides slackMemory: four times the largest request, or 500,000 topics
 )
 
 var tooMuchMemory = fmt.Sprintf("would take much more memory than it has bytes: the limit is %d times its size, and %d MiB", memoryPerByte, maxMemory>>20)

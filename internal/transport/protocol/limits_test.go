@@ -12,7 +12,7 @@ import (
 
 func TestRefusalsOfLargeBodiesNameTheLimit(t *testing.T) {
 	empties := `{"consumerDataSet":[` + strings.Repeat("{},", 1<<16) + "{}]}"
-	require.ErrorContains(t, ParseJSON([]byte(empties), new(HeartbeatData)), "the limit is 8 times its size, and 128 MiB")
+	require.ErrorContains(t, ParseJSON([]byte(empties), new(HeartbeatData)), "the limit is 8 times its size, and 64 MiB")
 
 	var packed bytes.Buffer
 	z, _ := zlib.NewWriterLevel(&packed, zlib.BestSpeed)
