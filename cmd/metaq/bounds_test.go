@@ -54,7 +54,11 @@ func TestOversizedFilesAreRefusedCheaply(t *testing.T) {
 		if !strings.HasPrefix(line, "backup") {
 			line += " -s " + l.server
 		}
-		require.Less(t, testenv.Allocated(func() { fails(t, c.want, "", line) }), int64(16<<20+16*len(c.content)), c.line)
+		var out string
+		var err error
+		require.Less(t, testenv.Allocated(func() { out, err = runLine("", line) }), int64(16<<20+16*len(c.content)), c.line)
+		require.Error(t, err, c.line)
+		require.Contains(t, out+err.Error(), c.want, c.line)
 	}
 	fails(t, "more than 131072 bytes", strings.Repeat("x", 1<<20), "login admin -s "+l.server)
 }

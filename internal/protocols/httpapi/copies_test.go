@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/testing/conformance"
@@ -37,7 +38,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 	require.Equal(t, own, resent[0].Properties[message.PropertyMultiDispatch])
 	requireInOwn(1)
 
-	_, err := r.api.opts.Messaging.SendCopy(ctx, &broker.Caller{}, first.Ref)
+	_, err := r.api.opts.Messaging.SendCopy(ctx, &broker.Caller{Identity: broker.Identity{Role: admission.Administrator}}, first.Ref)
 	require.NoError(t, err)
 	requireInOwn(2)
 

@@ -70,6 +70,7 @@ func NewReader(content io.ReaderAt, size int64) (r *Reader, err error) {
 		if !slices.Contains(kinds, leaf.Node.Type().Kind()) {
 			return nil, fmt.Errorf("the column %s has the type %v, but needs %v", path[0], leaf.Node.Type(), kinds[0])
 		}
+		leaf.Path = path // that of Lookup has only the last name
 		r.columns = append(r.columns, &column{role: role, leaf: leaf})
 	}
 	switch {
