@@ -13,7 +13,7 @@ type routeRule struct {
 	// admitRoute enforces these. For a topic, a group in the path stands for its dead letters.
 	action   admission.Action
 	resource admission.Kind
-	lesser   admission.Action // is enough for a dry run, or for a service in place of a person; the use case decides which a request needs
+	lesser   admission.Action // is enough to reach the use case, which knows whether it is a dry run and who owns the resource
 
 	repeatable     bool // it changes nothing, so it may be served twice
 	anyNode        bool // it works without a leader, so it is never forwarded
@@ -143,8 +143,8 @@ var routeRules = map[string]routeRule{
 	"GET /alarm-rules":            {action: admission.View, resource: admission.Alarm, repeatable: true},
 	"GET /silences":               {action: admission.View, resource: admission.Alarm, repeatable: true},
 	"GET /receivers":              {action: admission.View, resource: admission.Alarm, repeatable: true},
-	"POST /alarms/{id}/take":      {action: admission.HandleAlarm, resource: admission.Alarm},
-	"POST /alarms/{id}/release":   {action: admission.HandleAlarm, resource: admission.Alarm},
+	"POST /alarms/{id}/take":      {action: admission.HandleAlarm, resource: admission.Alarm, lesser: admission.View},
+	"POST /alarms/{id}/release":   {action: admission.HandleAlarm, resource: admission.Alarm, lesser: admission.View},
 	"POST /alarm-rules":           {action: admission.HandleAlarm, resource: admission.Alarm},
 	"DELETE /alarm-rules/{kind}":  {action: admission.HandleAlarm, resource: admission.Alarm},
 	"POST /silences":              {action: admission.HandleAlarm, resource: admission.Alarm},

@@ -260,6 +260,8 @@ func classicReads() []*way {
 		}},
 		{entry: classicEntry(protocol.ReqPopMessage), traits: delivers | namesGroup | waits, needs: subscribe, prepare: plain,
 			act: func(c *cell) (string, error) { return bodyOf(c.pop(c.as)) }},
+		{entry: classicEntry(protocol.ReqPullMessage), variant: "as the group of tools", traits: shows, needs: subscribe, prepare: plain,
+			act: func(c *cell) (string, error) { return c.pullAs(c.as, "TOOLS_CONSUMER", c.name) }},
 		classic(protocol.ReqPeekMessage, delivers|namesGroup|peeks, subscribe, plain, func(c *cell) header {
 			return &protocol.PeekMessageRequest{Topic: []byte(c.name), ConsumerGroup: []byte(c.name), QueueId: -1, MaxMsgNums: 1}
 		}),

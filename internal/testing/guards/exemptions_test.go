@@ -44,7 +44,7 @@ var exemptions = []exemption{
 		why: "Dead letters belong to their group.",
 	}, {
 		columns: []*column{groupDenied}, without: namesGroup | ofCluster, guard: "A rule for a group", requests: "Sends, their transactions and recalls, and lookups in a topic",
-		why: "They name no consumer group.",
+		why: "They name no consumer group, or the one that all tools share.",
 	}, {
 		columns: []*column{readOnly}, any: followsRoute, guard: "A read-only topic", requests: "Ordinary classic sends",
 		why: "The route leads clients away. As in RocketMQ, a client with an old route is still served.",
