@@ -52,6 +52,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 	requireInOwn(3)
 
 	require.NoError(t, r.b.Importer.Seal(ctx))
+	record.QueueOffset = 3 // behind what counts as copied
 	_, err = r.b.Importer.Adopt(ctx, message.AppendRecord(nil, &record), conformance.StoreHost)
 	require.NoError(t, err)
 	requireInOwn(4)
