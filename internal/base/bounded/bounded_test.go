@@ -19,7 +19,7 @@ func TestAStreamIsReadWholeOrRefused(t *testing.T) {
 		content := bytes.Repeat([]byte("abcdefg"), size/7+1)[:size]
 		got, err := ReadAll(iotest.DataErrReader(bytes.NewReader(content)), int64(size))
 		require.NoError(t, err)
-		require.True(t, bytes.Equal(content, got), size)
+		require.True(t, bytes.Equal(content, got), "%d bytes", size)
 		_, err = ReadAll(bytes.NewReader(content), int64(size-1))
 		require.Equal(t, &Error{int64(size - 1), "bytes"}, err)
 		_, err = ReadAll(io.MultiReader(bytes.NewReader(content), iotest.ErrReader(io.ErrUnexpectedEOF)), int64(size))

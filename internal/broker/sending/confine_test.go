@@ -21,7 +21,7 @@ func TestACopyStaysInItsTopic(t *testing.T) {
 		{"%RETRY%G", "RETRY_TOPIC=T " + lite, "RETRY_TOPIC=T __LITE_TOPIC=a INNER_MULTI_DISPATCH=%LMQ%$T$a "},
 		{"%DLQ%G", "RETRY_TOPIC=V " + lite, "RETRY_TOPIC=V "},
 	} {
-		require.Equal(t, encode(c.want), string(Confine([]byte(encode(c.has)), c.topic)), c)
+		require.Equal(t, encode(c.want), string(Confine([]byte(encode(c.has)), c.topic)), "%v", c)
 	}
 	pairs := [][2]string{{"INNER_MULTI_DISPATCH", "%LMQ%$U$a,%LMQ%$T$a"}, {"RETRY_TOPIC", "U"}, {"__LITE_TOPIC", "a\x02DELAY\x013"}, {"k", "v"}}
 	require.Equal(t, [][2]string{{"k", "v"}, {"INNER_MULTI_DISPATCH", "%LMQ%$T$a"}}, ConfinePairs(pairs, "T"))

@@ -112,7 +112,7 @@ func TestAPageIsDecompressedOnlyToItsSize(t *testing.T) {
 		packed, err := parquet.LookupCompressionCodec(codec).Encode(nil, page)
 		require.NoError(t, err)
 		_, err = readAll(onePage(t, codec, format.Plain, 1, int32(len(page)), packed))
-		require.NoError(t, err, codec)
+		require.NoError(t, err, codec.String())
 		requireCheapRefusal(t, onePage(t, codec, format.Plain, 1, 100, packed), "damaged: column body")
 		requireCheapRefusal(t, onePage(t, codec, format.Plain, 1, 100, bytes.Repeat([]byte{0xff}, 50)), "damaged: column body")
 	}
