@@ -98,7 +98,7 @@ var routeRules = map[string]routeRule{
 	"DELETE /access/session":        {action: admission.Public, resource: admission.User},
 	"POST /access/recover":          {action: admission.Public, resource: admission.User},
 	"GET /users":                    {action: admission.View, resource: admission.User, repeatable: true},
-	"POST /access/init":             {action: admission.ManageUsers, resource: admission.User},
+	"POST /access/init":             {action: admission.ManageUsers, resource: admission.User, lesser: admission.Public},
 	"POST /users":                   {action: admission.ManageUsers, resource: admission.User, lesser: admission.ChangeKeys},
 	"DELETE /users/{user}":          {action: admission.ManageUsers, resource: admission.User, lesser: admission.ChangeKeys},
 	"PATCH /users/{user}":           {action: admission.ChangeAccount, resource: admission.User},
