@@ -21,7 +21,7 @@ func CheckBodies(s *State, id *Identity, topic []byte) error {
 	if s.showsBodies(id, topic) {
 		return nil
 	}
-	return bodiesRefusal(id, OwnerTopic(topic))
+	return s.bodiesRefusal(id, OwnerTopic(topic))
 }
 
 // CheckBody is [CheckBodies] for a stored message: the right to the topic that stores it is enough, and so is the right to its owner.
@@ -40,8 +40,13 @@ func (s *State) showsBodies(id *Identity, topic []byte) bool {
 	return a.grant(pub, Topic, OwnerTopic(topic), nil) != "" // only the topic's owner has this grant
 }
 
-func bodiesRefusal(id *Identity, topic []byte) error {
-	next := "apply for a subscription, or have an administrator run " + allowCommand(id.User, missing{verbs: sub, kind: Topic, name: topic})
+func (s *State) bodiesRefusal(id *Identity, topic []byte) error {
+	a := authorizer{s: s, p: s.principal([]byte(id.User)), user: id.User, from: id.Addr.Addr().Unmap().WithZone(""), messages: true}
+	right := a.topic(sub, topic, nil)
+	if right.none() { // the role is too low
+		right = missing{verbs: sub, kind: Topic, name: topic}
+	}
+	next := "apply for a subscription, or have an administrator run " + allowCommand(id.User, right)
 	if id.Key == "" && !id.Role.Includes(Developer) {
 		next = "a viewer sees only the bodies of the topics that it owns; have an administrator run " + roleCommand(id.User, Developer)
 	}

@@ -103,4 +103,9 @@ func TestARefusalNamesTheCommandThatKeepsTheOtherActions(t *testing.T) {
 	require.ErrorContains(t, err, `User:shop has no permission to Pub on "Topic:t"`)
 	require.ErrorContains(t, err, "`metaq access rule set shop 'Topic:t' --actions pub,sub`")
 	require.ErrorContains(t, Check(stateWith(t), shop, Send, Topic.Named("a'; rm x")), "'Topic:NAME'")
+
+	s := stateWith(t, "custom allow get Topic:t")
+	s.RestrictsBodies = true
+	require.ErrorContains(t, CheckBodies(s, shop, []byte("t")), "'Topic:t' --actions sub,get`")
+	require.ErrorContains(t, CheckBodies(s, shop, []byte("%DLQ%g")), "'Group:g' --actions sub`")
 }

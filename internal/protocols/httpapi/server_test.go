@@ -35,6 +35,7 @@ func TestAControlledEnvironmentCreatesNothingByUse(t *testing.T) {
 func TestWithUsersOnlyTheWayInIsOpen(t *testing.T) {
 	n := alone(t)
 	call[any](n, "POST /access/init", object{"name": "root"})
+	require.Equal(t, http.StatusConflict, problem.Of(n.Do(t.Context(), "POST", "/access/init", object{"name": "other"}, nil)).Status)
 	open := []string{"get /version", "get /access", "delete /access/session"}
 	parameter := regexp.MustCompile(`\{\w+\}`)
 	for target, methods := range call[struct{ Paths map[string]object }](n, "GET /openapi.json", nil).Paths {
@@ -46,4 +47,16 @@ func TestWithUsersOnlyTheWayInIsOpen(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAKeyWithGetOnTheClusterReadsTheHistory(t *testing.T) {
+	const secret = "the secret of both users"
+	server := metaqtest.Start(t, metaqtest.Setting("require-authentication", "true"), metaqtest.Setting("initial-user", `{"username":"root","password":"`+secret+`"}`))
+	n := node{t, apiclient.Client{Address: server.Addr(), AccessKey: "root", SecretKey: secret}}
+	call[any](n, "POST /services", object{"name": "charts", "secret": secret, "rules": []object{{"resource": "Cluster:*", "actions": []string{"Get"}}}})
+	call[any](n, "POST /services", object{"name": "shop", "secret": secret})
+	n.AccessKey = "charts"
+	call[any](n, "GET /history/lag", nil)
+	n.AccessKey = "shop"
+	require.ErrorContains(t, n.Do(t.Context(), "GET", "/history/lag", nil, nil), "no permission")
 }
