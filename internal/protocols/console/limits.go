@@ -140,11 +140,12 @@ func (v *view) setLimits() (*action, error) {
 	}, limiting.Change{}
 	for _, attribute := range limiting.Attributes[kind] {
 		f := v.Field(limitNames[attribute], attribute, presets[attribute])
-		if attribute == limits.Importance {
+		switch attribute {
+		case limits.Importance:
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(importances, limits.Low, limits.Normal, limits.High)...)
-		} else if attribute == limits.Messages {
+		case limits.Messages:
 			f = f.Hinting(v.T("A number, or a rate by the minute or hour, such as 20/m or 100/h."))
-		} else {
+		default:
 			f = f.Hinting(v.T("A size, such as 256KiB or 10MiB."))
 		}
 		a.fields, change[attribute] = append(a.fields, f), v.Param(attribute)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/testing/doctest"
 )
@@ -87,7 +87,7 @@ func TestTheManualListsTheExemptions(t *testing.T) {
 	table.WriteString("| Guard | Does not apply to | Why |\n| --- | --- | --- |\n")
 	for i := range exemptions {
 		e := &exemptions[i]
-		assert.Positive(t, cells[e], "no cell has the exemption of %s from %s", e.requests, e.guard)
+		require.Positive(t, cells[e], "no cell has the exemption of %s from %s", e.requests, e.guard)
 		exempt += cells[e]
 		fmt.Fprintf(&table, "| %s | %s | %s |\n", e.guard, e.requests, e.why)
 	}

@@ -83,9 +83,10 @@ func (s stub) queue() *v2.MessageQueue {
 // send sends the cell's message, and keeps the handle of a delayed message or the ID of a transaction.
 func (s stub) send(kind v2.MessageType) (string, error) {
 	system := &v2.SystemProperties{MessageId: s.name, Keys: []string{s.name}, MessageType: kind}
-	if kind == v2.MessageType_DELAY {
+	switch kind {
+	case v2.MessageType_DELAY:
 		system.DeliveryTimestamp = &timestamppb.Timestamp{Seconds: now()/1000 + 3600}
-	} else if kind == v2.MessageType_LITE {
+	case v2.MessageType_LITE:
 		system.LiteTopic = new("room")
 	}
 	answer, err := s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: s.resource, SystemProperties: system, Body: []byte(s.body())}}})

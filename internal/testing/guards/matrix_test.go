@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
@@ -45,9 +46,8 @@ func playAll(t *testing.T, list []*column) {
 				faults, err = w.play(col)
 			}
 			require.NoError(sub, err)
-			for _, fault := range faults {
-				assert.Fail(sub, fault)
-			}
+			slices.Sort(faults)
+			require.Zero(sub, len(faults), strings.Join(faults, "\n"))
 		})
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/classic/codes"
@@ -142,9 +142,9 @@ func TestEveryWayHasARow(t *testing.T) {
 		known = append(known, w.entry)
 	}
 	for _, entry := range known {
-		assert.Contains(t, all, entry, "no protocol has this entry")
+		require.Contains(t, all, entry, "no protocol has this entry")
 	}
 	for entry, needed := range all {
-		assert.True(t, !needed || slices.Contains(known, entry), "%s needs a row in the matrix, or a place in noMessages", entry)
+		require.True(t, !needed || slices.Contains(known, entry), "%s needs a row in the matrix, or a place in noMessages", entry)
 	}
 }

@@ -53,7 +53,7 @@ func checkValues(encoding format.Encoding, data []byte, values int64) (repeated 
 	fits := true
 	switch encoding {
 	case format.Plain, format.ByteStreamSplit:
-	case format.PlainDictionary, format.RLEDictionary:
+	case format.PlainDictionary, format.RLEDictionary: //nolint:staticcheck // older writers still use the first
 		fits = len(data) == 0 || runsFit(data[1:], int(data[0]), values)
 	case format.DeltaBinaryPacked, format.DeltaLengthByteArray:
 		_, fits = skipDeltas(data, values)
