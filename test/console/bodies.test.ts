@@ -20,7 +20,7 @@ story("restricted bodies", "alone", () => {
     const admin = await world.admin();
     await admin.open(`messages/broker-a/${sent.position}`);
     await admin.sees(/"net": 4321/);
-    await admin.open("audit");
-    await admin.sees(/read messages.*payslips/i);
+    await admin.open("changes");
+    await admin.sees(/Read messages.*payslips/);
   });
 });

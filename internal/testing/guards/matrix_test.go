@@ -47,7 +47,9 @@ func playAll(t *testing.T, list []*column) {
 			}
 			require.NoError(sub, err)
 			slices.Sort(faults)
-			require.Zero(sub, len(faults), strings.Join(faults, "\n"))
+			if len(faults) > 0 {
+				sub.Fatal(strings.Join(faults, "\n"))
+			}
 		})
 	}
 }
