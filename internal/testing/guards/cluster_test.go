@@ -102,6 +102,18 @@ func (w *cluster) chooseAddresses() error {
 	return w.administer("GET", "/users", nil, nil)
 }
 
+// settle waits until all shards and nodes have the changes so far. A request waits only a moment for that, which a slow machine may exceed.
+func (w *cluster) settle() {
+	testcluster.Until(w.t, func() error {
+		return w.nodes.AtLeader(controlShard, func(ctx context.Context, l testcluster.Leader) error {
+			ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond) // less than Settle's own limit, which it does not report
+			defer cancel()
+			l.Server.Settle(ctx)
+			return ctx.Err()
+		})
+	})
+}
+
 // api returns a client of the follower.
 func (w *cluster) api(as credential) *apiclient.Client {
 	c := &apiclient.Client{Address: w.follower, Timeout: patience, Token: as.token, TLS: as.encryption}

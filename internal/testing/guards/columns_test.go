@@ -23,12 +23,15 @@ type column struct {
 
 	// These set the guard, after the cells are prepared. Each may be nil.
 	guardCluster func(*cluster) (undo func() error, err error)
-	guardCell    func(*cell)
+	guardCell    steps
 	withdraw     func(*cluster, credential) error
 
 	// refusal matches the errors of requests that the guard stops, so that no other failure counts. nil: the user is to be served.
 	refusal *regexp.Regexp
 }
+
+// steps are made one after the other, each for all cells.
+type steps []func(*cell)
 
 // rightful are the least rules for the column's topics and groups.
 func rightful(col *column, r right) []admission.Rule {
@@ -84,10 +87,13 @@ func limitSize(c *cell) {
 	c.set("PATCH", "/topics/{topic}", fields{"attributes": fields{limits.Size: "8"}}, nil)
 }
 
-// exhaustLimits limits the topic and the group to a byte a second, and spends more than an hour of both on one large message.
-func exhaustLimits(c *cell) {
+func limitRates(c *cell) {
 	c.set("PATCH", "/limits/topic/{topic}", fields{"bytes": 1}, nil)
 	c.set("PATCH", "/limits/group/{group}", fields{"bytes": 1}, nil)
+}
+
+// spendLimits spends more than an hour of the rates of the topic and the group on one large message.
+func spendLimits(c *cell) {
 	answer, err := c.call(root, protocol.ReqSendMessage, sendHeader(protocol.ReqSendMessage, c.name, nil), []byte(strings.Repeat("x", 8<<10)))
 	var sent protocol.SendMessageResponse
 	if err == nil {
@@ -134,14 +140,14 @@ var (
 	userRemoved  = &column{name: "a certificate's user removed during the wait", id: "userremoved", user: withCertificate, rules: rightful, waiting: true,
 		withdraw: removeUser, refusal: badLogin}
 
-	unapproved = &column{name: "an ended approval", id: "ended", user: withKey, rules: rightful, guardCluster: control, guardCell: endApprovals,
+	unapproved = &column{name: "an ended approval", id: "ended", user: withKey, rules: rightful, guardCluster: control, guardCell: steps{endApprovals},
 		refusal: regexp.MustCompile(`no longer approved`)}
-	readOnly = &column{name: "a read-only topic", id: "readonly", user: withKey, rules: rightful, guardCell: makeReadOnly,
+	readOnly = &column{name: "a read-only topic", id: "readonly", user: withKey, rules: rightful, guardCell: steps{makeReadOnly},
 		refusal: regexp.MustCompile(`read-only|not writable|takes no messages`)}
-	sizeLimit = &column{name: "the size limit", id: "size", user: withKey, rules: rightful, guardCell: limitSize, refusal: regexp.MustCompile(`limit\.size`)}
-	rateLimit = &column{name: "a rate limit", id: "rate", user: withKey, rules: rightful, guardCell: exhaustLimits,
+	sizeLimit = &column{name: "the size limit", id: "size", user: withKey, rules: rightful, guardCell: steps{limitSize}, refusal: regexp.MustCompile(`limit\.size`)}
+	rateLimit = &column{name: "a rate limit", id: "rate", user: withKey, rules: rightful, guardCell: steps{limitRates, spendLimits},
 		refusal: regexp.MustCompile(`limit\.bytes|REPLY_TO_CLIENT`)}
-	breaker = &column{name: "an open breaker", id: "breaker", user: withKey, rules: rightful, guardCell: openBreaker, refusal: regexp.MustCompile(`breaker`)}
+	breaker = &column{name: "an open breaker", id: "breaker", user: withKey, rules: rightful, guardCell: steps{openBreaker}, refusal: regexp.MustCompile(`breaker`)}
 	drained = &column{name: "a drained shard", id: "drained", user: withKey, rules: rightful, guardCluster: drain, refusal: regexp.MustCompile(`being removed|is written only in shard ` + controlShard)}
 
 	duringWait = []*column{afterWait, ruleRemoved, keyRevoked, tokenRevoked, userRemoved}

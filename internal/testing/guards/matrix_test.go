@@ -60,6 +60,7 @@ func (w *cluster) play(col *column) (faults []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
+	w.settle()
 	if col.waiting {
 		err = w.actDuringWait(col, cells)
 	} else {
@@ -124,8 +125,9 @@ func (w *cluster) actUnderGuard(col *column, cells []*cell) (err error) {
 			return err
 		}
 	}
-	if col.guardCell != nil {
-		each(cells, col.guardCell)
+	for _, step := range col.guardCell {
+		each(cells, step)
+		w.settle()
 	}
 	each(cells, (*cell).act)
 	if undo != nil {
@@ -157,6 +159,7 @@ func (w *cluster) actDuringWait(col *column, cells []*cell) (err error) {
 		for _, as := range users {
 			err = errors.Join(err, col.withdraw(w, as))
 		}
+		w.settle()
 		<-time.After(withdrawalTime)
 	}
 	each(cells, func(c *cell) { c.way.prepare(c) })
