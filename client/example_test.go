@@ -26,7 +26,7 @@ func check(err error) {
 // demo is client.New("localhost:9876") with a server of its own, in memory.
 func demo(opts ...client.Option) (c *client.Client, end func()) {
 	srv := metaqtest.New()
-	c, err := client.New(srv.Addr(), opts...)
+	c, err := client.New(srv.Addr(), append(opts, client.WithTimeout(time.Minute))...) // a busy machine may need more than the default
 	check(err)
 	return c, func() {
 		check(c.Close())

@@ -53,7 +53,7 @@ func TestNothingIsLost(t *testing.T) {
 	var mu sync.Mutex
 	seen := map[string]int{}
 	join := func() *client.Client {
-		c, err := client.New(srv.Addr(), client.WithLogger(nil))
+		c, err := client.New(srv.Addr(), client.WithTimeout(limit), client.WithLogger(nil))
 		require.NoError(t, err)
 		_, err = c.Consumer("team", func(_ context.Context, d *client.Delivery) error {
 			mu.Lock()

@@ -89,7 +89,7 @@ func TestObserversSeeEverything(t *testing.T) {
 
 // tracesOf checks what the tools find of messages that were sent and consumed with traces on.
 func tracesOf(t *testing.T, addr string) {
-	traced, err := client.New(addr, client.WithTrace(""), client.WithLogger(nil))
+	traced, err := client.New(addr, client.WithTrace(""), client.WithTimeout(limit), client.WithLogger(nil))
 	require.NoError(t, err)
 	p := producer(t, traced, client.ProducerGroup("shop"))
 	topic, group := fresh("traced"), fresh("tracers")

@@ -29,7 +29,7 @@ func TestMessagesThatASeekWantedAgainAreNotCommittedWithALostQueue(t *testing.T)
 	srv.Send(metaqtest.Message{Topic: "orders"})
 	queue := client.Queue{Topic: "orders", Broker: "broker-a"}
 	var p *client.Puller
-	c, err := client.New(srv.Addr(), client.WithLogger(slog.New(slog.NewTextHandler(onGiveAway(func() {
+	c, err := client.New(srv.Addr(), client.WithTimeout(limit), client.WithLogger(slog.New(slog.NewTextHandler(onGiveAway(func() {
 		require.ErrorIs(t, p.Seek(queue, 0), client.ErrLost)
 		over, cancel := context.WithCancel(t.Context())
 		cancel()

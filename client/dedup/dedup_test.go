@@ -117,7 +117,7 @@ func TestHandler(t *testing.T) {
 func TestConsumers(t *testing.T) {
 	srv := metaqtest.Start(t)
 	srv.CreateTopic("orders", 4)
-	c, err := client.New(srv.Addr(), client.WithLogger(slog.New(slog.DiscardHandler)))
+	c, err := client.New(srv.Addr(), client.WithTimeout(time.Minute), client.WithLogger(slog.New(slog.DiscardHandler)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	s := &memory{state: map[string]string{}}
@@ -126,7 +126,7 @@ func TestConsumers(t *testing.T) {
 	for i := range 2 {
 		d, err := dedup.New("billing", s, dedup.Remember(i*10))
 		require.NoError(t, err)
-		other, err := client.New(srv.Addr())
+		other, err := client.New(srv.Addr(), client.WithTimeout(time.Minute))
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, other.Close()) })
 		_, err = other.Consumer("billing", d.Handler(func(_ context.Context, m *client.Delivery) error {

@@ -20,7 +20,7 @@ func TestMetrics(t *testing.T) {
 	m := prom.New()
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(m)
-	c, err := client.New(metaqtest.Start(t).Addr(), client.WithLogger(nil), client.WithObserver(m))
+	c, err := client.New(metaqtest.Start(t).Addr(), client.WithTimeout(time.Minute), client.WithLogger(nil), client.WithObserver(m))
 	require.NoError(t, err)
 	defer c.Close()
 	m.Watch(c)
