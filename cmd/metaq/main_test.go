@@ -37,7 +37,7 @@ func TestExitCodes(t *testing.T) {
 	}{
 		{"", exitDone, "Serve:", ""},
 		{"help", exitDone, "metaq server --data ./data", ""},
-		{"version", exitDone, "data format 12", ""},
+		{"version", exitDone, "data format 13", ""},
 		{"version --output json", exitDone, `"format": 12`, ""},
 		{"version --output xml", exitUsage, "", "it is table or json"},
 		{"version surplus", exitUsage, "", "metaq: "},
