@@ -104,7 +104,9 @@ type Options struct {
 	// Raise notes in the data folder that programs which do not know a format cannot open it any more. It is called, and may block, before the first
 	// entry is written that needs the format. Nil: the folder has no such note.
 	Raise func(format int) error
-	Log   *slog.Logger
+	// CheckFormat fails while a node of the cluster does not read a format, and changes nothing. It may be nil.
+	CheckFormat func(format int) error
+	Log         *slog.Logger
 }
 
 // Broker is one shard with its features.
@@ -205,7 +207,7 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows, b.prepared}
 	so.Keys, so.Folded, so.Paused = b.keys, b.folded, b.node.BackgroundPaused
 	b.store, rec, err = store.Open(store.Options{
-		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, Applied: b.applied,
+		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, CheckFormat: o.CheckFormat, Applied: b.applied,
 		IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
 	})
 	return rec, err

@@ -98,12 +98,12 @@ func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
 // missingIn are the commands that give another shard these topics, groups and modes.
 func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
 	for name, t := range c.topics {
-		if has, ok := other.topics[name]; !t.Absent() && (!ok || !has.Equal(&t)) {
+		if has, ok := other.topics[name]; !t.Absent() && (!ok || has.ID != t.ID || !has.Equal(&t)) {
 			commands = append(commands, &entry.PutTopic{Topic: t, Actor: CatalogSyncActor})
 		}
 	}
 	for name, g := range c.groups {
-		if has := other.groups[name]; has == nil || !has.Equal(g) {
+		if has := other.groups[name]; has == nil || has.ID != g.ID || !has.Equal(g) {
 			commands = append(commands, &entry.PutGroup{Group: *g, Actor: CatalogSyncActor})
 		}
 	}

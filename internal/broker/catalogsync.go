@@ -127,7 +127,7 @@ func (m *CatalogSync) copy(ctx context.Context, from, to *catalog) error {
 		to = m.b.catalog(m.b.allRows(), own)
 		m.b.store.Shard.RUnlock()
 	}
-	return m.b.store.DoAll(ctx, from.missingIn(to)...)
+	return m.b.store.CopyAll(ctx, from.missingIn(to)...)
 }
 
 func (m *CatalogSync) delete(ctx context.Context, t registry.Tombstone) error {

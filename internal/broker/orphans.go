@@ -68,7 +68,7 @@ func (b *Broker) Adopt(ctx context.Context, o Orphans) error {
 	for _, g := range o.Groups {
 		commands = append(commands, &entry.PutGroup{Group: g, Actor: actor})
 	}
-	return b.store.DoAll(ctx, commands...)
+	return b.store.CopyAll(ctx, commands...)
 }
 
 // ExpectConsumersFrom checks consumers' offsets anew against a loss at a position: see [pulling.Service.RenewGuard].

@@ -130,7 +130,7 @@ func TestAskingEachShardInTurnGivesATopicOfTheWholeCluster(t *testing.T) {
 		}
 	}
 	got, _ := s.brokers["b"].Topic("T")
-	require.Equal(t, entry.Topic{Name: "T", ReadQueues: 3, WriteQueues: 3, Perm: 6, Attributes: map[string]string{"cleanup.policy": "DELETE"}}, got)
+	require.Equal(t, entry.Topic{Name: "T", ID: got.ID, ReadQueues: 3, WriteQueues: 3, Perm: 6, Attributes: map[string]string{"cleanup.policy": "DELETE"}}, got)
 
 	for _, on := range []string{"b", "c", "a"} {
 		s.put(on, "Once", 2, "+dedup", "unique-key")

@@ -280,7 +280,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 	if young == 0 {
 		young = -1
 	}
-	return broker.Options{
+	o := broker.Options{
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
@@ -288,6 +288,10 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		}),
 		Config: n.config(s), Budget: n.budget, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
+	if n.cluster != nil {
+		o.CheckFormat = n.cluster.CheckFormat
+	}
+	return o
 }
 
 // doorOptions are those that the doors of all shards have.

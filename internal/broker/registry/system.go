@@ -79,7 +79,7 @@ func (reg *Registry) MakeSystem(ctx context.Context) error {
 	}
 	reg.store.Shard.RUnlock()
 	for some := range slices.Chunk(missing, groupsAtOnce) {
-		if err := reg.store.Do(ctx, some...); err != nil {
+		if err := reg.store.CopyAll(ctx, some...); err != nil { // without IDs, because each shard makes them by itself
 			return err
 		}
 	}

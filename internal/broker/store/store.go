@@ -42,6 +42,7 @@ type Options struct {
 	YoungBytes  int64                  // how far back in the log a new group begins with the first message
 	Now         func() time.Time       // nil: the machine's clock
 	Raise       func(format int) error // notes a newer data format in the folder; may be nil
+	CheckFormat func(format int) error // fails while a node of the cluster does not read a format; may be nil
 	// Applied, if set, is called with the commands of each Do that has succeeded, in the order of the log. It must not wait.
 	Applied func([]entry.Command)
 }
@@ -110,8 +111,13 @@ func (s *Store) Config() *config.Config { return s.conf.Load() }
 // Now is the time in ms since 1970.
 func (s *Store) Now() int64 { return s.Clock.Now() }
 
-// Do writes commands as one entry and waits for it.
+// Do writes commands as one entry and waits for it. It sets the IDs of topics and groups: see identify.
 func (s *Store) Do(ctx context.Context, commands ...entry.Command) error {
+	s.identify(commands)
+	return s.write(ctx, commands)
+}
+
+func (s *Store) write(ctx context.Context, commands []entry.Command) error {
 	if err := s.startAddedQueues(ctx, commands); err != nil {
 		return err
 	}

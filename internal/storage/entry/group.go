@@ -9,7 +9,9 @@ import (
 
 // Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
-	Name             string
+	Name string
+	// ID tells this group from earlier and later ones of its name; 0: none. See [Remade].
+	ID               uint64 `json:",omitempty,string"`
 	ConsumeEnable    bool
 	FromMinEnable    bool
 	BroadcastEnable  bool
@@ -40,7 +42,7 @@ func DefaultGroup(name string) Group {
 	}
 }
 
-// Equal says whether both describe the same group.
+// Equal says whether both have the same configuration. The ID is no part of that.
 func (g *Group) Equal(o *Group) bool {
 	a, b := *g, *o
 	a.Attributes, b.Attributes = nil, nil
@@ -72,17 +74,18 @@ func (*PutGroup) Kind() Kind { return KindPutGroup }
 func (c *PutGroup) AppendBody(dst []byte) []byte {
 	dst = c.Group.appendFields(dst)
 	dst = appendString(dst, 15, c.Actor)
-	return c.Group.appendForbidden(dst)
+	return c.Group.appendLater(dst)
 }
 
 // AppendFields appends the group's fields; views store groups in this form.
-func (g *Group) AppendFields(dst []byte) []byte { return g.appendForbidden(g.appendFields(dst)) }
+func (g *Group) AppendFields(dst []byte) []byte { return g.appendLater(g.appendFields(dst)) }
 
-func (g *Group) appendForbidden(dst []byte) []byte {
+// appendLater appends the fields whose numbers follow that of the actor.
+func (g *Group) appendLater(dst []byte) []byte {
 	for _, topic := range g.Forbidden {
 		dst = protowire.AppendString(protowire.AppendTag(dst, 16, protowire.BytesType), topic)
 	}
-	return dst
+	return appendInt(dst, 17, int64(g.ID))
 }
 
 func (g *Group) appendFields(dst []byte) []byte {
@@ -137,6 +140,8 @@ func (g *Group) set(n protowire.Number, f field) (err error) {
 		err = parseMapEntry(g.Attributes, f.bytes)
 	case 16:
 		g.Forbidden = append(g.Forbidden, f.str())
+	case 17:
+		g.ID = f.num
 	}
 	return err
 }

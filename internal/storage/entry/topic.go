@@ -8,7 +8,9 @@ import (
 
 // Topic is the configuration of a topic (RocketMQ's TopicConfig).
 type Topic struct {
-	Name        string
+	Name string
+	// ID tells this topic from earlier and later ones of its name; 0: none. See [Remade].
+	ID          uint64 `json:",omitempty,string"`
 	ReadQueues  int32
 	WriteQueues int32
 	// Perm has the bits 1 INHERIT, 2 WRITE, 4 READ.
@@ -31,7 +33,7 @@ const (
 // Compacted says whether the topic keeps the newest message of each key.
 func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Compaction }
 
-// Equal says whether both describe the same topic.
+// Equal says whether both have the same configuration. The ID is no part of that.
 func (t *Topic) Equal(o *Topic) bool {
 	return t.Name == o.Name && t.ReadQueues == o.ReadQueues && t.WriteQueues == o.WriteQueues && t.Perm == o.Perm &&
 		t.MultiTag == o.MultiTag && t.SysFlag == o.SysFlag && t.Order == o.Order && maps.Equal(t.Attributes, o.Attributes) &&
@@ -53,7 +55,7 @@ func (c *PutTopic) AppendBody(dst []byte) []byte {
 	return appendString(dst, 15, c.Actor)
 }
 
-// AppendFields appends the topic's fields 1 to 9; views store topics in this form.
+// AppendFields appends the topic's fields 1 to 10; views store topics in this form.
 func (t *Topic) AppendFields(dst []byte) []byte {
 	dst = appendString(dst, 1, t.Name)
 	dst = appendInt(dst, 2, int64(t.ReadQueues))
@@ -62,7 +64,8 @@ func (t *Topic) AppendFields(dst []byte) []byte {
 	dst = appendBool(dst, 5, t.MultiTag)
 	dst = appendInt(dst, 6, int64(t.SysFlag))
 	dst = appendBool(dst, 7, t.Order)
-	return t.appendShards(appendMap(dst, 8, t.Attributes))
+	dst = t.appendShards(appendMap(dst, 8, t.Attributes))
+	return appendInt(dst, 10, int64(t.ID))
 }
 
 func (t *Topic) set(n protowire.Number, f field) (err error) {
@@ -88,6 +91,8 @@ func (t *Topic) set(n protowire.Number, f field) (err error) {
 		err = parseMapEntry(t.Attributes, f.bytes)
 	case 9:
 		err = t.parseShard(f.bytes)
+	case 10:
+		t.ID = f.num
 	}
 	return err
 }

@@ -19,7 +19,9 @@ func (t *Topic) Absent() bool { return t.Shards != nil && t.ReadQueues == 0 && t
 // On returns the configuration of the topic on a shard. ok is false if the shard does not have the topic.
 func (t *Topic) On(shard string) (config Topic, ok bool) {
 	if t.Shards != nil {
-		config, ok = t.Shards[shard]
+		if config, ok = t.Shards[shard]; ok {
+			config.ID = t.ID
+		}
 		return config, ok
 	}
 	home := t.Attributes[AttributeShard]
@@ -42,7 +44,8 @@ func (t *Topic) Any() Topic {
 	if len(t.Shards) == 0 {
 		return *t
 	}
-	return t.Shards[slices.Min(slices.Collect(maps.Keys(t.Shards)))]
+	config, _ := t.On(slices.Min(slices.Collect(maps.Keys(t.Shards))))
+	return config
 }
 
 // RowOn returns the row that a shard stores for the topic.
@@ -51,7 +54,7 @@ func (t *Topic) RowOn(shard string) Topic {
 		return *t
 	}
 	row := t.Shards[shard]
-	row.Name, row.Shards = t.Name, t.Shards
+	row.Name, row.ID, row.Shards = t.Name, t.ID, t.Shards
 	return row
 }
 
@@ -74,7 +77,7 @@ func (t *Topic) appendShards(dst []byte) []byte {
 	}
 	for _, shard := range slices.Sorted(maps.Keys(t.Shards)) {
 		config := t.Shards[shard]
-		config.Name, config.Shards = shard, nil
+		config.Name, config.ID, config.Shards = shard, 0, nil
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, 9, protowire.BytesType), config.AppendFields(nil))
 	}
 	return dst
@@ -83,7 +86,7 @@ func (t *Topic) appendShards(dst []byte) []byte {
 func (t *Topic) parseShard(b []byte) error {
 	var config Topic
 	err := parse(b, func(n protowire.Number, f field) error {
-		if n == 9 { // a configuration lists no shards
+		if n == 9 || n == 10 { // a configuration lists no shards, and the ID is the topic's
 			return nil
 		}
 		return config.set(n, f)

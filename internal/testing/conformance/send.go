@@ -243,7 +243,8 @@ func (s suite) TestATopicIsMadeByTheFirstSend(t *testing.T) {
 				return
 			}
 			require.NoError(t, a.err)
-			test.want.Name = "New"
+			require.NotZero(t, got.ID)
+			test.want.Name, test.want.ID = "New", got.ID
 			require.Equal(t, *test.want, got)
 			require.Len(t, c.read("New", 0, 0), 1)
 		})

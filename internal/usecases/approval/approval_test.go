@@ -138,7 +138,7 @@ func TestRulesRefuseOrAskAReviewer(t *testing.T) {
 	topic.Name, topic.RetentionHours, topic.Queues = "pay", 24, 3
 	r.is(Approved)(r.Apply(ctx, ada, topic))
 	made, _ := r.b.Topic("pay")
-	require.Equal(t, entry.Topic{Name: "pay", ReadQueues: 3, WriteQueues: 3, Perm: 6, Attributes: map[string]string{"retention.time": "24h"}}, made)
+	require.Equal(t, entry.Topic{Name: "pay", ID: made.ID, ReadQueues: 3, WriteQueues: 3, Perm: 6, Attributes: map[string]string{"retention.time": "24h"}}, made)
 	topic.Name = "shop-2"
 	require.Equal(t, "quota", r.is(Pending)(r.Apply(ctx, ada, topic)).Findings[0].Rule)
 	r.is(Rejected)(r.Reject(ctx, root, Topic, "shop-2", Verdict{Comment: "one is enough"}))

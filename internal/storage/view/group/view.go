@@ -33,7 +33,7 @@ func New() *View {
 			err := d.ParseBody(body)
 			return d.Name, err
 		},
-		Equal: func(a, b *Group) bool { return a.Equal(&b.Group) },
+		Equal: func(a, b *Group) bool { return a.ID == b.ID && a.Equal(&b.Group) },
 	})}
 }
 

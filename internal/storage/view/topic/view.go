@@ -43,7 +43,7 @@ func New() *View {
 			err := d.ParseBody(body)
 			return d.Name, err
 		},
-		Equal: func(a, b *Topic) bool { return a.Equal(&b.Topic) },
+		Equal: func(a, b *Topic) bool { return a.ID == b.ID && a.Equal(&b.Topic) },
 	})}
 }
 
