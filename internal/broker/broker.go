@@ -247,7 +247,7 @@ func (b *Broker) assemble(o *Options) {
 		Store: st, Sending: b.sending, Popping: b.popping, Node: b.node, Audit: b.Audit, Meters: m, View: b.prepared,
 	})
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
-	b.Salvager = salvaging.New(st, b.Records, reg, b.sending)
+	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})
 	b.retention = retention.New(st, reg, b.Clients, m)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{

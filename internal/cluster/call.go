@@ -29,7 +29,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 		if n.opts.Disk != nil {
 			own.Disk = n.opts.Disk()
 		}
-		own.Lags = n.StandbyLags()
+		own.Lags, own.Foreign = n.StandbyLags(), n.Foreign()
 		return own, nil
 	case r.Op == wire.OpTakeover:
 		return n.takeOver(ctx, r)

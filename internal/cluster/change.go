@@ -84,13 +84,17 @@ func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
 	}
+	spool, err := n.checkSpool(ctx, r)
+	if err != nil {
+		return "", err
+	}
 	next := n.without(l, r.Node)
 	lines, err := n.checkSpace(ctx, l, next)
 	if err != nil {
 		return "", fmt.Errorf("%s cannot be removed yet: %w", r.Node, err)
 	}
 	if r.DryRun {
-		return outcome(lines, "%s would be removed. Then %s", r.Node, summary), nil
+		return outcome(lines, "%s would be removed. Then %s", r.Node, summary) + spool.note, nil
 	}
 	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
 		return "", err
@@ -103,10 +107,15 @@ func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 		r.Forwarded = false
 		return n.forward(ctx, r)
 	}
+	if spool.lost {
+		if err := n.opts.Spools.Discard(ctx, r.Node, spool.messages); err != nil {
+			return "", wire.Pending("the loss of the spool is not recorded yet: " + err.Error())
+		}
+	}
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	own := n.state()
-	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary), n.change(ctx, own, own.Without(own.Voters, r.Node), own.Without(own.Learners, r.Node))
+	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary) + spool.note, n.change(ctx, own, own.Without(own.Voters, r.Node), own.Without(own.Learners, r.Node))
 }
 
 func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {

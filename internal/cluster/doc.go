@@ -40,7 +40,8 @@
 // Streams between replicas carry the fork number, so the old history never meets the new one.
 //
 // When the control shard has lost its majority, the surviving nodes take over. Each takes a new cluster ID, closes its replicas and publishes where
-// their logs end. All survivors compute the same plan from those ends: see package takeover.
+// their logs end. All survivors compute the same plan from those ends: see package takeover. A node that was given up comes back with a record
+// that names its old cluster and the addresses that it knew, so it joins the successor and cannot found a second cluster.
 //
 // # An idle cluster
 //

@@ -12,7 +12,7 @@ import (
 
 // ErrFenced says that the node's cluster has been given up.
 var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` or `takeover` on other nodes. Its data folder may have messages " +
-	"that the new cluster lacks, so keep it for `metaq cluster salvage`; to join again, start with an empty one")
+	"that the new cluster lacks, also in its spool: run `metaq cluster salvage` on it, and then `metaq cluster rejoin` to join the new cluster")
 
 // fence acts on a node whose cluster has taken the place of this one's. It returns [ErrTakeover] if this node is one of the survivors, and else
 // [ErrFenced], now and at every start.

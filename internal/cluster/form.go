@@ -41,9 +41,9 @@ func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 			return noderecord.Record{}, err
 		}
 	case r.Opened && !n.opts.HasData:
-		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or start with an empty data folder to get a new copy")
+		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or run `metaq cluster rejoin` on the folder to get a new copy")
 	case !n.discovers() && !slices.Contains(n.opts.Join, r.Self.Address):
-		return noderecord.Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or start a node at a new address with an empty data folder", r.Self.Address)
+		return noderecord.Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or run `metaq cluster rejoin` on the folder to join at a new address", r.Self.Address)
 	}
 	for {
 		if done, err := step(ctx); err != nil {
@@ -59,7 +59,7 @@ func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 }
 
 func copyError(address string) error {
-	return fmt.Errorf("the data folder is that of node %s, which is another process: a node's id cannot be used twice, so start this one with an empty data folder", address)
+	return fmt.Errorf("the data folder is that of node %s, which is another process: a node's id cannot be used twice, so give this one a new data folder", address)
 }
 
 // resume makes sure that the folder's address leads to this process: a copy elsewhere must never vote.
@@ -98,12 +98,26 @@ func (n *Node) enter(ctx context.Context) (done bool, err error) {
 	switch {
 	case address == "":
 		return false, err
+	case n.record.Load().Rejoin != nil:
+		return n.rejoin(ctx, address, members)
 	case len(members) > 0:
 		return n.adopt(address, members)
 	case len(answers) == len(n.named()) && tooFew == nil:
 		return n.found(address, answers)
 	}
 	return false, nil
+}
+
+// rejoin looks for the node's cluster, or its successor, also at the addresses that the node has known. seen are the members that --join names.
+func (n *Node) rejoin(ctx context.Context, address string, seen []sighting) (done bool, err error) {
+	j := n.record.Load().Rejoin
+	others := slices.DeleteFunc(slices.Clone(j.Addresses), func(a string) bool { return slices.Contains(n.named(), a) })
+	seen = slices.DeleteFunc(append(seen, n.survey(ctx, others...)...), func(s sighting) bool { return s.err != nil || s.Fenced || !j.Accepts(&s.Record) })
+	if len(seen) == 0 {
+		n.opts.Throttled.Warn("this node waits for a member of its cluster, and founds no other: start one, or add its address to --join", "known", strings.Join(j.Addresses, ","))
+		return false, nil
+	}
+	return n.adopt(address, seen)
 }
 
 // checkFounder says why a cluster cannot be founded with a node.
@@ -125,7 +139,7 @@ func (n *Node) findSelf(answers []sighting) (address string, err error) {
 			case o.Process == s.Process:
 				return "", fmt.Errorf("%s and %s are the same node: name each one once in --join", o.address, s.address)
 			case o.Self.ID == s.Self.ID:
-				return "", fmt.Errorf("%s and %s have copies of one data folder: start one of them with an empty one", o.address, s.address)
+				return "", fmt.Errorf("%s and %s have copies of one data folder: give one of them a new one", o.address, s.address)
 			}
 		}
 		if s.Process == n.process {
@@ -156,7 +170,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 		}
 	}
 	if n.opts.HasData {
-		return false, fmt.Errorf("this node has data of its own, and %s belongs to a cluster already: logs cannot be merged, so join with an empty data folder", members[0].address)
+		return false, fmt.Errorf("this node has data of its own, and %s belongs to a cluster already: logs cannot be merged, so keep this data folder, and join with a new one", members[0].address)
 	}
 	i := slices.IndexFunc(members, func(s sighting) bool { return s.Opened }) // only then is the size of the segments known
 	if i < 0 {
@@ -170,12 +184,16 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
 	return true, n.commit(func(r *noderecord.Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
-		r.Former, r.Takeovers = s.Former, s.Takeovers
+		r.Former, r.Takeovers, r.Rejoin = s.Former, s.Takeovers, nil
 	})
 }
 
 // found makes a new cluster, if this node has the data or, where none has, the first address. One with data is the only voter until others have copied it.
 func (n *Node) found(address string, all []sighting) (done bool, err error) {
+	if i := slices.IndexFunc(all, func(s sighting) bool { return s.Rejoin != nil }); i >= 0 {
+		n.opts.Throttled.Warn("no cluster is founded, because a node of --join belongs to one: add a member of that to --join", "node", all[i].address)
+		return false, nil
+	}
 	founders := slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return !s.HasData })
 	switch len(founders) {
 	case 0:
@@ -185,7 +203,7 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 	case 1:
 	default:
 		if n.opts.HasData {
-			err = fmt.Errorf("%s and %s both have data: logs cannot be merged, so keep one, and start the others with empty data folders", founders[0].address, founders[1].address)
+			err = fmt.Errorf("%s and %s both have data: logs cannot be merged, so choose one. Keep the data folders of the others, and start them with new ones", founders[0].address, founders[1].address)
 		}
 		return false, err
 	}

@@ -157,11 +157,15 @@ func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
 			}
 		}
 	}
-	if all := len(known.Voters); running < all && certain <= all/2 {
-		return fmt.Sprintf("has no leader, and only %d of its %d voters have a replica that runs: start or repair the others; "+
-			"if they are gone for good, run `metaq cluster recover --shard %s`", running, all, s.Name)
+	all, remedy := len(known.Voters), "recover --shard "+s.Name
+	if running == all || certain > all/2 {
+		return ""
 	}
-	return ""
+	if leader, _ := v.namedLeader(n.control.name); leader == 0 { // the recovery of one shard needs that leader
+		remedy = "takeover"
+	}
+	return fmt.Sprintf("has no leader, and only %d of its %d voters have a replica that runs: start or repair the others; "+
+		"if they are gone for good, run `metaq cluster %s`", running, all, remedy)
 }
 
 // stuck says why a shard stays out of place until an operator acts, or "".

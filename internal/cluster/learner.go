@@ -13,7 +13,7 @@ import (
 
 // Every new node is a learner until it has caught up and asks for a vote. A permanent one (Member.Learner) does not ask before it is promoted.
 
-var errLearnerFounds = errors.New("a learner cannot found a cluster or bring data: start it with an empty data folder next to nodes that vote, or without --learner")
+var errLearnerFounds = errors.New("a learner cannot found a cluster or bring data: start it with a new data folder next to nodes that vote, or without --learner")
 
 // placed says that the node is the kind of member of a shard that it wants to be.
 func (s *state) placed(in replicaState) bool {

@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // The winner of an election that may have lost entries notes that in its record, and the others copy it from there. So it is shown without a majority too.
@@ -18,8 +20,11 @@ func (r *Replica) reportLoss() {
 	if found == r.reported {
 		return
 	}
-	l := noderecord.Loss{Shard: r.name, Elected: time.UnixMilli(found.Elected).UTC(), Entry: found.Entry, Position: int64(found.End)}
-	if ms := found.Written(sh.Log()); ms != 0 {
+	record := r.node.record.Load()
+	l := noderecord.Loss{Shard: r.name, Epoch: record.Shards[r.name].Epoch, Elected: time.UnixMilli(found.Elected).UTC(), Entry: found.Entry, Position: int64(found.End)}
+	if until, ok := record.Restored[r.name]; ok { // the restore has written entries of its own
+		l.Written = until
+	} else if ms := found.Written(sh.Log()); ms != 0 {
 		l.Written = time.UnixMilli(ms).UTC()
 	}
 	if r.node.keepLosses(l) {
@@ -32,20 +37,30 @@ func (n *Node) keepLosses(losses ...noderecord.Loss) bool {
 	if len(losses) == 0 {
 		return true
 	}
-	err := n.commit(func(r *noderecord.Record) { r.Losses = noderecord.MergeLosses(r.Losses, losses) })
+	err := n.commit(func(r *noderecord.Record) {
+		r.Losses = noderecord.MergeLosses(r.Losses, losses)
+		for _, l := range losses {
+			if _, ok := r.Restored[l.Shard]; ok {
+				r.Restored = maps.Clone(r.Restored)
+				delete(r.Restored, l.Shard)
+			}
+		}
+	})
 	if err != nil {
 		n.opts.Throttled.Warn("the report of a possible loss cannot be saved; it is tried again", "error", err)
 	}
 	return err == nil
 }
 
-// recentLosses is Status.Losses.
-func recentLosses(own []noderecord.Loss, found map[uint64]sighting) []noderecord.Loss {
+// recentLosses is Status.Losses. A shard that is added again does not inherit those of its name.
+func recentLosses(own []noderecord.Loss, found map[uint64]sighting, layout placement.Layout) []noderecord.Loss {
 	all := slices.Clone(own)
 	for _, s := range found {
 		if s.err == nil {
 			all = noderecord.MergeLosses(all, s.Losses)
 		}
 	}
-	return slices.DeleteFunc(all, func(l noderecord.Loss) bool { return time.Since(l.Elected) > lossShown })
+	return slices.DeleteFunc(all, func(l noderecord.Loss) bool {
+		return time.Since(l.Elected) > lossShown || l.Epoch > 0 && l.Epoch < layout.FirstEpoch(l.Shard) && layout.Find(l.Shard) != nil
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 func TestTheNewestLossesOfEachShardAreShownOnce(t *testing.T) {
@@ -22,5 +23,12 @@ func TestTheNewestLossesOfEachShardAreShownOnce(t *testing.T) {
 		return sighting{state: state{Record: noderecord.Record{Losses: losses}}, err: err}
 	}
 	found := map[uint64]sighting{1: seen(nil, daysAgo("a", 5, 3, 2, 1)), 2: seen(nil, daysAgo("b", 31, 29)), 3: seen(errForeign, daysAgo("c", 1))}
-	require.Equal(t, slices.Concat(daysAgo("b", 29), daysAgo("a", 4, 3, 2, 1)), recentLosses(daysAgo("a", 4, 3), found))
+	require.Equal(t, slices.Concat(daysAgo("b", 29), daysAgo("a", 4, 3, 2, 1)), recentLosses(daysAgo("a", 4, 3), found, placement.Layout{}))
+}
+
+func TestAShardThatIsAddedAgainDoesNotInheritALoss(t *testing.T) {
+	losses := []noderecord.Loss{{Shard: "b", Epoch: 2, Elected: time.Now()}, {Shard: "b", Epoch: 3, Elected: time.Now()}}
+	removed := placement.Layout{Dropped: map[string]int{"b": 2}}
+	require.Equal(t, losses[:1], recentLosses(losses[:1], nil, removed))
+	require.Equal(t, losses[1:], recentLosses(losses, nil, removed.With("b")))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/discovery"
 	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/cluster/snapshot"
@@ -48,6 +49,9 @@ type Options struct {
 	Audit func(context.Context, Command) error
 
 	Takeovers Takeovers
+	Spools    Spools
+	// Restored reads from the control shard how the cluster was restored; nil if it was not. It is called only after Attach; may be nil.
+	Restored func() *health.Restore
 
 	Zone, Region string       // see noderecord.Member
 	Learner      bool         // see noderecord.Member; it counts when the node joins
@@ -76,7 +80,8 @@ type Node struct {
 	clock     raftClock
 	stopping  atomic.Bool
 	stranded  atomic.Bool
-	needs     atomic.Int64 // see neededFormat
+	foreign   atomic.Pointer[[]string] // see Node.Foreign
+	needs     atomic.Int64             // see neededFormat
 	snapshots *snapshot.Sender
 	ready     chan struct{}
 
@@ -122,6 +127,7 @@ func New(o Options) *Node {
 	n.lastHeard = map[uint64]*state{}
 	n.left = newTasks(context.Background())
 	n.replicas.Store(new([]*Replica))
+	n.foreign.Store(new([]string))
 	n.published.Store(new(make(chan struct{})))
 	if n.join.Store(new([]string)); !n.discovers() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))

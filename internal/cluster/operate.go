@@ -27,7 +27,7 @@ func (n *Node) joined(ctx context.Context, address string) (noderecord.Member, e
 	s, own := n.survey(ctx, address)[0], n.state()
 	switch err := n.obstacle(&s); {
 	case s.err != nil:
-		return s.Self, wire.Pending(fmt.Sprintf("start %[1]s with an empty data folder and --join %[1]s,%s (%v)", address, own.Self.Address, s.err))
+		return s.Self, wire.Pending(fmt.Sprintf("start %[1]s with a new data folder and --join %[1]s,%s (%v)", address, own.Self.Address, s.err))
 	case err != nil && len(s.Voters) > 0:
 		return s.Self, fmt.Errorf("%s cannot be added: %w", address, err)
 	case s.Self.Address != "" && s.Self.Address != address:

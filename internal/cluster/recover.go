@@ -21,7 +21,7 @@ func CheckAlone(ctx context.Context, r noderecord.Record, secret string) error {
 		case s.Cluster == r.Cluster:
 			return fmt.Errorf("node %s still runs. A cluster with a majority needs no recovery: see `metaq cluster status`. Else stop all its nodes first", s.address)
 		case slices.Contains(s.Former, r.Cluster):
-			return fmt.Errorf("the cluster was recovered already, and runs on %s: join it with an empty data folder", s.address)
+			return fmt.Errorf("the cluster was recovered already, and runs on %s: run `metaq cluster salvage` on this folder, and then `metaq cluster rejoin`", s.address)
 		}
 	}
 	return ctx.Err()

@@ -16,7 +16,8 @@ import (
 const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
 
 // ErrRemoved ends the Run of a node that is no member any more.
-var ErrRemoved = errors.New("this node was removed from its cluster: to join again, start it with an empty data folder")
+var ErrRemoved = errors.New("this node was removed from its cluster. Its spool may have messages that the cluster lacks: run `metaq cluster salvage` on " +
+	"its data folder before you delete that, or `metaq cluster rejoin` to join again")
 
 // Run has the node admitted, keeps track of the others and logs their problems, until ctx ends. Errors: [ErrRemoved], [ErrFenced], [ErrStranded],
 // [ErrTakeover].
@@ -39,6 +40,7 @@ func (n *Node) run(ctx context.Context) error {
 	watching.Go(func() { n.watchLeader(ctx) })
 	watching.Go(func() { n.watchReadiness(ctx) })
 	watching.Go(func() { n.spread(ctx) })
+	watching.Go(func() { n.watchFormer(ctx) })
 	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves
 	for surveyed := (time.Time{}); period.Sleep(ctx, urgentSurvey); {
 		v := n.view.Load()

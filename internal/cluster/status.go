@@ -39,7 +39,10 @@ func (n *Node) Status(ctx context.Context) health.Status {
 	st.Summary, st.Snapshots = health.Summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
 	st.ActiveRegion = n.ActiveRegion()
 	st.JudgeSites(l, standbyLags(found))
-	st.Losses, st.Takeovers = recentLosses(own.Losses, found), n.Takeovers()
+	st.Losses, st.Takeovers, st.Foreign = recentLosses(own.Losses, found, l), n.Takeovers(), found[own.Leader].Foreign
+	if n.opts.Restored != nil {
+		st.Restored = n.opts.Restored().Recent()
+	}
 	return st
 }
 

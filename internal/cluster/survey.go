@@ -26,7 +26,7 @@ const (
 var (
 	errStarting  = errors.New("it is starting, or waits for the other nodes")
 	errNoReplica = errors.New("its replica of the shard is not open yet")
-	errForeign   = errors.New("it belongs to another cluster: correct --join, or start it with an empty data folder")
+	errForeign   = errors.New("it belongs to another cluster: correct --join, or keep its data folder and start it with a new one")
 	errReplaced  = errors.New("a node with another data folder has its address now")
 )
 
@@ -42,8 +42,9 @@ type state struct {
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 
-	Disk *diskspace.Disk     `json:"disk,omitempty"` // only in the answer to wire.OpState
-	Lags []health.StandbyLag `json:"lags,omitempty"` // likewise
+	Disk    *diskspace.Disk     `json:"disk,omitempty"`    // only in the answer to wire.OpState
+	Lags    []health.StandbyLag `json:"lags,omitempty"`    // likewise
+	Foreign []string            `json:"foreign,omitempty"` // likewise
 
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open

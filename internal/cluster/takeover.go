@@ -39,7 +39,16 @@ func (n *Node) Takeovers() []takeover.Takeover {
 	if n.opts.Takeovers.Stored == nil {
 		return nil
 	}
-	return takeover.Merge(n.record.Load().Takeovers, n.opts.Takeovers.Stored())
+	all := takeover.Merge(n.record.Load().Takeovers, n.opts.Takeovers.Stored())
+	for i := range all {
+		all[i].Rejoined = nil
+		for _, m := range n.Members() {
+			if slices.Contains(all[i].GivenUp, m.Address) {
+				all[i].Rejoined = append(all[i].Rejoined, m.Address)
+			}
+		}
+	}
+	return all
 }
 
 func (n *Node) takeOver(ctx context.Context, r wire.Request) (string, error) {

@@ -31,6 +31,9 @@ const clusterName = "node+cluster"
 // The length of a cluster secret, in bytes.
 const minSecret, maxSecret = 16, 4096
 
+// ErrClusterDamaged says that the cluster file cannot be decoded.
+var ErrClusterDamaged = errors.New("is damaged")
+
 // ReadCluster decodes what a data folder knows of its cluster into v, which stays as it is if there is nothing.
 func ReadCluster(disk vfs.FS, folder string, v any) error {
 	path := filepath.Join(folder, clusterName)
@@ -47,7 +50,7 @@ func ReadCluster(disk vfs.FS, folder string, v any) error {
 		return fmt.Errorf("read cluster file: %w", err)
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("%s is damaged: put it back from a backup, or start with an empty data folder to get a new copy from the other nodes: %w", path, err)
+		return fmt.Errorf("%s %w: put it back from a backup, or run `metaq cluster rejoin` on the data folder to get a new copy from the other nodes: %w", path, ErrClusterDamaged, err)
 	}
 	return nil
 }

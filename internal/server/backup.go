@@ -2,8 +2,11 @@ package server
 
 import (
 	"fmt"
+	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
@@ -22,6 +25,15 @@ func (n *Server) openBackups() *backup.Service {
 			}
 			return n.names.State().KV
 		},
+		Identity: func() (string, map[string]int) {
+			epochs := map[string]int{}
+			for i, s := range shards.Layout(n.broker).Shards {
+				if i > 0 {
+					epochs[s.Name] = s.Epoch
+				}
+			}
+			return n.place.Cluster, epochs
+		},
 	})
 }
 
@@ -32,4 +44,11 @@ func (n *Server) checkRestored(folder string) error {
 	}
 	return fmt.Errorf("data folder %s was restored with %d shards, which one server runs as a cluster of one node: add --join HOST:%d --set join-nodes=1, "+
 		"with a host that later nodes can reach; nothing was changed", folder, len(n.place.Shards)+1, n.opts.Settings.BrokerPort)
+}
+
+// warnOfCopy logs what a restored cluster holds back.
+func (n *Server) warnOfCopy() {
+	if r := backups.Restored(n.broker.Records); r.Held() {
+		n.log.Warn("this is a restored copy", "backup", r.Backup, "missing_after", r.At, "held", strings.Join(r.Holding(), "; "))
+	}
 }

@@ -13,9 +13,11 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/base/weaksecret"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -42,6 +44,9 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 		if n.place.Cluster != "" {
 			return fmt.Errorf("data folder %s is that of node %s of a cluster, and alone would diverge from the others: start it with --join; nothing was changed",
 				folder, n.place.Self.Address)
+		}
+		if n.place.Rejoin != nil {
+			return fmt.Errorf("data folder %s waits to rejoin its cluster: start it with --join; nothing was changed", folder)
 		}
 		if err := n.checkRestored(folder); err != nil {
 			return err
@@ -147,6 +152,13 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
 		},
+		Spools: cluster.Spools{
+			Waiting: func(ctx context.Context, node string) (int64, bool) { return n.spool.Waiting(ctx, node) },
+			Discard: func(ctx context.Context, node string, messages int64) error {
+				return n.spool.Discard(ctx, node, messages)
+			},
+		},
+		Restored:  func() *health.Restore { return backups.Restored(n.broker.Records) },
 		Takeovers: n.takeovers(folder), Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
 	}), nil
 }

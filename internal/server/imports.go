@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
@@ -34,6 +35,11 @@ const importPeriod = 10 * time.Second
 func (n *Server) importOf(shard string) (importing.Import, bool) {
 	row, ok := importing.Imports.Get(n.broker.Records, shard)
 	return row.Value, ok
+}
+
+// holds reports whether an import is that of the original, from which this cluster was restored.
+func (n *Server) holds(i *importing.Import) bool {
+	return backups.Restored(n.broker.Records).Holds(i.Shard, i.Begun)
 }
 
 // readHolds puts the holds of the log into n.imports, and says whether they are others than before. REQUIRES: imports.mu, once the server runs.
@@ -87,10 +93,11 @@ func (n *Server) registerImported(ctx context.Context, shard string, addressOf f
 	stop := func() {}
 	defer func() { stop() }()
 	for running := false; ; {
-		changed := importing.Imports.Changed(n.broker.Records)
+		changed, released := importing.Imports.Changed(n.broker.Records), backups.Restores.Changed(n.broker.Records)
 		i, _ := n.importOf(shard)
 		n.followImports() // second, so that a shard that serves does not register with the permissions of an earlier phase
-		switch serves := i.Phase.Serves(); {
+		serves := i.Phase.Serves() && !n.holds(&i)
+		switch {
 		case serves && !running:
 			var err error
 			if stop, err = n.startImportRegistrar(ctx, &i, addressOf); err != nil {
@@ -101,11 +108,12 @@ func (n *Server) registerImported(ctx context.Context, shard string, addressOf f
 		case i.Phase == importing.Sweeping:
 			n.importedTopicsChanged(shard)
 		}
-		running = i.Phase.Serves()
+		running = serves
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
+		case <-released:
 		}
 	}
 }

@@ -26,13 +26,17 @@ func (n *Server) openRegistrationTLS() (err error) {
 	return nil
 }
 
-// registrarOptions are those of a shard for the other name servers. While a shard is imported, its import decides where it registers.
+// registrarOptions are those of a shard for the other name servers. While a shard is imported, its import decides where it registers,
+// unless a restore holds that import.
 func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local netip.AddrPort) string) nameserver.RegistrarOptions {
 	s := n.opts.Settings
 	o := nameserver.RegistrarOptions{
 		Nameservers: s.Nameservers, Broker: shard, AddressOf: addressOf, Log: n.log,
 		TLS: n.registrationTLS, Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
-		Paused: func() bool { _, imported := n.importOf(shard.Name); return imported },
+		Paused: func() bool {
+			i, imported := n.importOf(shard.Name)
+			return imported && (!i.Phase.Serves() || !n.holds(&i))
+		},
 	}
 	if n.cluster != nil {
 		o.Handovers = &n.handovers

@@ -117,6 +117,7 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 		nodes, _ = leader.Each(n.cluster.Members(), func(m noderecord.Member) (sample.Node, error) { return n.askNode(ctx, m), nil })
 	}
 	s := sample.Merge(time.Now(), n.Shards(), nodes, n.samples.Latest())
+	s.Takeover = n.lastTakeover()
 	if n.sampleZones(ctx, s); ctx.Err() == nil {
 		n.samples.Publish(s)
 	}

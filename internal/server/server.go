@@ -233,6 +233,7 @@ func (n *Server) whileReady(ctx context.Context, f func(context.Context) error) 
 		return err
 	}
 	defer func() { err = errors.Join(err, removeReady()) }()
+	n.warnOfCopy()
 	n.log.Info("ready")
 	return f(ctx)
 }

@@ -5,16 +5,16 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/spool"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
-const spoolFolder = "node+spool"
-
 // openSpoolFiles finds what earlier runs have left in the spool.
 func (n *Server) openSpoolFiles(data string) (err error) {
-	if n.spoolFiles, err = spool.Open(n.opts.Disk, filepath.Join(data, spoolFolder)); err == nil {
+	if n.spoolFiles, err = spool.Open(n.opts.Disk, filepath.Join(data, daemon.SpoolFolder)); err == nil {
 		n.closers = append(n.closers, n.spoolFiles.Close)
 	}
 	return err
@@ -23,6 +23,10 @@ func (n *Server) openSpoolFiles(data string) (err error) {
 // openSpool makes the service of the spool. REQUIRES: the router.
 func (n *Server) openSpool() {
 	o := spooling.Options{Router: n.router, Spool: n.spoolFiles, Limit: func() int64 { return n.settings().SpoolBytes }, Log: n.log}
+	o.Descends = func(id string) bool {
+		restore := backups.Restored(n.broker.Records)
+		return id == n.place.Cluster || slices.Contains(n.place.Former, id) || restore != nil && id == restore.Cluster
+	}
 	if n.cluster != nil {
 		o.Self, o.Nodes = n.cluster.Self().Address, func() map[string]uint64 {
 			ids, heard := map[string]uint64{}, n.cluster.Heard()

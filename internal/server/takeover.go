@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -60,4 +61,21 @@ func (n *Server) completingTakeovers() broker.Duty {
 		n.manage.CompleteTakeovers(ctx, func(err error) { log.Info("the takeover is not complete yet; it is tried again", "reason", err) })
 		return nil
 	}}
+}
+
+// lastTakeover is for alarms and metrics.
+func (n *Server) lastTakeover() (s sample.Takeover) {
+	if n.cluster == nil {
+		return s
+	}
+	if all := n.cluster.Takeovers(); len(all) > 0 {
+		t := &all[len(all)-1]
+		s.Time, s.Foreign = t.Time, n.cluster.Foreign()
+		for _, f := range t.Forks {
+			if _, ok := t.Salvaged[f.Shard]; !ok && len(t.GivenUp) > 0 && slices.Contains(n.Shards(), f.Shard) {
+				s.Unsalvaged = append(s.Unsalvaged, f.Shard)
+			}
+		}
+	}
+	return s
 }

@@ -156,8 +156,8 @@ func TestTakeoverKeepsTheBestLogsAndSalvageAddsTheRestOnce(t *testing.T) {
 	old[0].requireExit(1, fencedText)
 	status := standby[1].awaitStatus("told", func(s health.Status) bool { return len(s.Takeovers[0].Fenced) > 0 && s.Takeovers[0].Messages() == 16 })
 	require.Equal(t, []string{old[0].address}, status.Takeovers[0].Fenced)
-	require.NoError(t, os.RemoveAll(old[0].path("data")))
-	old[0].start(join)
+	old[0].runLocal("cluster", "rejoin", old[0].path("data"), "--yes")
+	old[0].start(old.join())
 	append(standby, old[0]).awaitWhole()
 	require.Contains(t, old[0].must("cluster", "status"), "salvaged messages: ")
 }

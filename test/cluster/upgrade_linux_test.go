@@ -391,3 +391,15 @@ func onEachShard(bodies ...string) map[place]string {
 	}
 	return all
 }
+
+func TestABackupOfThePreviousReleaseIsRestoredWhole(t *testing.T) {
+	release := released(t, previousVariable)
+	t.Parallel()
+	n := group{newNode(t)}.running(release).form(len(shardNames), "--set=join-nodes=1")[0]
+	state := writeState(n)
+	n.runOwn("", "backup", "create", "--to", n.path("backups"), "--token-file", n.path("session"))
+	n.stop()
+	restored, _ := n.restoreBackup()
+	restored.awaitMessages("timed", len(shardNames))
+	state.check(group{restored})
+}

@@ -64,7 +64,7 @@ func (w *world) playBackup() {
 		crashing.Wait()
 		w.recover()
 		disk := vfs.NewMem()
-		for _, s := range must(restore.Run(context.Background(), must(backups.Plan(context.Background(), "", time.Time{})), restore.Options{Folder: folder, Disk: disk})) {
+		for _, s := range must(restore.Run(context.Background(), must(backups.Plan(context.Background(), "", time.Time{})), restore.Options{Folder: folder, Disk: disk})).Shards {
 			w.auditRestored(disk, s.Name, begun)
 		}
 	}

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/retries"
 )
@@ -20,4 +21,12 @@ func (a *Admin) Dismiss(ctx context.Context, group string, list []letters.Letter
 	n, err := a.f.Letters.Dismiss(ctx, group, list)
 	a.f.Meters.Stats.Dismissed.Add(n)
 	return n, err
+}
+
+// AdmitResend requires an administrator for the refused messages of spools, because they enter any topic past its rules.
+func (a *Admin) AdmitResend(group string) error {
+	if group != letters.SpoolGroup {
+		return nil
+	}
+	return a.f.Store.Admit(&a.caller.Identity, admission.RecoverShard, admission.Shard.Any())
 }

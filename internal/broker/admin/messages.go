@@ -92,6 +92,9 @@ func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 
 // Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.
 func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
+	if err := a.AdmitResend(group); err != nil {
+		return "", err
+	}
 	change := audit.Change{Action: "resend dead letter", Kind: "group", Name: group, After: map[string]any{"position": pos}}
 	err = a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) (err error) {
 		topic, err = a.f.Retries.Resend(ctx, group, pos)

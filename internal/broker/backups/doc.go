@@ -1,2 +1,2 @@
-// Package backups has the record in which the control shard notes its newest backup.
+// Package backups has the records in which the control shard notes its newest backup, and the restore that it comes from.
 package backups

@@ -2,20 +2,19 @@ package importing
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,11 +28,11 @@ type Adopted struct {
 // Adopt stores the source's records as new messages, unless the shard has them. A late arrival is stored together with its queue's cursor. A delayed
 // message needs the property TIMER_OUT_MS, and a recall ends the wait of the one with its key.
 func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (Adopted, error) {
-	ctx, leave, err := s.enter(ctx)
+	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return Adopted{}, err
 	}
-	defer leave()
+	defer transfer.End()
 	if h := s.Store.Config().Hold; !s.sealed() || h != nil && h.All {
 		return Adopted{}, refusal.New(refusal.Unavailable, "shard %s is not switched yet", s.Store.Config().Name)
 	}
@@ -51,8 +50,8 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 	if err != nil {
 		return Adopted{}, err
 	}
-	a := adopter{Service: s, host: host, tx: s.Store.NewTx(), batch: new(shard.Batch), seen: map[search.ID]identity{}, cursors: map[string]cursor{}}
-	a.pass = s.Sending.In(a.tx)
+	a := adopter{Service: s, host: host, transfer: transfer, seen: map[search.ID]identity{}, cursors: map[string]cursor{}}
+	a.pass = s.Sending.In(transfer.Tx)
 	for _, rec := range all {
 		var has *copies
 		if len(doubtful) > 0 && doubtful[0] == rec {
@@ -68,32 +67,29 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 // adopter fills batches with new messages.
 type adopter struct {
 	*Service
-	host    netip.AddrPort
-	tx      *store.Tx
-	pass    *sending.Pass
-	batch   *shard.Batch
-	seen    map[search.ID]identity // of what this call has stored, which the search before it has not found
-	cursors map[string]cursor      // that go with the batch
-	counts  Adopted
+	host     netip.AddrPort
+	transfer *records.Transfer
+	pass     *sending.Pass
+	seen     map[search.ID]identity // of what this call has stored, which the search before it has not found
+	cursors  map[string]cursor      // that go with the batch
+	counts   Adopted
 }
 
 func (a *adopter) flush(ctx context.Context) error {
+	var changes []records.Change
 	for key, c := range a.cursors {
-		value, _ := json.Marshal(c) // it has only numbers
-		a.batch.Command(&entry.PutRecord{Table: string(cursors), Key: key, Value: string(value)})
+		changes = append(changes, cursors.Put(key, c))
 	}
-	err := a.Store.Submit(ctx, a.batch)
-	a.batch = new(shard.Batch)
 	clear(a.cursors)
-	return err
+	return a.transfer.Commit(ctx, changes...)
 }
 
-// maxCursors bounds those of one batch, so that they fit into the room that isFull leaves.
+// maxCursors bounds those of one batch, so that they fit into the room that sizeOf leaves.
 const maxCursors = 64
 
 // adopt stores a record. has is nil if no copy of it can exist.
 func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) error {
-	if a.isFull(a.batch, rec) || len(a.cursors) >= maxCursors {
+	if a.transfer.Full(sizeOf(rec)) || len(a.cursors) >= maxCursors {
 		if err := a.flush(ctx); err != nil {
 			return err
 		}
@@ -208,9 +204,10 @@ func (a *adopter) commit(ctx context.Context, half *message.Record) (bool, error
 
 func (a *adopter) send(r *sending.Request) error {
 	r.StoreHost, r.Properties = a.host, sending.Confine(r.Properties, string(r.Topic))
-	a.tx.Begin(a.batch)
-	_, err := a.pass.Send(admission.Copied(), r)
-	a.tx.Pause()
+	err := a.transfer.Fill(func() error {
+		_, err := a.pass.Send(admission.Copied(), r)
+		return err
+	})
 	if errors.Is(err, store.ErrCold) {
 		return refusal.New(refusal.TopicNotFound, "shard %s has no topic %s", a.Store.Config().Name, r.Topic)
 	}

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -17,11 +18,11 @@ import (
 
 // Copy stores the source's records at their offsets, with host as their store host. A record that the shard has already must be the same.
 func (s *Service) Copy(ctx context.Context, raw []byte, host netip.AddrPort) error {
-	ctx, leave, err := s.enter(ctx)
+	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer transfer.End()
 	if err := s.checkCopying(); err != nil {
 		return err
 	}
@@ -32,6 +33,7 @@ func (s *Service) Copy(ctx context.Context, raw []byte, host netip.AddrPort) err
 		return err
 	}
 	c := copier{Service: s, host: host, batch: batches.Get().(*shard.Batch), next: map[*queue.Queue]*message.QueueOffset{}} //nolint:forcetypeassert // see New
+	c.transfer, transfer.Tx.Batch = transfer, c.batch                                                                       // the queues' ends are the progress, so the pooled batch needs no record
 	c.begin()
 	for rec, err := range parse(raw) {
 		if err == nil {
@@ -52,10 +54,11 @@ var batches = sync.Pool{New: func() any { return new(shard.Batch) }}
 // copier fills batches with records.
 type copier struct {
 	*Service
-	host   netip.AddrPort
-	batch  *shard.Batch
-	next   map[*queue.Queue]*message.QueueOffset // of the queues that were located since the batch began
-	oldest int64                                 // store time in the batch
+	host     netip.AddrPort
+	transfer *records.Transfer
+	batch    *shard.Batch
+	next     map[*queue.Queue]*message.QueueOffset // of the queues that were located since the batch began
+	oldest   int64                                 // store time in the batch
 
 	// The queue that was located last. Records come in runs of one queue.
 	topic []byte
@@ -109,7 +112,7 @@ func (c *copier) add(ctx context.Context, rec *message.Record) error {
 	case rec.QueueOffset > next: // commands are applied after the messages of their entry
 		c.batch.Command(&entry.SkipOffsets{Topic: string(rec.Topic), Items: []entry.QueueAt{{Queue: rec.QueueID, Offset: rec.QueueOffset}}})
 		fallthrough
-	case c.isFull(c.batch, rec):
+	case c.transfer.Full(sizeOf(rec)):
 		if err := c.flush(ctx); err != nil {
 			return err
 		}

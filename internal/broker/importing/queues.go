@@ -80,6 +80,11 @@ func (s *Service) sealed() bool {
 	return ok
 }
 
+// Seals reports whether a command of a shard's log ends the copy.
+func Seals(c *entry.PutRecord) bool {
+	return c.Table == string(cursors) && c.Key == sealedKey && c.Value != ""
+}
+
 // checkCopying refuses a change that only a copy may make.
 func (s *Service) checkCopying() error {
 	if h := s.Store.Config().Hold; h == nil || !h.All || s.sealed() {
@@ -90,11 +95,11 @@ func (s *Service) checkCopying() error {
 
 // Seal ends the copy, unless it has ended.
 func (s *Service) Seal(ctx context.Context) error {
-	ctx, leave, err := s.enter(ctx)
+	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer transfer.End()
 	if s.sealed() {
 		return nil
 	}
@@ -132,11 +137,11 @@ func (s *Service) queue(topic []byte, id int32) (*queue.Queue, error) {
 
 // Skip has queues continue at offsets, because the source has no older messages.
 func (s *Service) Skip(ctx context.Context, places []Place) error {
-	ctx, leave, err := s.enter(ctx)
+	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer transfer.End()
 	if err := s.checkCopying(); err != nil {
 		return err
 	}
@@ -167,11 +172,11 @@ type OffsetChange struct {
 
 // SetOffsets gives groups the source's offsets, but none beyond the copied messages, and returns those that differed. A dry run is possible in any phase.
 func (s *Service) SetOffsets(ctx context.Context, offsets []Offset, dryRun bool) (changes []OffsetChange, err error) {
-	ctx, leave, err := s.enter(ctx)
+	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer leave()
+	defer transfer.End()
 	if err := s.checkCopying(); err != nil && !dryRun {
 		return nil, err
 	}

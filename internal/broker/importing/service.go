@@ -12,7 +12,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
-	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -30,28 +29,22 @@ type Sources struct {
 }
 
 // Service stores the messages of another broker. Its methods may block.
-type Service struct {
-	Sources
-	busy chan struct{} // taken from reading the views until the outcome of the write is known
-}
+type Service struct{ Sources }
 
 // New makes the service.
-func New(s Sources) *Service { return &Service{Sources: s, busy: make(chan struct{}, 1)} }
+func New(s Sources) *Service { return &Service{s} }
 
-// enter begins an operation that writes. Its context is bound to the term and does not end, so the next operation finds all of its entries applied or refused.
-func (s *Service) enter(ctx context.Context) (_ context.Context, leave func(), err error) {
-	select {
-	case s.busy <- struct{}{}:
-		return s.Store.InTerm(context.WithoutCancel(ctx), s.Store.Term()), func() { <-s.busy }, nil
-	case <-ctx.Done():
-		return nil, nil, context.Cause(ctx)
+// enter begins an operation that writes. The next operation finds all entries that were submitted with the returned context applied or refused.
+func (s *Service) enter(ctx context.Context) (context.Context, *records.Transfer, error) {
+	t, err := s.Records.BeginTransfer(ctx)
+	if err != nil {
+		return nil, nil, err
 	}
+	return t.Uninterrupted(ctx), t, nil
 }
 
-// isFull says that a batch is to be stored before a record is added.
-func (s *Service) isFull(b *shard.Batch, rec *message.Record) bool {
-	return !b.Empty() && len(b.Records)+len(b.Commands)+len(rec.Body)+2*sending.RecordRoom > s.Store.Shard.MaxBatch()
-}
+// sizeOf is an upper bound of what a record and the commands for it add to an entry.
+func sizeOf(rec *message.Record) int { return len(rec.Body) + 2*sending.RecordRoom }
 
 // parse yields the records of a source as they are stored here, each in the same variable. After an error it ends.
 func parse(raw []byte) iter.Seq2[*message.Record, error] {

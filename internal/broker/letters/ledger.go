@@ -19,6 +19,9 @@ const (
 	progressTable records.Table[Progress] = "resend-progress" // by group
 )
 
+// SpoolGroup is no consumer group. Its dead letters are the spooled messages that their topics have refused, and a resend returns them there.
+const SpoolGroup = "METAQ_SPOOL"
+
 // tidyPeriod is how often the records of deleted letters are removed.
 const tidyPeriod = 10 * time.Minute
 
@@ -44,13 +47,11 @@ type ResendRoute struct {
 type Ledger struct {
 	store   *store.Store
 	records *records.Store
-	// writing is held from reading the states until their change is applied or has failed, so two requests cannot both resend a letter.
-	writing chan struct{}
 }
 
 // NewLedger makes the ledger of a store. There must be only one for each.
 func NewLedger(st *store.Store, r *records.Store) *Ledger {
-	return &Ledger{store: st, records: r, writing: make(chan struct{}, 1)}
+	return &Ledger{store: st, records: r}
 }
 
 func pageKey(group string, p *page) string {

@@ -6,10 +6,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Update changes the states of a group's letters in one log entry. A shard has one at a time.
@@ -17,8 +14,8 @@ type Update struct {
 	Set
 	ledger *Ledger
 	group  string
-	term   uint64
-	locked bool
+	// transfer lasts from reading the states until their change is applied or has failed, so two requests cannot both resend a letter.
+	transfer *records.Transfer
 
 	obsolete []string
 	written  map[string]*page // by key
@@ -28,19 +25,12 @@ type Update struct {
 
 // Begin waits for the previous update, and reads the states. Call End afterwards.
 func (l *Ledger) Begin(ctx context.Context, group string) (*Update, error) {
-	select {
-	case l.writing <- struct{}{}:
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	u := &Update{ledger: l, group: group, locked: true, written: map[string]*page{}, removed: map[string]bool{}}
-	var err error
-	if u.term = l.store.Term(); u.term == 0 && l.store.Replicated() { // the term is read before the views
-		err = refusal.ErrFollower
-	} else if err = l.store.Allow(entry.KindPutRecord); err == nil {
-		u.Set, u.obsolete, err = l.read(group)
-	}
+	t, err := l.records.BeginTransfer(ctx)
 	if err != nil {
+		return nil, err
+	}
+	u := &Update{ledger: l, group: group, transfer: t, written: map[string]*page{}, removed: map[string]bool{}}
+	if u.Set, u.obsolete, err = l.read(group); err != nil {
 		u.End()
 		return nil, err
 	}
@@ -48,12 +38,7 @@ func (l *Ledger) Begin(ctx context.Context, group string) (*Update, error) {
 }
 
 // End drops the update, unless it is committed.
-func (u *Update) End() {
-	if u.locked {
-		u.locked = false
-		<-u.ledger.writing
-	}
-}
+func (u *Update) End() { u.transfer.End() }
 
 // Mark gives a letter a state other than New. REQUIRES: [Ledger.Has] is true for the letter.
 func (u *Update) Mark(l Letter, s State) {
@@ -92,27 +77,15 @@ func (u *Update) Bytes() int {
 	return (len(u.written)+2)*pageBytes + (len(u.removed)+2)*keyBytes
 }
 
-// Commit stores the changes and waits for them. fill may add messages to the same entry and call Mark; it must not block. It may be nil.
+// Commit stores the changes, waits for them, and ends the update. fill may add messages to the same entry and call Mark; it must not block. It may be nil.
 func (u *Update) Commit(ctx context.Context, fill func(*store.Tx) error) error {
-	st := u.ledger.store
-	tx := st.NewTx()
-	tx.Begin(&shard.Batch{Done: func(*shard.Batch) { <-u.ledger.writing }})
-	var err error
+	defer u.End()
 	if fill != nil {
-		err = fill(tx)
+		if err := u.transfer.Fill(func() error { return fill(u.transfer.Tx) }); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		err = records.AddTo(tx, u.changes()...)
-	}
-	if err != nil || tx.Batch.Empty() {
-		tx.Pause()
-		return err
-	}
-	if st.Replicated() {
-		tx.Batch.Term = u.term
-	}
-	tx.Durable, u.locked = true, false // the batch releases the lock, also if ctx ends first
-	return tx.Commit(ctx)
+	return u.transfer.Commit(ctx, u.changes()...)
 }
 
 func (u *Update) changes() []records.Change {

@@ -80,3 +80,21 @@ func TestALargeTableIsPagedAndExported(t *testing.T) {
 	require.Equal(t, keys[8:], keysOf(texts.Descend(s, keys[7])))
 	require.Len(t, s.Export("texts"), len(keys))
 }
+
+func TestATransferSeesTheLastEntryOfOneThatWasGivenUp(t *testing.T) {
+	s := New(storetest.Open(t))
+	for want := range 50 {
+		ctx, giveUp := context.WithCancel(t.Context())
+		transfer, err := s.BeginTransfer(ctx)
+		require.NoError(t, err)
+		row, _ := numbers.Get(s, "next")
+		require.Equal(t, want, row.Value)
+		giveUp()
+		_, err = s.BeginTransfer(ctx)
+		require.ErrorIs(t, err, context.Canceled, "one runs")
+		if err := transfer.Commit(ctx, numbers.Put("next", want+1)); err != nil {
+			require.ErrorIs(t, err, context.Canceled)
+		}
+		transfer.End()
+	}
+}

@@ -27,10 +27,16 @@ type Store struct {
 	// writing is taken from the comparison of versions until the write is folded or has failed. The log therefore needs no conditions, and
 	// means the same if a part of it is lost.
 	writing chan struct{}
+	// transfers has one value while no transfer runs: the Transfer.pending of the last one.
+	transfers chan chan struct{}
 }
 
 // New gives the records of a store. There must be only one for each.
-func New(st *store.Store) *Store { return &Store{store: st, writing: make(chan struct{}, 1)} }
+func New(st *store.Store) *Store {
+	s := &Store{store: st, writing: make(chan struct{}, 1), transfers: make(chan chan struct{}, 1)}
+	s.transfers <- nil
+	return s
+}
 
 // Now is the time by the broker's clock, in UTC.
 func (s *Store) Now() time.Time { return time.UnixMilli(s.store.Now()).UTC() }
@@ -76,11 +82,6 @@ func (s *Store) Write(ctx context.Context, changes ...Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return s.WriteWith(ctx, new(shard.Batch), changes...)
-}
-
-// WriteWith is Write in one entry with the messages of a batch, which has no Done.
-func (s *Store) WriteWith(ctx context.Context, batch *shard.Batch, changes ...Change) error {
 	for _, c := range changes {
 		if err := c.check(); err != nil {
 			return err
@@ -95,8 +96,7 @@ func (s *Store) WriteWith(ctx context.Context, batch *shard.Batch, changes ...Ch
 		return context.Cause(ctx)
 	}
 	tx := s.store.NewTx()
-	batch.Done = func(*shard.Batch) { <-s.writing }
-	tx.Begin(batch)
+	tx.Begin(&shard.Batch{Done: func(*shard.Batch) { <-s.writing }})
 	for _, c := range changes {
 		if c.expect != nil && *c.expect != s.version(&c.put) {
 			tx.Pause()

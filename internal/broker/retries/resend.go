@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
@@ -44,7 +45,7 @@ func (s *Service) beginResend(ctx context.Context, group string) (*letters.Updat
 	if why := s.store.Refusing.Load(); why != nil {
 		return nil, why
 	}
-	if _, ok := s.store.Group(group); !ok {
+	if _, ok := s.store.Group(group); !ok && group != letters.SpoolGroup {
 		return nil, refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
 	}
 	return s.letters.Begin(ctx, group)
@@ -97,18 +98,42 @@ func (s *Service) prepare(ctx context.Context, u *letters.Update, group string, 
 			"send the message to the lite topic again", pos, name)
 	}
 	c.letter, c.route.Topic = letters.LetterOf(&rec), string(origin)
-	if c.route.To, err = s.ensureResendTopic(ctx, group, c.route.Topic, &rec); err != nil {
+	if group == letters.SpoolGroup {
+		c.send, err = s.copyRefused(c.route.Topic, &rec)
+	} else {
+		c.send, err = s.copyForRetry(ctx, group, c.route.Topic, &rec)
+	}
+	if err != nil {
 		return c, err
 	}
-	retry, _ := s.store.Topic(c.route.To)
-	c.send = sending.NextAttempt(&rec, c.route.To)
-	c.send.Arrived, c.send.Reconsumed, c.send.Properties = true, 0, sending.Confine(rec.Properties, c.route.To)
-	c.send.QueueID = rand.Int32N(max(min(retry.ReadQueues, retry.WriteQueues), 1))
-	for _, name := range ofAttempts {
-		c.send.Properties = message.AppendWithout(nil, c.send.Properties, name)
-	}
+	c.route.To = string(c.send.Topic)
+	to, _ := s.store.Topic(c.route.To)
+	c.send.QueueID = rand.Int32N(max(min(to.ReadQueues, to.WriteQueues), 1))
 	c.listed, err = s.letters.Has(u.Set, c.letter)
 	return c, err
+}
+
+// copyForRetry makes the copy of a group's dead letter, and the retry topic for it.
+func (s *Service) copyForRetry(ctx context.Context, group, topic string, letter *message.Record) (*sending.Request, error) {
+	retry, err := s.ensureResendTopic(ctx, group, topic, letter)
+	if err != nil {
+		return nil, err
+	}
+	r := sending.NextAttempt(letter, retry)
+	r.Arrived, r.Reconsumed, r.Properties = true, 0, message.AppendWithout(nil, sending.Confine(letter.Properties, retry), ofAttempts...)
+	return r, nil
+}
+
+// copyRefused makes the copy of a spooled message for its own topic. A delay begins again.
+func (s *Service) copyRefused(topic string, letter *message.Record) (*sending.Request, error) {
+	if _, ok := s.store.Topic(topic); !ok || strings.HasPrefix(topic, "%") || message.IsSystemTopic(topic) {
+		return nil, refusal.New(refusal.InvalidParameter, "shard %s has no topic %.255s that takes spooled messages: create it there, and send them again",
+			s.store.Config().Name, topic)
+	}
+	r := sending.Copy(letter, []byte(topic), 0)
+	r.Properties = message.AppendWithout(nil, sending.Confine(letter.Properties, topic),
+		message.PropertyRetryTopic, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts)
+	return r, nil
 }
 
 // ensureResendTopic makes the retry topic from which a group gets messages of a topic, and names it.

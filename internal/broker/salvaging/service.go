@@ -4,55 +4,81 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/branches"
+	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
-// progress has a record for each former cluster, by its ID. Part of the on-disk format.
-const progress = records.Table[takeover.Salvaged]("salvaged")
+// Progress has a record for each log of a former cluster. The key is CLUSTER/LOG, or only the cluster's ID for the log that has the shard's own
+// name. Part of the on-disk format.
+const Progress = records.Table[takeover.Salvaged]("salvaged")
 
-// Service stores the messages of former clusters. Its methods may block.
-type Service struct {
-	store    *store.Store
-	records  *records.Store
-	registry *registry.Registry
-	sending  *sending.Service
-	busy     chan struct{} // taken from reading the progress until the outcome of the last write is known
+// Format is the data format that the salvage of a log with another name needs. An older release would take it for the shard's own.
+const Format = 13
+
+// Sources are what the service works with.
+type Sources struct {
+	Store    *store.Store
+	Records  *records.Store
+	Registry *registry.Registry
+	Sending  *sending.Service
+	Branches *branches.Service
+	Spooled  *spooled.Service
 }
 
+// Service stores the messages of former clusters. Its methods may block.
+type Service struct{ src Sources }
+
 // New makes the service.
-func New(st *store.Store, r *records.Store, reg *registry.Registry, send *sending.Service) *Service {
-	return &Service{store: st, records: r, registry: reg, sending: send, busy: make(chan struct{}, 1)}
+func New(src Sources) *Service { return &Service{src} }
+
+// Request is the next messages of a log.
+type Request struct {
+	Cluster  string
+	Log      string // its name, if that is not the shard's
+	Messages []byte
+}
+
+// Records returns the progress of all salvages in this shard, by the keys that it has in the control shard once this shard is removed.
+func (s *Service) Records() map[string]takeover.Salvaged {
+	all := map[string]takeover.Salvaged{}
+	for row := range Progress.Ascend(s.src.Records, "") {
+		if !strings.Contains(row.Key, "/") {
+			row.Key += "/" + s.src.Store.Config().Name
+		}
+		all[row.Key] = row.Value
+	}
+	return all
 }
 
 // Store stores those of some encoded messages that are not salvaged yet, and says how far that has come. After an error the first ones may be stored.
-func (s *Service) Store(ctx context.Context, cluster string, messages []byte, host netip.AddrPort) (takeover.Salvaged, error) {
-	select {
-	case s.busy <- struct{}{}:
-		defer func() { <-s.busy }()
-	case <-ctx.Done():
-		return takeover.Salvaged{}, context.Cause(ctx)
+// catalog is this node's service of the control shard.
+func (s *Service) Store(ctx context.Context, c *clients.Caller, catalog *Service, r Request, host netip.AddrPort) (takeover.Salvaged, error) {
+	t, err := s.src.Records.BeginTransfer(ctx)
+	if err != nil {
+		return takeover.Salvaged{}, err
 	}
-	ctx = s.store.InTerm(context.WithoutCancel(ctx), s.store.Term()) // so the next call finds all entries of this one applied or refused
-	row, _ := progress.Get(s.records, cluster)
-	w := writer{Service: s, cluster: cluster, done: row.Value, tx: s.store.NewTx(), batch: new(shard.Batch)}
-	w.pass = s.sending.In(w.tx)
-	err := s.store.Allow(entry.KindPutRecord)
-	if why := s.store.Refusing.Load(); why != nil && len(messages) > 0 {
-		err = why
+	defer t.End()
+	ctx = t.Uninterrupted(ctx)
+	w := writer{Sources: s.src, catalog: catalog, caller: c, host: host, transfer: t, pass: s.src.Sending.In(t.Tx)}
+	w.resume(r)
+	if len(r.Messages) > 0 {
+		err = s.checkWritable()
 	}
-	for m := new(Message); err == nil && len(messages) > 0; {
-		if messages, err = m.parse(messages); err == nil && m.After(w.done) {
-			err = w.add(ctx, m, host)
+	for m, rest := new(Message), r.Messages; err == nil && len(rest) > 0; {
+		if rest, err = m.parse(rest); err == nil && m.After(w.done) {
+			err = w.add(ctx, m)
 		}
 	}
 	if err == nil {
@@ -61,68 +87,143 @@ func (s *Service) Store(ctx context.Context, cluster string, messages []byte, ho
 	return w.done, err
 }
 
-// writer fills entries with messages, and with the progress that they make.
-type writer struct {
-	*Service
-	cluster string
-	done    takeover.Salvaged // with the batch
-	tx      *store.Tx
-	pass    *sending.Pass
-	batch   *shard.Batch
+func (s *Service) checkWritable() error {
+	if why := s.src.Store.Refusing.Load(); why != nil {
+		return why
+	}
+	if c := s.src.Store.Config(); c.Hold != nil && c.Hold.All {
+		return refusal.New(refusal.Conflict, "shard %s is being imported, and takes no other messages: switch or abandon the import first", c.Name)
+	}
+	return nil
 }
 
-func (w *writer) add(ctx context.Context, m *Message, host netip.AddrPort) error {
-	if !w.batch.Empty() && len(w.batch.Records)+len(m.Record.Body)+2*sending.RecordRoom > w.store.Shard.MaxBatch() {
+// writer fills entries with messages, and with the progress that they make.
+type writer struct {
+	Sources
+	catalog  *Service
+	caller   *clients.Caller
+	host     netip.AddrPort
+	transfer *records.Transfer
+	pass     *sending.Pass
+
+	key          string
+	done, stored takeover.Salvaged // with the next entry, and without it
+}
+
+// resume reads the progress. The control shard has that of an earlier shard of this name.
+func (w *writer) resume(r Request) {
+	inheritedKey := r.Cluster + "/" + w.Store.Config().Name
+	if w.key = r.Cluster; r.Log != "" {
+		w.key += "/" + r.Log
+		inheritedKey = w.key
+	}
+	own, _ := Progress.Get(w.Records, w.key)
+	if inherited, _ := Progress.Get(w.catalog.src.Records, inheritedKey); inherited.Value.After(own.Value) {
+		own = inherited
+	}
+	w.done, w.stored = own.Value, own.Value
+}
+
+func (w *writer) add(ctx context.Context, m *Message) (err error) {
+	known, changes := false, []records.Change(nil)
+	switch c := m.Command.(type) {
+	case *entry.PrepareBranch:
+		err = w.Branches.AdoptPrepare(ctx, w.caller, *c)
+	case *entry.EndBranch:
+		known, err = w.decide(ctx, c)
+	case *entry.PutRecord:
+		known, changes = w.followSpool(m, c)
+	}
+	if err == nil && m.HasRecord() && !known {
+		err = w.store(ctx, m)
+	}
+	if err != nil {
+		return err
+	}
+	_, fromSpool := m.Command.(*entry.PutRecord)
+	if w.done.Entry, w.done.Record = m.Entry, m.Number; m.HasRecord() && (!known || !fromSpool) {
+		w.done.Messages++
+	}
+	if len(changes) > 0 {
+		return w.flush(ctx, changes...)
+	}
+	return nil
+}
+
+// decide ends a branch that is prepared here as the former cluster has ended it, and says whether this shard has the branch's messages.
+func (w *writer) decide(ctx context.Context, end *entry.EndBranch) (committed bool, _ error) {
+	prepared, committed := w.Branches.State(end)
+	if !prepared {
+		return committed, nil
+	}
+	if err := w.flush(ctx); err != nil { // earlier messages go first
+		return false, err
+	}
+	err := w.Branches.AdoptDecision(ctx, w.caller, end)
+	_, committed = w.Branches.State(end)
+	return committed, err
+}
+
+// followSpool says whether a spool has delivered a message to this cluster too. For the command behind the messages it returns the change that
+// keeps the spool from delivering them later.
+func (w *writer) followSpool(m *Message, c *entry.PutRecord) (delivered bool, _ []records.Change) {
+	former, ok := spooled.RecordOf(c)
+	own, _ := w.Spooled.Progress(w.catalog.src.Spooled, former.ID)
+	switch {
+	case !ok:
+	case m.HasRecord(): // the entry may have dropped duplicates, so this is an upper bound of the message's number
+		return former.Next()-1-int64(m.Following) < own.Next(), nil
+	case own.Next() < former.Next():
+		former.Salvaged = true
+		return false, []records.Change{former.Put()}
+	}
+	return false, nil
+}
+
+func (w *writer) store(ctx context.Context, m *Message) error {
+	if w.transfer.Full(len(m.Record.Body) + 2*sending.RecordRoom) {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}
 	}
-	err := w.send(m, host)
+	err := w.send(m)
 	if errors.Is(err, store.ErrCold) {
 		if err = w.flush(ctx); err == nil {
 			err = w.provide(ctx, m)
 		}
 		if err == nil {
-			err = w.send(m, host)
+			err = w.send(m)
 		}
 	}
-	if err == nil {
-		w.done = takeover.Salvaged{Entry: m.Entry, Record: m.Number, Messages: w.done.Messages + 1}
-	} else if topic, _ := m.Destination(); errors.Is(err, store.ErrCold) || refusal.Of(err).Reason == refusal.TopicNotFound {
-		err = refusal.New(refusal.TopicNotFound, "shard %s has no topic %s: create it there, and repeat the command", w.store.Config().Name, topic)
+	if topic, _ := m.Destination(); errors.Is(err, store.ErrCold) || err != nil && refusal.Of(err).Reason == refusal.TopicNotFound {
+		err = refusal.New(refusal.TopicNotFound, "shard %s has no topic %s: create it there, and repeat the command", w.Store.Config().Name, topic)
 	}
 	return err
 }
 
-func (w *writer) send(m *Message, host netip.AddrPort) error {
+func (w *writer) send(m *Message) error {
 	r := m.request()
-	r.StoreHost = host
-	w.tx.Begin(w.batch)
-	defer w.tx.Pause()
-	_, err := w.pass.Send(admission.Copied(), r)
-	return err
+	r.StoreHost = w.host
+	return w.transfer.Fill(func() error {
+		_, err := w.pass.Send(admission.Copied(), r)
+		return err
+	})
 }
 
 // provide makes what the broker makes by itself: topics of retries and dead letters, and lite topics.
 func (w *writer) provide(ctx context.Context, m *Message) error {
 	if topic, _ := m.Destination(); message.IsDLQTopic(topic) {
-		return w.registry.EnsureQueue(ctx, topic)
+		return w.Registry.EnsureQueue(ctx, topic)
 	}
-	_, err := w.sending.Stage(ctx, admission.Copied(), m.request())
+	_, err := w.Sending.Stage(ctx, admission.Copied(), m.request())
 	return err
 }
 
-func (w *writer) flush(ctx context.Context) error {
-	if w.batch.Empty() {
+func (w *writer) flush(ctx context.Context, changes ...records.Change) error {
+	if !w.done.After(w.stored) {
 		return nil
 	}
-	w.done.Time = w.records.Now()
-	w.tx.Begin(w.batch)
-	err := records.AddTo(w.tx, progress.Put(w.cluster, w.done))
-	w.tx.Pause()
-	if err == nil {
-		err = w.store.Submit(ctx, w.batch)
-	}
-	w.batch = new(shard.Batch)
-	return err
+	w.done.Time = w.Records.Now()
+	w.stored = w.done
+	return w.transfer.Commit(ctx, append(changes, Progress.Put(w.key, w.done))...)
 }

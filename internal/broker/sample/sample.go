@@ -24,9 +24,10 @@ type Sample struct {
 	Slowed         []Slowing // in all shards
 	Breakers       []Breaker // that have tripped, by group
 
-	Region  string // the active one
-	Zones   []Zone
-	Standby []Standby
+	Region   string // the active one
+	Zones    []Zone
+	Standby  []Standby
+	Takeover Takeover
 }
 
 // Totals are sums over all shards.

@@ -16,3 +16,10 @@ type Standby struct {
 	Lag                 time.Duration // the age of the oldest entry that it lacks
 	RetentionUse        float64       // the share that it lacks of what retention keeps; at 1 it may need a snapshot
 }
+
+// Takeover is the last one that has led to the cluster; zero if there was none.
+type Takeover struct {
+	Time       time.Time
+	Unsalvaged []string // the shards for which no folder was read yet
+	Foreign    []string // former addresses that answer as another cluster
+}

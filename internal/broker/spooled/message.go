@@ -9,14 +9,16 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
 // sender precedes the record of a message, as one line of JSON. Part of the on-disk format.
 type sender struct {
 	admission.Identity
-	Producer string `json:",omitempty"`
-	Member   bool   `json:",omitempty"` // of a batch
+	Producer string  `json:",omitempty"`
+	Member   bool    `json:",omitempty"` // of a batch
+	TopicID  *uint64 `json:",omitempty"` // nil if an older release has kept the message
 }
 
 // maxProducer is longer than the name of any approved group, in bytes. It bounds what each member of a batch repeats.
@@ -48,7 +50,7 @@ func (s *Service) Accept(c *clients.Caller, request *sending.Request, shard stri
 		return a, err
 	}
 	a.Sent.Key, _ = message.Property(r.Properties, message.PropertyUniqueKey)
-	line, err := json.Marshal(sender{c.Identity, string(r.Producer[:min(len(r.Producer), maxProducer)]), r.Batch})
+	line, err := json.Marshal(sender{c.Identity, string(r.Producer[:min(len(r.Producer), maxProducer)]), r.Batch, new(s.topicID(r.Topic))})
 	if err != nil {
 		return a, err
 	}
@@ -86,6 +88,21 @@ func decode(b []byte) (*decoded, error) {
 
 func (m *decoded) request() *sending.Request {
 	return sending.FromSpool(&m.Record, &clients.Caller{Identity: m.Identity, Host: m.StoreHost}, m.Producer, m.Member)
+}
+
+// topicID is 0 if the topic has no ID, or does not exist.
+func (s *Service) topicID(name []byte) uint64 {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	if t := s.store.Topics.Get(name); t != nil {
+		return t.ID
+	}
+	return 0
+}
+
+// remade reports whether this shard's topic is another one than that for which a message was kept.
+func (s *Service) remade(m *decoded) bool {
+	return m.TopicID != nil && entry.Remade(*m.TopicID, s.topicID(m.Topic))
 }
 
 // Keeper is a node's spool, as the protocols see it. Its methods do not block.

@@ -2,6 +2,7 @@ package spooled
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Service is the spooled messages of one shard. Its methods may block.
@@ -38,6 +40,7 @@ type Spool struct {
 	Refused   int64     `json:"refused" doc:"Those that the leader has put into the topic %DLQ%METAQ_SPOOL instead."`
 	Lost      int64     `json:"lost" doc:"Those in a damaged part of the node's file."`
 	Refusals  []string  `json:"refusals,omitempty" doc:"The first different causes."`
+	Salvaged  bool      `json:"salvaged,omitempty" doc:"The messages were read from the folder of a stopped node."`
 }
 
 // Next is the number of the first message that the shard has not dealt with.
@@ -45,6 +48,24 @@ func (s *Spool) Next() int64 { return s.Delivered + s.Refused + s.Lost }
 
 // spools has the records by ID.
 const spools = records.Table[Spool]("spools")
+
+// Put is the change that stores the record.
+func (s *Spool) Put() records.Change { return spools.Put(s.ID, *s) }
+
+// RecordOf returns the record that a command of a log stores, if it is that of a spool.
+func RecordOf(c *entry.PutRecord) (s Spool, ok bool) {
+	ok = c.Table == string(spools) && json.Unmarshal([]byte(c.Value), &s) == nil && s.ID == c.Key
+	return s, ok
+}
+
+// Progress returns the record of a spool. The control shard, whose service is catalog, has those of the shards that were removed.
+func (s *Service) Progress(catalog *Service, id string) (_ Spool, known bool) {
+	own, known := spools.Get(s.records, id)
+	if inherited, ok := spools.Get(catalog.records, id); ok && inherited.Value.Next() > own.Value.Next() {
+		return inherited.Value, true
+	}
+	return own.Value, known
+}
 
 // keptRecords is how many finished spools of a node a shard remembers.
 const keptRecords = 20
@@ -57,9 +78,13 @@ func (s *Service) Spools() (list []Spool) {
 	return list
 }
 
-// outdated deletes the oldest records of a node that begins another spool. A node removes each file before it goes on, so no repeat needs them.
-func (s *Service) outdated(node string) (changes []records.Change) {
-	rows := slices.DeleteFunc(spools.WithPrefix(s.records, ""), func(r records.Row[Spool]) bool { return r.Value.Node != node || r.Value.Next() < r.Value.Kept })
+// outdated deletes the oldest records of a node that begins another spool for a shard. A node removes each file before it goes on, so no repeat
+// needs them. A salvage removes no file, so its records stay.
+func (s *Service) outdated(next *Spool) (changes []records.Change) {
+	rows := slices.DeleteFunc(spools.WithPrefix(s.records, ""), func(r records.Row[Spool]) bool {
+		old := &r.Value
+		return old.Node != next.Node || old.Shard != next.Shard || old.Salvaged || old.Next() < old.Kept
+	})
 	slices.SortFunc(rows, func(a, b records.Row[Spool]) int { return cmp.Compare(b.Version, a.Version) })
 	for _, row := range rows[min(len(rows), keptRecords-1):] {
 		changes = append(changes, spools.Delete(row.Key))

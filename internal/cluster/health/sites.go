@@ -37,12 +37,17 @@ func (z ZoneStatus) String() string {
 type StandbyStatus struct {
 	Region     string  `json:"region"`
 	Nodes      int     `json:"nodes"`
-	Ready      int     `json:"ready"`      // those that are in sync in every shard
-	LagSeconds float64 `json:"lagSeconds"` // the age of the oldest entry that one of them lacks, in the shards that have a leader
+	Ready      int     `json:"ready"`                // those that are in sync in every shard
+	LagSeconds float64 `json:"lagSeconds"`           // the age of the oldest entry that one of them lacks, in the shards that have a leader
+	LagUnknown bool    `json:"lagUnknown,omitempty"` // a shard has no leader in reach, and only a leader knows the lag
 }
 
 // String is a line for the operator.
 func (s StandbyStatus) String() string {
+	if s.LagUnknown {
+		return fmt.Sprintf("standby region %s: the lag is unknown, because not every shard has a leader in reach. "+
+			"If the active region is lost, go on with `metaq cluster takeover`", s.Region)
+	}
 	return fmt.Sprintf("standby region %s: %d of %d nodes are ready, and the lag is %.1f s", s.Region, s.Ready, s.Nodes, s.LagSeconds)
 }
 
@@ -84,6 +89,7 @@ func (s *Status) standby(lags []StandbyLag) (list []StandbyStatus) {
 		if r.Region, r.Nodes = node.Region, r.Nodes+1; !slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return !slices.ContainsFunc(s.Nodes, ready) }) {
 			r.Ready++
 		}
+		r.LagUnknown = slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return s.Leader == "" })
 		for _, lag := range lags {
 			if lag.Node == node.Address {
 				r.LagSeconds = max(r.LagSeconds, lag.Age.Seconds())

@@ -27,6 +27,8 @@ type Status struct {
 	Losses    []noderecord.Loss `json:"losses,omitempty"` // of the last 30 days, oldest first
 
 	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // oldest first
+	Foreign   []string            `json:"foreign,omitempty"`   // addresses that a takeover has given up, and that answer as another cluster
+	Restored  *Restore            `json:"restored,omitempty"`  // until 30 days after its release
 }
 
 // ShardStatus is how a shard is.

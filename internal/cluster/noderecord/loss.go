@@ -13,6 +13,7 @@ const maxLosses = 4
 // Loss is an election in which a majority may have lost the end of a shard's log. What was acknowledged behind Position, if anything, is missing.
 type Loss struct {
 	Shard    string    `json:"shard"`
+	Epoch    int       `json:"epoch,omitempty"` // tells the shard from a later one of its name
 	Elected  time.Time `json:"elected"`
 	Entry    uint64    `json:"entry"`            // the last one that was left
 	Position int64     `json:"position"`         // where that ends

@@ -39,6 +39,10 @@ type Record struct {
 	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
 	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
 
+	Rejoin *Rejoin `json:"rejoin,omitempty"` // until the node belongs to a cluster again
+
+	Restored map[string]time.Time `json:"restored,omitempty"` // where the restored logs end, by shard, until their loss is noted; replaced, never changed
+
 	Losses []Loss `json:"losses,omitempty"` // of all shards, oldest first; replaced, never changed
 }
 
@@ -89,4 +93,30 @@ func (r *Record) Secede(held map[string]bool, forks ...takeover.Fork) {
 		h.Held = held[name]
 		r.Shards[name] = h
 	}
+}
+
+// Rejoin is what a node whose data were set aside still knows of its cluster. Such a node never founds one.
+type Rejoin struct {
+	Cluster   string   `json:"cluster,omitempty"` // empty if the record was damaged
+	Fenced    bool     `json:"fenced,omitempty"`  // that cluster was given up
+	Addresses []string `json:"addresses,omitempty"`
+}
+
+// Accepts says whether the node may join the cluster of another one: its own, or one that has taken over from that.
+func (j *Rejoin) Accepts(other *Record) bool {
+	return other.Cluster != "" && (j.Cluster == "" || other.Cluster == j.Cluster && !j.Fenced || slices.Contains(other.Former, j.Cluster))
+}
+
+// Rejoining is the record with which the node joins its cluster as a new member.
+func (r *Record) Rejoining() Record {
+	j := &Rejoin{Cluster: r.Cluster, Fenced: r.Fenced}
+	if r.Pending != nil { // the other survivors may go on without it, under another ID
+		j.Cluster, j.Fenced = r.Pending.From, true
+	}
+	for _, m := range r.Known {
+		j.Addresses = append(j.Addresses, m.Address)
+	}
+	slices.Sort(j.Addresses)
+	j.Addresses = slices.Compact(j.Addresses)
+	return Record{Rejoin: j}
 }

@@ -23,7 +23,7 @@ type Client struct {
 	Address, Secret string
 	Dial            wire.DialFunc // default a net.Dialer's
 	Shard           string        // of MoveLeader and RecoverShard; default the control shard
-	Discard         bool          // of Rebalance: a shard is dropped although it has consumed messages
+	Discard         bool          // Rebalance drops a shard with consumed messages; Remove and Replace give up the node's spool
 	Progress        func(string)  // is told what a change waits for; may be nil
 
 	Audited     bool                   // the caller writes the audit trail, because it knows the user
@@ -43,7 +43,7 @@ func (o Client) MoveLeader(ctx context.Context, to string, dryRun bool) (outcome
 
 // Remove returns when the node at an address is no member any more. It says what was done or, in a dry run, would be.
 func (o Client) Remove(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
-	return o.await(ctx, wire.Request{Op: wire.OpRemove, Node: node, DryRun: dryRun})
+	return o.await(ctx, wire.Request{Op: wire.OpRemove, Node: node, Discard: o.Discard, DryRun: dryRun})
 }
 
 // Add returns when a node that was started with --join is a member and has its share of the shards.
@@ -53,7 +53,7 @@ func (o Client) Add(ctx context.Context, node string, dryRun bool) (outcome stri
 
 // Replace removes a node as soon as another one is a member, which may have the same address.
 func (o Client) Replace(ctx context.Context, node, by string, dryRun bool) (outcome string, err error) {
-	return o.await(ctx, wire.Request{Op: wire.OpReplace, Node: node, By: by, DryRun: dryRun})
+	return o.await(ctx, wire.Request{Op: wire.OpReplace, Node: node, By: by, Discard: o.Discard, DryRun: dryRun})
 }
 
 // Rebalance returns when there are so many shards (0: as now), and their replicas and leads are spread evenly.

@@ -112,6 +112,10 @@ func (l Layout) With(name string) Layout {
 	return l
 }
 
+// FirstEpoch is the epoch with which the present shard of a name was added. With the name it identifies the shard: lower epochs are those of
+// shards that were dropped.
+func (l Layout) FirstEpoch(name string) int { return l.Dropped[name] + 1 }
+
 // Without is the layout in which a shard is dropped.
 func (l Layout) Without(name string) Layout {
 	l = l.Clone()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -22,7 +23,8 @@ type Takeover struct {
 	Complete bool                `json:"complete,omitempty" doc:"All shards have had a leader since."`
 	Adopted  []string            `json:"adopted,omitempty" doc:"Topics that only other shards than the control shard had; 100 at most."`
 	Fenced   []string            `json:"fenced,omitempty" doc:"The nodes that were given up, have come back in reach, and have stopped."`
-	Salvaged map[string]Salvaged `json:"salvaged,omitempty" doc:"By shard."`
+	Rejoined []string            `json:"rejoined,omitempty" doc:"Those of their addresses at which this cluster has members."`
+	Salvaged map[string]Salvaged `json:"salvaged,omitempty" doc:"By shard; SHARD@EPOCH for a log that the former cluster has begun behind the fork."`
 }
 
 // Node is a survivor.
@@ -60,12 +62,26 @@ type Fork struct {
 	Voters []uint64 `json:"voters" doc:"The survivors that have kept their replicas."`
 }
 
+// LogName names a log that the former cluster has begun behind the fork for a shard. It has nothing in common with the shard's earlier log.
+func LogName(shard string, epoch int) string { return fmt.Sprintf("%s@%d", shard, epoch) }
+
+// ShardOf undoes [LogName]. Any other log has the name of its shard.
+func ShardOf(log string) string {
+	shard, _, _ := strings.Cut(log, "@")
+	return shard
+}
+
 // Salvaged says how far the old cluster's part of a shard has been sent again.
 type Salvaged struct {
 	Entry
 	Record   int       `json:"record" doc:"The number of the last message in that entry."`
 	Messages int64     `json:"messages"`
 	Time     time.Time `json:"time,omitzero"`
+}
+
+// After reports whether a salvage has come further than another one.
+func (s Salvaged) After(o Salvaged) bool {
+	return cmp.Or(s.Compare(o.Entry), cmp.Compare(s.Record, o.Record)) > 0
 }
 
 // Pending is a takeover that a node has entered and not applied to its replicas yet.

@@ -44,7 +44,9 @@ func (t *Takeover) Messages() (n int64) {
 
 // Unfenced are the nodes that were given up and have not been in reach since.
 func (t *Takeover) Unfenced() []string {
-	return slices.DeleteFunc(slices.Clone(t.GivenUp), func(address string) bool { return slices.Contains(t.Fenced, address) })
+	return slices.DeleteFunc(slices.Clone(t.GivenUp), func(address string) bool {
+		return slices.Contains(t.Fenced, address) || slices.Contains(t.Rejoined, address)
+	})
 }
 
 // String reports a takeover that has happened, in several lines.

@@ -21,6 +21,7 @@ var (
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
+		"takeover": "Takeover not salvaged", "second-cluster": "A second cluster answers",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
 		"backup-age": "Backup too old", "removal-stalled": "Removal stalled",
 		"breaker": "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"strings"
+
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -20,4 +22,24 @@ func (v *view) backups() ui.Block {
 		t.Add(kit.Mono(b.ID), v.When(b.Time), kit.Text(b.Place), kit.Text(kit.Size(float64(b.Bytes))))
 	}
 	return v.Card("Newest backup", t)
+}
+
+// restoredNotice says that the cluster is a copy, and what it holds back.
+func (v *view) restoredNotice() ui.Block {
+	if v.Backups == nil {
+		return nil
+	}
+	status, _ := v.Backups.Status(v.caller) // the card shows the error
+	r := status.Restored
+	if !r.Held() {
+		return nil
+	}
+	facts := ui.Facts{v.Fact("Backup", kit.Mono(r.Backup)), v.Fact("Missing after", kit.Text(kit.Stamp(r.At)))}
+	for _, i := range r.Imports {
+		facts = append(facts, v.Fact("Import on hold", kit.Text(i.Shard).Noting(v.T("Not registered with %s", strings.Join(i.Nameservers, ", ")))))
+	}
+	return ui.Notice{
+		Tone: ui.Warn, Title: v.T("This is a restored copy."), Text: v.T("Its alarms are marked as those of a copy. Release it if it replaces the original."),
+		Facts: append(facts, v.Fact("Next step", kit.Mono("metaq backup release"))),
+	}
 }

@@ -132,7 +132,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 			p.Actions = append(p.Actions, v.Link("Dismiss", filtered("dismiss", "")))
 			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Dismiss selected", at("dead-letters", group, "dismiss")))
 		}
-		if changes && !resending && v.Manage.HasGroup(group) {
+		if changes && !resending && v.Manage.CanResend(v.caller, group) {
 			p.Actions = append(p.Actions, v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
 			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Send selected again", at("dead-letters", group, "resend")))
 		}

@@ -51,7 +51,7 @@ func (v *view) message() (*ui.Page, error) {
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
 		again := m.Compression == "" && !m.Hidden && v.maySend(m.Topic)
 		if dead {
-			again = v.may(admission.Redeliver) && v.Manage.HasGroup(group) && !v.resending(group)
+			again = v.may(admission.Redeliver) && v.Manage.CanResend(v.caller, group) && !v.resending(group)
 		}
 		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly() && !m.Hidden, "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}

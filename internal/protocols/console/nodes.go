@@ -27,7 +27,7 @@ func (v *view) nodes() (*ui.Page, error) {
 			Facts: ui.Facts{v.Fact("Next step", kit.Mono("metaq cluster status"))},
 		})
 	}
-	p.Add(v.imports(), v.removals(), v.spools(), v.takeovers(), v.Card("Replicas", v.replicas()), v.backups())
+	p.Add(v.restoredNotice(), v.imports(), v.removals(), v.spools(), v.takeovers(), v.Card("Replicas", v.replicas()), v.backups())
 	return p.Add(v.Card("Settings", v.Filters(v.Field("Name", "q", "")), v.settings())), nil
 }
 

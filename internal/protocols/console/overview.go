@@ -30,7 +30,7 @@ func (v *view) overview() (*ui.Page, error) {
 		tiles[i].URL = root + address
 	}
 	p := &ui.Page{Title: v.T("Overview"), Refresh: kit.Refresh}
-	return p.Add(v.health(firing), v.importNotice(), tiles,
+	return p.Add(v.health(firing), v.restoredNotice(), v.importNotice(), tiles,
 		ui.Columns{
 			v.Card("Groups furthest behind", v.furthestBehind()).With(v.Link("All groups", kit.With(at("groups"), "sort", "age"))),
 			v.Card("Busiest topics", v.busiest()).With(v.Link("All topics", kit.With(at("topics"), "sort", "in"))),

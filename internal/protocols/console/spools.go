@@ -17,7 +17,7 @@ func (v *view) spools() ui.Block {
 	if err != nil {
 		return v.trouble(err)
 	}
-	if len(r.Partitions) == 0 {
+	if len(r.Partitions)+len(r.Discarded) == 0 {
 		return nil
 	}
 	t := v.Table("First message", "Nodes", "Kept on the node", "Entered the topic", "Refused by the leader", "Damaged data", "Not delivered yet")
@@ -28,7 +28,16 @@ func (v *view) spools() ui.Block {
 		}
 		t.Add(v.When(p.Began), kit.Mono(strings.Join(p.Nodes, " ")), kit.Number(p.Kept), kit.Number(p.Delivered), refused, kit.Number(p.Lost), kit.Number(p.Waiting))
 	}
-	card := v.Card("Messages kept during partitions", t)
+	card := v.Card("Messages kept during partitions")
+	if len(r.Partitions) > 0 {
+		card.Blocks = append(card.Blocks, t)
+	}
+	for _, d := range r.Discarded {
+		card.Blocks = append(card.Blocks, ui.Notice{
+			Tone: ui.Bad, Title: v.T("Node %s was removed with its spool, so messages may be lost.", d.Node),
+			Facts: ui.Facts{v.Fact("Time", v.When(d.Time)), v.Fact("Next step", kit.Mono("metaq cluster salvage"))},
+		})
+	}
 	if len(r.Unreported) > 0 {
 		card.Blocks = append(card.Blocks, ui.Notice{Tone: ui.Warn, Title: v.T("These nodes have not reported, and may have more messages: %s", strings.Join(r.Unreported, ", "))})
 	}

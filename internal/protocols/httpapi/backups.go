@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
@@ -28,6 +29,9 @@ func (a *API) backupRoutes(r routes) {
 	})
 	routeNoContent(r, "POST /backups", "finish-backup", "Report a complete backup", func(ctx context.Context, c *broker.Caller, in *struct{ Body backups.Backup }) (none, error) {
 		return none{}, b.Finish(ctx, c, in.Body)
+	})
+	route(r, "POST /backups/release", "release-restore", "Let a restored cluster replace the original", func(ctx context.Context, c *broker.Caller, _ *none) (health.Restore, error) {
+		return b.Release(ctx, c)
 	})
 	route(r, "POST /backups/cut", "cut-logs", "Find where the logs of all shards end at one moment", func(ctx context.Context, c *broker.Caller, _ *none) (backup.Cut, error) {
 		return b.Cut(ctx, c)

@@ -47,7 +47,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 		Properties: message.AppendProperty(message.AppendProperty(nil, message.PropertyMultiDispatch, all), message.PropertyRetryTopic, "U"),
 	}
 	salvaged := salvaging.Message{Entry: takeover.Entry{Term: 1, Index: 1}, Record: record}
-	_, err = r.b.Salvager.Store(ctx, "former", salvaged.Append(nil), conformance.StoreHost)
+	_, err = r.b.Salvager.Store(ctx, new(broker.Caller), r.b.Salvager, salvaging.Request{Cluster: "former", Messages: salvaged.Append(nil)}, conformance.StoreHost)
 	require.NoError(t, err)
 	requireInOwn(3)
 

@@ -168,6 +168,7 @@ var routeRules = map[string]routeRule{
 	// Backups. The bytes of a shard do not pass the control shard's leader.
 	"GET /backups":              {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /backups":             {action: admission.BackUp, resource: admission.Cluster},
+	"POST /backups/release":     {action: admission.BackUp, resource: admission.Cluster},
 	"POST /backups/cut":         {action: admission.BackUp, resource: admission.Cluster},
 	"POST /backups/{shard}/log": {action: admission.BackUp, resource: admission.Cluster, anyNode: true},
 	"GET /backups/{shard}/base": {action: admission.BackUp, resource: admission.Cluster, repeatable: true, anyNode: true},
@@ -190,6 +191,7 @@ var routeRules = map[string]routeRule{
 	// Takeover and salvage.
 	"POST /cluster/takeover":                    {action: admission.RecoverShard, resource: admission.Shard, anyNode: true},
 	"GET /takeovers":                            {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /cluster/spools/salvage":              {action: admission.RecoverShard, resource: admission.Shard},
 	"POST /takeovers/{cluster}/salvage/{shard}": {action: admission.RecoverShard, resource: admission.Shard},
 
 	// The server and the cluster.

@@ -39,6 +39,12 @@ type NodeChange struct {
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
+// NodeRemoval is about a node that is taken out.
+type NodeRemoval struct {
+	NodeChange
+	DiscardSpool bool `json:"discard_spool,omitempty" doc:"Go on although the node has, or may have, messages that it has not delivered. It needs an administrator."`
+}
+
 type clusterOutcome struct {
 	Outcome string `json:"outcome" doc:"What was done or, in a dry run, would be."`
 }
@@ -59,7 +65,7 @@ func (a *API) clusterRoutes(r routes) {
 		DryRun bool   `json:"dry_run,omitempty"`
 	}
 	type replacement struct {
-		NodeChange
+		NodeRemoval
 		By string `json:"by,omitempty" maxLength:"300" doc:"The new node; unless given, one at the same address."`
 	}
 	type rebalancing struct {
@@ -92,7 +98,7 @@ func (a *API) clusterRoutes(r routes) {
 		return m.PromoteNode(ctx, c, in.Node, in.DryRun)
 	})
 	clusterRoute(r, "replace", "Replace a node", func(ctx context.Context, c *broker.Caller, in replacement) (string, error) {
-		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DryRun)
+		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DiscardSpool, in.DryRun)
 	})
 	clusterRoute(r, "rebalance", "Spread shards evenly, or add or remove some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
 		return m.Rebalance(ctx, c, in.Shards, in.Discard, in.DryRun)
@@ -100,7 +106,7 @@ func (a *API) clusterRoutes(r routes) {
 	clusterRoute(r, "recover", "Recover a shard whose majority is gone", func(ctx context.Context, c *broker.Caller, in shardRecovery) (string, error) {
 		return m.RecoverShard(ctx, c, in.Shard, in.Node, in.DryRun)
 	})
-	clusterRoute(r, "remove", "Take a node out", func(ctx context.Context, c *broker.Caller, in NodeChange) (string, error) {
-		return m.RemoveNode(ctx, c, in.Node, in.DryRun)
+	clusterRoute(r, "remove", "Take a node out", func(ctx context.Context, c *broker.Caller, in NodeRemoval) (string, error) {
+		return m.RemoveNode(ctx, c, in.Node, in.DiscardSpool, in.DryRun)
 	})
 }

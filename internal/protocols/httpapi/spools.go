@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
@@ -15,4 +16,8 @@ func (a *API) spoolRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, _ *none) (spooling.Report, error) {
 			return a.opts.Spool.Report(ctx, c)
 		})
+	route(r, "POST /cluster/spools/salvage", "salvage-spool", "Store messages from the spool of a stopped node",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body spooling.SalvagedMessages }) (spooled.Spool, error) {
+			return a.opts.Spool.Salvage(ctx, c, &in.Body)
+		}, bulk)
 }

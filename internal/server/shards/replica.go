@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
@@ -54,7 +55,7 @@ func (u *unit) obtain(ctx context.Context, place *placement.Shard) error {
 		}
 		return err
 	case held.Held && !shard.Discarded(o):
-		return fmt.Errorf("the folder %s is gone, with this node's votes: start with an empty data folder to get a new copy of all shards", o.Dir)
+		return fmt.Errorf("the folder %s is gone, with this node's votes: stop the node, and run `metaq cluster rejoin` on its data folder to get a new copy of all shards", o.Dir)
 	default:
 		held.Held = false
 		if err := node.Hold(u.name, held); err != nil {
@@ -134,7 +135,10 @@ func (u *unit) open(place *placement.Shard) (err error) {
 	node, o := u.opts.Node, u.opts.Broker(u.name)
 	r := &replica{link: node.NewReplica(u.name), failed: make(chan error, 1)}
 	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = place.Founders, r.link.Send, func(err error) { r.failed <- err }
-	o.Config, o.Log, o.Shard.Founder, o.Shard.Refounded = u.config(), u.log, node.Founds(place), place.Epoch > 1
+	first := Layout(u.opts.Control).FirstEpoch(u.name)
+	_, imported := importing.Imports.Get(u.opts.Control.Records, u.name) // its consumers have the offsets of the source
+	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(place)
+	o.Shard.Refounded, o.Shard.NameReused = place.Epoch > first, first > 1 && !imported
 	if r.broker, _, err = broker.Open(o); err != nil {
 		r.link.Close()
 		return err

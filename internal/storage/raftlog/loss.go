@@ -34,7 +34,7 @@ func (n *Node) appendFirst(e *raftpb.Entry) error {
 	if n.opts.Refounded && n.st.last() == 0 || !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
 		n.noteLoss(term)
 	}
-	if n.loss.term != term {
+	if n.loss.term != term && (!n.opts.NameReused || n.st.last() > 0) {
 		return n.appendOwn(e, commitlog.KindEmpty, nil)
 	}
 	return n.appendOwn(e, commitlog.KindMessages, entry.Append(nil, entry.PutLoss(n.opts.Log.Tail(), entry.LossMinutes)))

@@ -48,8 +48,10 @@ type Options struct {
 	Founder bool
 	// Refounded says that the log replaces one that is lost altogether. Its first entry records that.
 	Refounded bool
-	Log       *commitlog.Log
-	FS        vfs.FS
+	// NameReused says that a removed shard had this name. Nothing is lost, but the first entry has consumers' offsets checked as after a loss.
+	NameReused bool
+	Log        *commitlog.Log
+	FS         vfs.FS
 	// StatePath is the file of term and vote.
 	StatePath string
 	Base      Base

@@ -93,7 +93,7 @@ func (n *Node) loadReplica() error {
 	case n.alone():
 		return fmt.Errorf("%w: %s says that the folder belongs to a cluster with voters %v; start it with them", ErrReplica, path, n.replica.members.Voters)
 	case n.replica.id != n.opts.ID:
-		return fmt.Errorf("%w: %s says that the folder is that of replica %d, not %d; give a new replica an empty folder", ErrReplica, path, n.replica.id, n.opts.ID)
+		return fmt.Errorf("%w: %s says that the folder is that of replica %d, not %d; keep it, and give a new replica a new folder", ErrReplica, path, n.replica.id, n.opts.ID)
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (n *Node) rejoin(cutFrames int) error {
 	case n.replica.since > n.st.last():
 		return fmt.Errorf("%w: its log ends at entry %d, and had entry %d on the disk; replace it by a new one", ErrReplica, n.st.last(), n.replica.since)
 	case n.fresh && n.st.last() > 0 && (len(n.opts.Voters) > 1 || n.opts.Voters[0] != n.opts.ID):
-		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; give others an empty folder", ErrReplica, n.replicaPath())
+		return fmt.Errorf("%w: it has a log, but no file %s. Only the sole founder of a cluster may bring data; on others, `metaq cluster rejoin` sets it aside", ErrReplica, n.replicaPath())
 	case n.fresh:
 		if !n.opts.Founder {
 			n.doubt = newDoubt()

@@ -137,7 +137,7 @@ func (s *state) follow(newest uint64, alone bool, log *slog.Logger) error {
 	}
 	if !alone {
 		return fmt.Errorf("read raft state %s: %w: %s. The log is whole; restore the file from a backup of the last stop, "+
-			"or replace this replica by a new one with an empty folder, which gets everything from the others", s.path, ErrState, why)
+			"or run `metaq cluster rejoin` on the data folder to get a new copy from the other nodes", s.path, ErrState, why)
 	}
 	s.term, s.vote = max(newest, s.term), 0
 	if err := s.save(s.term, 0); err != nil && !errors.Is(err, syscall.EROFS) { // the next term is saved before anything is written

@@ -37,8 +37,8 @@ type Options struct {
 
 	ID     uint64   // of this replica; 1
 	Voters []uint64 // the founders, also on replicas that join later; just this one
-	// Founder and Refounded are as in [raftlog.Options].
-	Founder, Refounded bool
+	// Founder, Refounded and NameReused are as in [raftlog.Options].
+	Founder, Refounded, NameReused bool
 
 	Durability   Durability
 	SyncInterval time.Duration // of Async; 200 ms
@@ -290,7 +290,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	s.checkpoint.started = at.Position
 	s.applied.Store(int64(at.Position))
 	ro := raftlog.Options{
-		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Refounded: o.Refounded,
+		ID: o.ID, Voters: o.Voters, Founder: o.Founder, Refounded: o.Refounded, NameReused: o.NameReused,
 		Log: s.log, FS: o.FS, StatePath: o.FS.PathJoin(o.Dir, stateName),
 		Base: raftlog.Base{Position: at.Position, Index: at.Index, Term: at.Term},
 		Now:  o.Now, Apply: apply, Look: s.look, Send: o.Send, Logger: o.Log, ElectionTicks: o.ElectionTicks, RequestedSync: s.syncInline,

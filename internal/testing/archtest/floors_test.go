@@ -55,8 +55,9 @@ var floors = []room{
 	{path: "internal/tools/localcluster", floor: 0, onlyBy: "cmd test"},
 	{path: "internal/testing/testenv", floor: 0, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
-	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"}, // tests only
-	{path: "internal/testing/guards", floor: 9, onlyBy: "nobody"},  // tests only
+	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"},   // tests only
+	{path: "internal/testing/inventory", floor: 7, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/guards", floor: 9, onlyBy: "nobody"},    // tests only
 
 	{path: "internal/base/compress", floor: 1},
 	{path: "internal/base/place", floor: 1},
@@ -150,7 +151,6 @@ var floors = []room{
 	{path: "internal/broker/retention", floor: 5, step: 5, onlyBy: "internal/broker"},
 	{path: "internal/broker/retries", floor: 5, step: 6},
 	{path: "internal/broker/sampling", floor: 5, step: 6},
-	{path: "internal/broker/salvaging", floor: 5, step: 6},
 	{path: "internal/broker/replies", floor: 5, step: 6},
 	{path: "internal/broker/spooled", floor: 5, step: 6},
 	{path: "internal/broker/timers", floor: 5, step: 6},
@@ -159,6 +159,7 @@ var floors = []room{
 	{path: "internal/broker/importing", floor: 5, step: 7},
 	{path: "internal/broker/lite", floor: 5, step: 8},
 	{path: "internal/broker/branches", floor: 5, step: 8},
+	{path: "internal/broker/salvaging", floor: 5, step: 9},
 	{path: "internal/broker/admin", floor: 5, step: 9},
 	{path: "internal/broker", floor: 5, step: 10},
 	{path: "internal/usecases/access", floor: 5, step: 11},

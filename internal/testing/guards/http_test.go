@@ -120,7 +120,7 @@ func httpMoves() []*way {
 func httpCopies() (all []*way) {
 	for _, target := range []string{
 		"POST /backups", "POST /backups/{shard}/log", "GET /backups/{shard}/base", "POST /imports/{shard}/copy", "POST /imports/{shard}/adopt",
-		"POST /imports/{shard}/offsets", "POST /imports/{shard}/compare", "POST /takeovers/{cluster}/salvage/{shard}",
+		"POST /imports/{shard}/offsets", "POST /imports/{shard}/compare", "POST /takeovers/{cluster}/salvage/{shard}", "POST /cluster/spools/salvage",
 	} {
 		all = append(all, route(target, copies|ofCluster, operate, nothing, noFields))
 	}

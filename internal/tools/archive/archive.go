@@ -72,6 +72,16 @@ func (a *Archive) IDs(ctx context.Context) (ids []string, err error) {
 	return ids, err
 }
 
+// objectSizes lists the objects in the place, by name.
+func (a *Archive) objectSizes(ctx context.Context) (map[string]int64, error) {
+	files, err := a.Place.List(ctx, objectsDir)
+	sizes := map[string]int64{}
+	for _, f := range files {
+		sizes[f.Name] = f.Size
+	}
+	return sizes, err
+}
+
 // someIDs is IDs for a caller that needs one at least.
 func (a *Archive) someIDs(ctx context.Context) ([]string, error) {
 	ids, err := a.IDs(ctx)

@@ -41,7 +41,7 @@ type creation struct {
 
 // Create makes a backup. It copies only what neither a complete nor an interrupted backup has left in the place. With an error, only the counts are valid.
 func (a *Archive) Create(ctx context.Context, server *Server) (Created, error) {
-	c := &creation{Archive: a, server: server, stored: map[string]int64{}}
+	c := &creation{Archive: a, server: server}
 	cut, err := server.cut(ctx)
 	if err != nil {
 		return Created{}, err
@@ -75,6 +75,10 @@ func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 		return fmt.Errorf("%s has the backups of another cluster (%s, last on %s): give each cluster a folder or prefix of its own",
 			c.Place, last.Cluster, last.Time.Format(time.RFC3339))
 	}
+	if last != nil && !cut.Copy.IsZero() && last.Time.After(cut.Copy) && !last.Copy.Equal(cut.Copy) {
+		return fmt.Errorf("the server is a restored copy, and its original has made a backup in %s since, on %s: give the copy a place of its own. "+
+			"If it replaces the original, run `metaq backup release`", c.Place, last.Time.Format(time.RFC3339))
+	}
 	c.Manifest = new(Manifest)
 	if begun := c.Unfinished(ctx); begun != nil && begun.Series == cut.Series && (last == nil || begun.Time.After(last.Time)) {
 		c.Shards = begun.Shards
@@ -84,12 +88,8 @@ func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 		}
 		c.Shards = last.Shards
 	}
-	files, err := c.Place.List(ctx, objectsDir)
-	if err != nil {
+	if c.stored, err = c.objectSizes(ctx); err != nil {
 		return err
-	}
-	for _, f := range files {
-		c.stored[f.Name] = f.Size
 	}
 	c.adopt(cut)
 	return c.eachShard(ctx, c.reconcile)
@@ -108,13 +108,13 @@ func (c *creation) newest(ctx context.Context) (*Manifest, error) {
 
 // adopt makes the manifest that of a cut.
 func (c *creation) adopt(cut backup.Cut) {
-	m := &Manifest{Series: cut.Series, Time: cut.Time, Cluster: cut.Cluster, Format: cut.Format, Names: cut.Names}
+	m := &Manifest{Series: cut.Series, Time: cut.Time, Cluster: cut.Cluster, Format: cut.Format, Names: cut.Names, ClusterID: cut.ClusterID, Copy: cut.Copy}
 	for _, at := range cut.Shards {
 		s := c.shard(at.Name)
 		if s == nil || s.SegmentBytes != at.SegmentBytes {
 			s = &Shard{Name: at.Name, SegmentBytes: at.SegmentBytes}
 		}
-		s.RingBytes, m.Shards = max(s.RingBytes, at.RingBytes), append(m.Shards, s)
+		s.Epoch, s.RingBytes, m.Shards = cut.Epochs[at.Name], max(s.RingBytes, at.RingBytes), append(m.Shards, s)
 	}
 	c.Manifest = m
 }

@@ -42,11 +42,15 @@ type Manifest struct {
 	Format  int                          `json:"format"`
 	Names   map[string]map[string]string `json:"names,omitempty"`
 	Shards  []*Shard                     `json:"shards"` // the control shard first
+
+	ClusterID string    `json:"cluster_id,omitempty"`
+	Copy      time.Time `json:"copy,omitzero"` // see backup.Cut
 }
 
 // Shard is a contiguous part of a shard's log, with the bases from which views can be folded.
 type Shard struct {
 	Name         string `json:"name"`
+	Epoch        int    `json:"epoch,omitempty"` // 0 for the control shard, and in the backups of older releases
 	SegmentBytes int64  `json:"segment_bytes"`
 	RingBytes    int64  `json:"ring_bytes"`
 	Bases        []Base `json:"bases"` // oldest first

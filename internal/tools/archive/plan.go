@@ -2,6 +2,7 @@ package archive
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,33 +15,36 @@ import (
 // Plan is what a restore reads.
 type Plan struct {
 	*Manifest
-	At time.Time // the moment that is restored
+	At      time.Time // the moment that is restored
+	Damaged []string  // the IDs of earlier backups that reach the moment, and were passed over
 
 	archive *Archive
-	whole   bool   // each log to its end
-	earlier string // the ID of the backup before, or ""
+	whole   bool     // each log to its end
+	earlier []string // the IDs of the backups before, oldest first
 }
 
-// Plan chooses a backup: the one with an ID, else the first that reaches a time, else the newest.
+// Plan chooses a backup: the one with an ID, else the first whole one that reaches a time, else the newest.
 func (a *Archive) Plan(ctx context.Context, id string, at time.Time) (*Plan, error) {
 	ids, err := a.someIDs(ctx)
 	if err != nil {
 		return nil, err
 	}
+	var damaged []string
 	if id == "" {
 		id = ids[len(ids)-1]
 		if i, _ := slices.BinarySearch(ids, at.UTC().Format(idLayout)); !at.IsZero() && i < len(ids) {
-			id = ids[i]
+			passed, err := a.countDamaged(ctx, ids[i:], at)
+			if err != nil {
+				return nil, err
+			}
+			id, damaged = ids[i+passed], ids[i:i+passed]
 		}
 	}
 	m, err := a.Read(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{Manifest: m, At: at, archive: a, whole: at.IsZero()}
-	if i := slices.Index(ids, id); i > 0 {
-		p.earlier = ids[i-1]
-	}
+	p := &Plan{Manifest: m, At: at, Damaged: damaged, archive: a, whole: at.IsZero(), earlier: ids[:max(slices.Index(ids, id), 0)]}
 	switch {
 	case p.whole:
 		p.At = m.Time
@@ -53,6 +57,28 @@ func (a *Archive) Plan(ctx context.Context, id string, at time.Time) (*Plan, err
 	return p, nil
 }
 
+// countDamaged counts the backups before the first that has all its files and can be restored to a time; 0 if there is none. It reads no object:
+// later backups share a damaged one until it is deleted.
+func (a *Archive) countDamaged(ctx context.Context, ids []string, at time.Time) (int, error) {
+	if len(ids) == 1 {
+		return 0, nil
+	}
+	stored, err := a.objectSizes(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for i, id := range ids {
+		switch m, err := a.Read(ctx, id); {
+		case errors.Is(err, ErrDamaged):
+		case err != nil || at.Before(m.Since()):
+			return 0, err
+		case !slices.ContainsFunc(slices.Collect(m.objects), func(o Object) bool { return stored[o.name()] != o.Stored }):
+			return i, nil
+		}
+	}
+	return 0, nil
+}
+
 func stamp(t time.Time) string { return t.Local().Format("2006-01-02T15:04:05.000Z07:00") }
 
 // String identifies what is restored.
@@ -63,33 +89,63 @@ func (p *Plan) String() string {
 // Source is the part of a plan for one shard.
 type Source struct {
 	*Shard
-	// Until is the time up to which the shard is restored. It is before that of the plan for a shard that was removed before the backup.
+	// Until is the time up to which the shard is restored. It is before that of the plan for a shard that was removed or lost before the backup.
 	Until time.Time
 
 	plan *Plan
 	base Base
 }
 
-// Source finds a shard; nil if no backup has it.
-func (p *Plan) Source(ctx context.Context, name string) (*Source, error) {
-	s := &Source{Shard: p.shard(name), Until: p.At, plan: p}
-	if s.Shard == nil && p.earlier != "" {
-		m, err := p.archive.Read(ctx, p.earlier)
-		if err != nil {
-			return nil, err
+// Source finds a shard as it was at the plan's time; nil if no backup has it. The shard had an epoch then, and was added with firstEpoch. Both are
+// 0 for the control shard.
+func (p *Plan) Source(ctx context.Context, name string, firstEpoch, epoch int) (*Source, error) {
+	for m, earlier := p.Manifest, p.earlier; m != nil; {
+		switch s := m.shard(name); {
+		case s == nil || s.Epoch != 0 && s.Epoch < firstEpoch:
+		case p.whole || s.Epoch == epoch:
+			return p.source(m, s), nil
+		default:
+			if begun, err := p.hadBegun(ctx, s); err != nil {
+				return nil, err
+			} else if begun {
+				return p.source(m, s), nil
+			}
 		}
-		s.Shard, s.Until = m.shard(name), m.Time
+		if m.Time.Before(p.At) { // the shard was added later
+			break
+		}
+		for m = nil; m == nil && len(earlier) > 0; earlier = earlier[:len(earlier)-1] {
+			var err error
+			if m, err = p.archive.Read(ctx, earlier[len(earlier)-1]); err != nil && !errors.Is(err, ErrDamaged) {
+				return nil, err
+			}
+		}
 	}
-	if s.Shard == nil {
-		return nil, nil
+	return nil, nil
+}
+
+// hadBegun says whether a log of another epoch, or of an unknown one, had entries at the plan's time. If not, it is that of a later shard of the
+// name, or has replaced a log that was lost.
+func (p *Plan) hadBegun(ctx context.Context, s *Shard) (begun bool, err error) {
+	if len(s.Log) == 0 || s.Log[0].From > 0 || s.Log[0].Last.Time <= p.At.UnixMilli() {
+		return true, nil
 	}
-	s.base = s.Bases[0]
+	p.archive.advance(0, s.Log[0].Bytes)
+	_, err = p.archive.getPart(ctx, s.Log[0], func(h commitlog.Header) { begun = begun || h.Time <= p.At.UnixMilli() })
+	return begun, err
+}
+
+func (p *Plan) source(m *Manifest, shard *Shard) *Source {
+	s := &Source{Shard: shard, Until: p.At, plan: p, base: shard.Bases[0]}
+	if m.Time.Before(p.At) {
+		s.Until = m.Time
+	}
 	for _, b := range s.Bases {
 		if !b.Time.After(p.At) {
 			s.base = b
 		}
 	}
-	return s, nil
+	return s
 }
 
 // Base reads the base; nil if the log has its beginning.

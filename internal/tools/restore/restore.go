@@ -14,6 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
@@ -25,9 +27,16 @@ import (
 
 // Options say where a backup is restored.
 type Options struct {
-	Folder string
-	Disk   vfs.FS            // default: the machine's
-	Step   func(text string) // is told what takes time; may be nil
+	Folder  string
+	Disk    vfs.FS            // default: the machine's
+	Step    func(text string) // is told what takes time; may be nil
+	Release bool              // the copy replaces the original, so nothing is held
+}
+
+// Result is what was restored.
+type Result struct {
+	Shards []Shard // the control shard first
+	health.Restore
 }
 
 // Shard says how far a shard was restored.
@@ -38,16 +47,17 @@ type Shard struct {
 
 type restore struct {
 	Options
-	plan *archive.Plan
+	plan   *archive.Plan
+	layout placement.Layout // at the plan's time, once the control shard is restored
 }
 
-// Run restores all shards that the cluster had at the plan's time, and returns them, the control shard first. No server opens the folder before Run has
+// Run restores all shards that the cluster had at the plan's time, and says how far. No server opens the folder before Run has
 // succeeded. After a failure it goes on where it has stopped.
-func Run(ctx context.Context, plan *archive.Plan, o Options) (_ []Shard, err error) {
+func Run(ctx context.Context, plan *archive.Plan, o Options) (_ *Result, err error) {
 	if plan.Format > daemon.FormatVersion {
 		return nil, fmt.Errorf("the backup has data format %d, and this program knows formats up to %d: use the release that made it", plan.Format, daemon.FormatVersion)
 	}
-	r := restore{o, plan}
+	r := restore{Options: o, plan: plan}
 	if r.Disk == nil {
 		r.Disk = disk.Default
 	}
@@ -69,30 +79,30 @@ func Run(ctx context.Context, plan *archive.Plan, o Options) (_ []Shard, err err
 	return restored, nil
 }
 
-func (r *restore) all(ctx context.Context) ([]Shard, error) {
-	var layout placement.Layout
+func (r *restore) all(ctx context.Context) (*Result, error) {
+	result := new(Result)
 	control, err := r.shard(ctx, r.plan.Shards[0].Name, func(b *broker.Broker) error {
-		layout = shards.Layout(b)
-		return r.noteBackup(ctx, b)
+		r.layout, result.Restore = shards.Layout(b), r.describe(b)
+		return r.note(ctx, b, result.Restore)
 	})
 	if err != nil {
 		return nil, err
 	}
-	restored := []Shard{control}
-	for i := 1; i < len(layout.Shards); i++ {
-		s, err := r.shard(ctx, layout.Shards[i].Name, func(*broker.Broker) error { return nil })
+	result.Shards = []Shard{control}
+	for i := 1; i < len(r.layout.Shards); i++ {
+		s, err := r.shard(ctx, r.layout.Shards[i].Name, func(*broker.Broker) error { return nil })
 		if err != nil {
 			return nil, err
 		}
-		restored = append(restored, s)
+		result.Shards = append(result.Shards, s)
 	}
 	if len(r.plan.Names) > 0 {
 		if err := nameserver.WriteKV(r.Disk, filepath.Join(r.Folder, "nameserver"), r.plan.Names); err != nil {
 			return nil, err
 		}
 	}
-	if len(restored) > 1 {
-		err = r.secede(layout)
+	if len(result.Shards) > 1 {
+		err = r.secede(result.Shards)
 	} else { // as after a power cut, consumers may have read further than the log goes
 		o := r.options(control.Name)
 		o.Durability = shard.Async
@@ -101,7 +111,11 @@ func (r *restore) all(ctx context.Context) ([]Shard, error) {
 	if err != nil {
 		return nil, err
 	}
-	return restored, daemon.EndRestore(r.Disk, r.Folder, max(r.plan.Format, daemon.ShardsFormat))
+	format := max(r.plan.Format, daemon.ShardsFormat)
+	if result.Held() && len(result.Imports) > 0 {
+		format = max(format, backups.HoldFormat)
+	}
+	return result, daemon.EndRestore(r.Disk, r.Folder, format)
 }
 
 func (r *restore) options(name string) shard.Options {
@@ -111,7 +125,11 @@ func (r *restore) options(name string) shard.Options {
 
 // shard makes a shard's folder, folds its views, and calls use with the open shard.
 func (r *restore) shard(ctx context.Context, name string, use func(*broker.Broker) error) (restored Shard, err error) {
-	source, err := r.plan.Source(ctx, name)
+	var firstEpoch, epoch int
+	if s := r.layout.Find(name); s != nil {
+		firstEpoch, epoch = r.layout.FirstEpoch(name), s.Epoch
+	}
+	source, err := r.plan.Source(ctx, name, firstEpoch, epoch)
 	if err != nil {
 		return restored, err
 	}
@@ -163,18 +181,33 @@ func (r *restore) fold(name string, o shard.Options, use func(*broker.Broker) er
 	return errors.Join(use(b), b.Close())
 }
 
-// noteBackup has the restored cluster go on with the backups that it came from.
-func (r *restore) noteBackup(ctx context.Context, control *broker.Broker) error {
+// describe lists what the copy must not do in the original's name.
+func (r *restore) describe(control *broker.Broker) health.Restore {
+	d := health.Restore{Backup: r.plan.ID(), Cluster: r.plan.ClusterID, At: r.plan.At.UTC(), Time: control.Records.Now()}
+	if r.Release {
+		d.Released = d.Time
+	}
+	for row := range importing.Imports.Ascend(control.Records, "") {
+		d.Imports = append(d.Imports, health.HeldImport{Shard: row.Key, Begun: row.Value.Begun, Nameservers: row.Value.Nameservers})
+	}
+	return d
+}
+
+// note marks the cluster as a copy, and has it go on with the backups that it came from.
+func (r *restore) note(ctx context.Context, control *broker.Broker, d health.Restore) error {
 	bytes, _ := r.plan.Size()
-	newest := backups.Backup{ID: r.plan.ID(), Time: r.plan.At.UTC(), Place: r.plan.Place(), Bytes: bytes}
-	return control.Records.Write(ctx, backups.Table.Put(backups.Key, backups.Status{Series: r.plan.Series, Begun: newest.Time, Newest: &newest}))
+	newest := backups.Backup{ID: d.Backup, Time: d.At, Place: r.plan.Place(), Bytes: bytes}
+	status := backups.Status{Series: r.plan.Series, Begun: newest.Time, Newest: &newest}
+	return control.Records.Write(ctx, backups.Table.Put(backups.Key, status), backups.Restores.Put(backups.Key, d))
 }
 
 // secede makes one new node the only member of all shards. Its first start founds a cluster, which places the shards anew.
-func (r *restore) secede(layout placement.Layout) error {
+func (r *restore) secede(restored []Shard) error {
 	const maxID = 1 << 53 // exact in every reader of JSON
 	record := noderecord.Record{Self: noderecord.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]noderecord.Holding{}}
-	for i, s := range layout.Shards {
+	record.Restored = map[string]time.Time{}
+	for i, s := range r.layout.Shards {
+		record.Restored[s.Name] = restored[i].Until.UTC()
 		o := r.options(s.Name)
 		if o.ID = record.Self.ID; i > 0 {
 			record.Shards[s.Name] = noderecord.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/archive"
@@ -255,4 +256,38 @@ func TestAPositionInsideAnEntryIsNotReportedAsDamage(t *testing.T) {
 	r.send("orders", "one")
 	err := r.api.Do(t.Context(), http.MethodPost, "/backups/broker-a/log", map[string]int{"from": 1, "to": 1 << 20}, nil)
 	require.ErrorContains(t, err, "no entry of shard broker-a begins at position 1")
+}
+
+func TestACopyIsMarkedAndLeavesThePlaceOfALivingOriginalAlone(t *testing.T) {
+	t.Parallel()
+	r, p := start(t, vfs.NewMem()), newPlace()
+	made := r.backUp(p)
+	require.ErrorContains(t, r.api.Do(t.Context(), http.MethodPost, "/backups/release", object{}, nil), "was not restored")
+	back := restored(t, p, time.Time{})
+	var status health.Status
+	back.do("GET /cluster", nil, &status)
+	require.True(t, status.Restored.Held())
+	require.Equal(t, made.Time, status.Restored.At)
+
+	moment()
+	r.backUp(p)
+	_, err := back.tryBackup(p)
+	require.ErrorContains(t, err, "the server is a restored copy")
+	back.do("POST /backups/release", object{}, nil)
+	back.backUp(p)
+}
+
+func TestARestoreToATimePrefersAWholeBackup(t *testing.T) {
+	t.Parallel()
+	r, p := start(t, vfs.NewMem()), newPlace()
+	r.send("orders", "one")
+	at := moment()
+	first := r.backUp(p)
+	require.NoError(t, p.Delete(t.Context(), "objects/"+first.Shards[0].Log[0].SHA256))
+	r.send("orders", "two")
+	r.backUp(p)
+	plan, err := (&archive.Archive{Place: p}).Plan(t.Context(), "", at)
+	require.NoError(t, err)
+	require.Equal(t, []string{first.ID()}, plan.Damaged)
+	require.Equal(t, []string{"one"}, restored(t, p, at).bodies("orders"))
 }

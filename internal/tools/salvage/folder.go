@@ -12,20 +12,23 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/spool"
 	"github.com/metaqio/metaq/message"
 )
 
 // Folder is the data folder of a node.
 type Folder struct {
-	Path       string
-	Cluster    string         // the ID of the node's cluster; empty for a single server
-	Former     []string       // the clusters that this one has taken over from
-	Recoveries map[string]int // by the shards that it has: the epoch of the last recovery
+	Path    string
+	Cluster string                        // the ID of the node's cluster; empty for a single server
+	Former  []string                      // the clusters that this one has taken over from
+	Node    string                        // its address
+	Shards  map[string]noderecord.Holding // those that it has
+	Spool   *spool.Spool                  // is only read
 	// Walk calls fn with the good entries of a shard, from a position on. The frame is valid until fn returns.
 	Walk func(shard string, from message.Position, fn func(commitlog.Frame) error) error
 }
 
-// OpenFolder opens the data folder of a node that was given up, on the machine's disk unless one is given. It takes no lock, and writes nothing.
+// OpenFolder opens the data folder of a stopped node, on the machine's disk unless one is given. It takes no lock, and writes nothing.
 func OpenFolder(disk vfs.FS, path string) (Folder, error) {
 	if disk == nil {
 		disk = vfs.Default
@@ -37,7 +40,7 @@ func OpenFolder(disk vfs.FS, path string) (Folder, error) {
 	if err := daemon.ReadCluster(disk, path, &record); err != nil {
 		return Folder{}, err
 	}
-	f := Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Recoveries: map[string]int{}}
+	f := Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Node: record.Self.Address, Shards: map[string]noderecord.Holding{}}
 	f.Walk = func(name string, from message.Position, fn func(commitlog.Frame) error) error {
 		return commitlog.Walk(filepath.Join(path, name, "log"), disk, from, func(_ string, frame commitlog.Frame) error { return fn(frame) })
 	}
@@ -47,8 +50,11 @@ func OpenFolder(disk vfs.FS, path string) (Folder, error) {
 			continue
 		}
 		if _, err := disk.Stat(filepath.Join(path, name, "raft")); !errors.Is(err, fs.ErrNotExist) {
-			f.Recoveries[name] = record.Shards[name].Fork
+			f.Shards[name] = record.Shards[name]
 		}
+	}
+	if err == nil {
+		f.Spool, err = spool.Open(disk, filepath.Join(path, daemon.SpoolFolder))
 	}
 	return f, err
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -14,25 +15,30 @@ import (
 
 // Shard is what a folder has of one shard behind the fork.
 type Shard struct {
-	Name     string    `json:"name"`
-	Until    time.Time `json:"until,omitzero"` // when the last entry was written
-	Messages int64     `json:"messages"`       // that are not salvaged yet
-	Salvaged int64     `json:"salvaged"`       // of this folder's messages, earlier
-	Gaps     []string  `json:"gaps,omitempty"` // entries that the folder lacks
+	Name     string    `json:"name"`               // or takeover.LogName
+	Until    time.Time `json:"until,omitzero"`     // when the last entry was written
+	Messages int64     `json:"messages"`           // that are not salvaged yet
+	Salvaged int64     `json:"salvaged"`           // of this folder's messages, earlier
+	Gaps     []string  `json:"gaps,omitempty"`     // entries that the folder lacks
+	Branches []string  `json:"branches,omitempty"` // XIDs that are undecided in the folder, and are prepared again
+	Commands int64     `json:"commands,omitempty"` // of XA branches and spools, that are not salvaged yet
 
 	// The following is only listed.
 	Decisions []Decision `json:"decisions,omitempty"` // on half messages and timers from before the fork, which are open again
 	Groups    []string   `json:"groups,omitempty"`    // whose offsets or acknowledgements are missing
 	Changes   int        `json:"changes,omitempty"`   // of topics, groups and settings
+	Imported  int64      `json:"imported,omitempty"`  // copies of messages that the source of an import still serves
 
-	folder *Folder
-	fork   takeover.Fork
-	done   takeover.Salvaged
-	start  message.Position          // of a walk
-	first  message.Position          // of the first entry behind the fork
-	ended  map[message.Position]bool // half and delayed messages behind the fork: true if committed, false if rolled back or recalled
-	topics map[string]entry.Topic    // that were created or changed behind the fork
-	needed map[string]bool           // the topics of Messages
+	folder   *Folder
+	fork     takeover.Fork
+	done     takeover.Salvaged
+	start    message.Position          // of a walk
+	first    message.Position          // of the first entry behind the fork
+	ended    map[message.Position]bool // half and delayed messages behind the fork: true if committed, false if rolled back or recalled
+	topics   map[string]entry.Topic    // that were created or changed behind the fork
+	needed   map[string]bool           // the topics of Messages
+	decided  map[string]bool           // XIDs that are ended behind the fork
+	switched bool                      // an import's copy has ended behind the fork, so its source may be gone
 }
 
 // Decision is how the former cluster has ended a transaction or a timer.
@@ -43,8 +49,11 @@ type Decision struct {
 }
 
 // plan reads a shard's log twice: a message's fate lies behind it.
-func (f *Folder) plan(fork takeover.Fork, done takeover.Salvaged) (s *Shard, err error) {
-	s = &Shard{Name: fork.Shard, folder: f, fork: fork, done: done, ended: map[message.Position]bool{}, topics: map[string]entry.Topic{}, needed: map[string]bool{}}
+func (f *Folder) plan(name string, fork takeover.Fork, done takeover.Salvaged) (s *Shard, err error) {
+	s = &Shard{
+		Name: name, folder: f, fork: fork, done: done,
+		ended: map[message.Position]bool{}, topics: map[string]entry.Topic{}, needed: map[string]bool{}, decided: map[string]bool{},
+	}
 	if s.start, err = f.start(fork); err != nil {
 		return nil, err
 	}
@@ -55,6 +64,9 @@ func (f *Folder) plan(fork takeover.Fork, done takeover.Salvaged) (s *Shard, err
 		}
 		s.Until = time.UnixMilli(c.Time).UTC()
 		s.noteGap(entryOf(c.Header), previous)
+		if c.isImported() {
+			s.Imported += int64(len(c.messages))
+		}
 		for _, command := range c.commands {
 			s.note(command, groups)
 		}
@@ -63,15 +75,34 @@ func (f *Folder) plan(fork takeover.Fork, done takeover.Salvaged) (s *Shard, err
 	if s.Groups = slices.Sorted(maps.Keys(groups)); err != nil || s.Until.IsZero() {
 		return s, err
 	}
-	return s, s.each(func(m *salvaging.Message) error {
-		if topic, _ := m.Destination(); m.After(done) {
-			s.needed[topic] = true
-			s.Messages++
-		} else {
-			s.Salvaged++
+	if s.switched {
+		s.Imported = 0
+	}
+	return s, s.each(s.count)
+}
+
+func (s *Shard) count(m *salvaging.Message) error {
+	switch prepare, prepares := m.Command.(*entry.PrepareBranch); {
+	case !m.After(s.done) && m.HasRecord():
+		s.Salvaged++
+	case !m.After(s.done):
+	case m.HasRecord():
+		topic, _ := m.Destination()
+		s.needed[topic] = true
+		s.Messages++
+	case prepares:
+		s.Branches, s.Commands = append(s.Branches, prepare.XID), s.Commands+1
+		for _, b := range prepare.Messages {
+			var r message.Record
+			if _, err := r.Parse(b); err != nil {
+				return fmt.Errorf("read a message of XA branch %s: %w", prepare.XID, err)
+			}
+			s.needed[string(r.Topic)] = true
 		}
-		return nil
-	})
+	default:
+		s.Commands++
+	}
+	return nil
 }
 
 // noteGap notes entries before one that neither the folder nor the new cluster has.
@@ -107,8 +138,12 @@ func (s *Shard) note(command entry.Command, groups map[string]bool) {
 	case *entry.PutTopic:
 		s.topics[c.Topic.Name] = c.Topic
 		s.Changes++
-	case *entry.DeleteTopic, *entry.PutGroup, *entry.DeleteGroup, *entry.PutOverride, *entry.DeleteOverride, *entry.PopMode, *entry.PrepareBranch, *entry.EndBranch:
+	case *entry.DeleteTopic, *entry.PutGroup, *entry.DeleteGroup, *entry.PutOverride, *entry.DeleteOverride, *entry.PopMode:
 		s.Changes++
+	case *entry.EndBranch:
+		s.decided[c.XID] = true
+	case *entry.PutRecord:
+		s.switched = s.switched || importing.Seals(c)
 	}
 }
 
@@ -120,21 +155,40 @@ func (s *Shard) end(at message.Position, committed bool, outcome string) {
 	}
 }
 
-// each calls fn with the messages to salvage, in order, also with those that are salvaged already. A message is valid until fn returns.
+// each calls fn with the messages and commands to salvage, in order, also with those that are salvaged already. A message is valid until fn returns.
 func (s *Shard) each(fn func(*salvaging.Message) error) error {
 	return s.folder.behind(s.fork, s.start, func(c *content, _ uint64) error {
+		if c.isImported() && !s.switched {
+			return nil
+		}
+		command := c.carried()
 		for i := range c.messages {
 			m := &c.messages[i]
 			committed, ended := s.ended[m.Record.Position]
 			if m.Committed = committed; ended && !committed || c.derives(m) || s.repeats(m) {
 				continue
 			}
+			m.Command, m.Following = command, len(c.messages)-1-i
 			if err := fn(m); err != nil {
 				return err
 			}
 		}
-		return nil
+		if !s.isSentAlone(command, len(c.messages)) {
+			return nil
+		}
+		return fn(&salvaging.Message{Entry: entryOf(c.Header), Number: len(c.messages), Command: command})
 	})
+}
+
+// isSentAlone says whether the cluster needs a command behind the messages of its entry.
+func (s *Shard) isSentAlone(command entry.Command, messages int) bool {
+	switch c := command.(type) {
+	case *entry.PrepareBranch:
+		return !s.decided[c.XID] && len(c.Messages) > 0
+	case *entry.EndBranch:
+		return messages == 0
+	}
+	return command != nil
 }
 
 // repeats says that a message is the retry or the dead letter of one behind the fork, which its group gets anew.

@@ -1,11 +1,15 @@
 package salvage
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -38,8 +42,8 @@ func (l *log) add(term uint64, r *message.Record, commands ...entry.Command) mes
 	return f.Position
 }
 
-func (l log) plan(t *testing.T, fork takeover.Entry, done takeover.Salvaged) (p *Plan, kinds []string) {
-	f := Folder{Walk: func(_ string, from message.Position, fn func(commitlog.Frame) error) (err error) {
+func (l log) folder() *Folder {
+	return &Folder{Walk: func(_ string, from message.Position, fn func(commitlog.Frame) error) (err error) {
 		for i := 0; i < len(l) && err == nil; i++ {
 			if l[i].Position >= from {
 				err = fn(l[i])
@@ -47,7 +51,10 @@ func (l log) plan(t *testing.T, fork takeover.Entry, done takeover.Salvaged) (p 
 		}
 		return err
 	}}
-	s, err := f.plan(takeover.Fork{Shard: "broker-a", End: takeover.End{Entry: fork, Start: 1000 * int64(fork.Index)}}, done)
+}
+
+func (l log) plan(t *testing.T, fork takeover.Entry, done takeover.Salvaged) (p *Plan, kinds []string) {
+	s, err := l.folder().plan("broker-a", takeover.Fork{Shard: "broker-a", End: takeover.End{Entry: fork, Start: 1000 * int64(fork.Index)}}, done)
 	require.NoError(t, err)
 	p = &Plan{Shards: []*Shard{s}}
 	items, err := p.List(0)
@@ -110,5 +117,50 @@ func TestTheForkIsFoundByTermAndIndex(t *testing.T) {
 		p, kinds = lacking.plan(t, fork, done)
 		require.NoError(t, p.CheckGaps(), "another folder has had them")
 		require.Equal(t, []string{"e message"}, kinds)
+	}
+}
+
+func TestBranchesGoWithTheirDecisions(t *testing.T) {
+	var l log
+	prepare := func(xid string) {
+		l.add(1, nil, &entry.PrepareBranch{XID: xid, Messages: [][]byte{message.AppendRecord(nil, record("of-"+xid, xid))}})
+	}
+	prepare("early")
+	prepare("open")
+	prepare("late")
+	l.add(1, record("orders", "early"), &entry.EndBranch{XID: "early", Decision: entry.Commit})
+	l.add(1, nil, &entry.EndBranch{XID: "late", Decision: entry.Rollback})
+	p, kinds := l.plan(t, takeover.Entry{Term: 1, Index: 1}, takeover.Salvaged{})
+	require.Equal(t, []string{"early message"}, kinds)
+	require.Equal(t, []string{"open"}, p.Shards[0].Branches)
+	require.Equal(t, map[string]bool{"orders": true, "of-open": true}, p.Shards[0].needed)
+	var sent []string
+	require.NoError(t, p.Shards[0].each(func(m *salvaging.Message) error {
+		sent = append(sent, fmt.Sprintf("%d %T", m.Entry.Index, m.Command))
+		return nil
+	}))
+	require.Equal(t, []string{"2 *entry.PrepareBranch", "4 *entry.EndBranch", "5 *entry.EndBranch"}, sent)
+}
+
+func TestCopiesOfAnImportAreSalvagedOnlyAfterItsSwitch(t *testing.T) {
+	var l log
+	l.add(1, record("orders", "copy"), &entry.Backdate{})
+	p, kinds := l.plan(t, takeover.Entry{}, takeover.Salvaged{})
+	require.Empty(t, kinds)
+	require.EqualValues(t, 1, p.Shards[0].Imported)
+	l.add(1, nil, &entry.PutRecord{Table: "import-cursors", Key: "sealed", Value: "{}"})
+	_, kinds = l.plan(t, takeover.Entry{}, takeover.Salvaged{})
+	require.Equal(t, []string{"copy message"}, kinds)
+}
+
+func TestALogThatBeganBehindTheForkIsSalvagedWhole(t *testing.T) {
+	var l log
+	l.add(1, record("orders", "a"))
+	for written, want := range map[int64]string{0: "broker-b@2 1", 1: "broker-b 0"} { // the entry has the time 1
+		p := &Plan{folder: l.folder()}
+		p.folder.Shards = map[string]noderecord.Holding{"broker-b": {Epoch: 2}}
+		end := takeover.End{Entry: takeover.Entry{Term: 3, Index: 9}, Written: time.UnixMilli(written)}
+		require.NoError(t, p.planLogs(&takeover.Takeover{Forks: []takeover.Fork{{Shard: "broker-b", End: end}}}))
+		require.Equal(t, want, fmt.Sprint(p.Shards[0].Name, " ", p.Messages()))
 	}
 }

@@ -3,8 +3,11 @@ package salvage
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -33,6 +36,20 @@ func (f *Folder) start(fork takeover.Fork) (from message.Position, err error) {
 		err = nil
 	}
 	return from, err
+}
+
+// beganBehind says whether the former cluster has begun the folder's log of a shard behind the fork: it has added the shard again, or has lost it.
+func (f *Folder) beganBehind(fork takeover.Fork) (began bool, err error) {
+	found := errors.New("found")
+	err = f.Walk(fork.Shard, 0, func(first commitlog.Frame) error {
+		other := f.Shards[fork.Shard].Fork > fork.Recovery || first.Index == 1 && fork.Index > 0
+		began = other && time.UnixMilli(first.Time).After(fork.Written)
+		return found
+	})
+	if errors.Is(err, found) {
+		err = nil
+	}
+	return began, err
 }
 
 // behind calls fn with each entry behind a fork, and with the index of the entry before it in the folder; 0 if there is none.
@@ -74,6 +91,26 @@ func parse(frame commitlog.Frame) (*content, error) {
 		c.commands = append(c.commands, command)
 	}
 	return c, commands.Err()
+}
+
+// carried returns the command that goes to the cluster with the entry's messages, or nil: see [salvaging.Message].
+func (c *content) carried() entry.Command {
+	for _, command := range c.commands {
+		switch command := command.(type) {
+		case *entry.PrepareBranch, *entry.EndBranch:
+			return command
+		case *entry.PutRecord:
+			if _, ok := spooled.RecordOf(command); ok {
+				return command
+			}
+		}
+	}
+	return nil
+}
+
+// isImported says whether an import has copied the entry's messages.
+func (c *content) isImported() bool {
+	return slices.ContainsFunc(c.commands, func(command entry.Command) bool { return command.Kind() == entry.KindBackdate })
 }
 
 // derives says whether the broker has made a message of this entry from an earlier one: by a timer, a decision or the end of a pop's lease.

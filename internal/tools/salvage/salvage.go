@@ -20,48 +20,77 @@ import (
 // requestBytes is about the size of a request. A larger message has one of its own.
 const requestBytes = 1 << 20
 
-// Plan is what a folder has that its cluster's successor lacks.
+// Plan is what a folder has that a cluster lacks.
 type Plan struct {
 	Shards []*Shard `json:"shards"`
 	// Superseded are the shards that had been recovered without this folder's replica. The fork says nothing about their logs.
 	Superseded []string `json:"superseded,omitempty"`
+	// Spooled counts the messages of the node's spool that the cluster has not got.
+	Spooled int64 `json:"spooled,omitempty"`
 
-	api  apiclient.Doer
-	from string
+	api    apiclient.Doer
+	folder *Folder
 }
 
-// Prepare reads a folder, and asks the new cluster for its forks. It changes nothing.
+// Prepare reads a folder, and asks the cluster what it has of that. It changes nothing.
 func Prepare(ctx context.Context, api apiclient.Doer, f Folder) (*Plan, error) {
 	all, err := apiclient.All[takeover.Takeover](ctx, api, "/takeovers", 0)
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(all, func(t takeover.Takeover) bool { return t.From == f.Cluster })
-	switch {
+	p := &Plan{Shards: []*Shard{}, api: api, folder: &f}
+	switch i := slices.IndexFunc(all, func(t takeover.Takeover) bool { return t.From == f.Cluster }); {
 	case i >= 0:
+		err = p.planLogs(&all[i])
 	case f.Cluster == "":
-		return nil, fmt.Errorf("%s belongs to no cluster: name the data folder of a node that a takeover has given up", f.Path)
-	case len(all) == 0:
-		return nil, errors.New("this cluster has not taken over from another one: name a node of the new cluster with --server")
-	case slices.Contains(f.Former, all[len(all)-1].From):
-		return nil, fmt.Errorf("%s belongs to a survivor: name the data folder of one of %s", f.Path, strings.Join(all[len(all)-1].GivenUp, ", "))
-	default:
-		return nil, fmt.Errorf("%s belongs to a foreign cluster, from which this one has not taken over: name the data folder of one of %s",
-			f.Path, strings.Join(all[len(all)-1].GivenUp, ", "))
+		err = fmt.Errorf("%s belongs to no cluster: name the data folder of a node that was given up or removed", f.Path)
+	case len(f.Spool.Files()) == 0:
+		err = explainNothing(&f, all)
 	}
-	p, t := &Plan{Shards: []*Shard{}, api: api, from: f.Cluster}, &all[i]
-	for _, name := range slices.Sorted(maps.Keys(f.Recoveries)) {
-		if f.Recoveries[name] < t.Fork(name).Recovery {
+	if err != nil {
+		return nil, err
+	}
+	return p, p.planSpool(ctx)
+}
+
+// explainNothing says why a folder without a spool has nothing for a cluster that has not taken over from its own.
+func explainNothing(f *Folder, all []takeover.Takeover) error {
+	if len(all) == 0 {
+		return fmt.Errorf("%s has no spool, and this cluster has not taken over from another one, so there is nothing to salvage. "+
+			"After a takeover, name a node of the new cluster with --server", f.Path)
+	}
+	last := &all[len(all)-1]
+	if slices.Contains(f.Former, last.From) {
+		return fmt.Errorf("%s belongs to a survivor, and has no spool: name the data folder of one of %s", f.Path, strings.Join(last.GivenUp, ", "))
+	}
+	return fmt.Errorf("%s belongs to a foreign cluster, from which this one has not taken over: name the data folder of one of %s", f.Path, strings.Join(last.GivenUp, ", "))
+}
+
+func (p *Plan) planLogs(t *takeover.Takeover) error {
+	f := p.folder
+	for _, name := range slices.Sorted(maps.Keys(f.Shards)) {
+		fork := t.Fork(name)
+		if f.Shards[name].Fork < fork.Recovery {
 			p.Superseded = append(p.Superseded, name)
 			continue
 		}
-		s, err := f.plan(t.Fork(name), t.Salvaged[name])
+		if began, err := f.beganBehind(fork); err != nil {
+			return err
+		} else if began {
+			fork, name = takeover.Fork{Shard: name}, takeover.LogName(name, f.Shards[name].Epoch)
+		}
+		s, err := f.plan(name, fork, t.Salvaged[name])
 		if err != nil {
-			return nil, err
+			return err
 		}
 		p.Shards = append(p.Shards, s)
 	}
-	return p, nil
+	return nil
+}
+
+// Empty says that the cluster has all of the folder.
+func (p *Plan) Empty() bool {
+	return p.Messages() == 0 && !slices.ContainsFunc(p.Shards, func(s *Shard) bool { return s.Commands > 0 })
 }
 
 // Messages counts those that are not salvaged yet.
@@ -69,10 +98,10 @@ func (p *Plan) Messages() (n int64) {
 	for _, s := range p.Shards {
 		n += s.Messages
 	}
-	return n
+	return n + p.Spooled
 }
 
-// List gives the first messages that are not salvaged yet; all with a limit of 0.
+// List gives the first messages of the logs that are not salvaged yet; all with a limit of 0.
 func (p *Plan) List(limit int) ([]Item, error) {
 	items, enough := []Item{}, errors.New("enough")
 	for _, s := range p.Shards {
@@ -80,7 +109,7 @@ func (p *Plan) List(limit int) ([]Item, error) {
 			if limit > 0 && len(items) == limit {
 				return enough
 			}
-			if m.After(s.done) {
+			if m.After(s.done) && m.HasRecord() {
 				items = append(items, s.item(m))
 			}
 			return nil
@@ -95,7 +124,7 @@ func (p *Plan) List(limit int) ([]Item, error) {
 // CheckGaps refuses a folder that lacks entries: once later ones are salvaged, no other folder can fill them in.
 func (p *Plan) CheckGaps() error {
 	for _, s := range p.Shards {
-		if len(s.Gaps) > 0 && s.Messages > 0 {
+		if len(s.Gaps) > 0 && s.Messages+s.Commands > 0 {
 			return fmt.Errorf("the folder lacks the entries %s of shard %s, through damage or retention, so nothing was sent. Salvage the folder of another "+
 				"node first, or give those entries up with --skip-gaps", strings.Join(s.Gaps, ", "), s.Name)
 		}
@@ -103,13 +132,16 @@ func (p *Plan) CheckGaps() error {
 	return nil
 }
 
-// Run sends the messages, and tells progress how many a shard has stored so far. A shard that fails does not stop the others.
+// Run sends the messages, and tells progress how many a shard, or [SpoolName], has stored so far. A shard that fails does not stop the others.
 func (p *Plan) Run(ctx context.Context, progress func(shard string, stored int64)) error {
 	var errs []error
 	for _, s := range p.Shards {
 		if err := p.send(ctx, s, progress); err != nil {
 			errs = append(errs, fmt.Errorf("shard %s is not salvaged in full; the same command resumes it: %w", s.Name, err))
 		}
+	}
+	if err := p.sendSpool(ctx, progress); err != nil {
+		errs = append(errs, fmt.Errorf("the spool is not salvaged in full; the same command resumes it: %w", err))
 	}
 	return errors.Join(errs...)
 }
@@ -118,15 +150,8 @@ func (p *Plan) send(ctx context.Context, s *Shard, progress func(string, int64))
 	var done takeover.Salvaged
 	var request []byte
 	post := func() error {
-		path := "/takeovers/" + url.PathEscape(p.from) + "/salvage/" + url.PathEscape(s.Name)
+		path := "/takeovers/" + url.PathEscape(p.folder.Cluster) + "/salvage/" + url.PathEscape(s.Name)
 		return p.api.Do(ctx, http.MethodPost, path, apiclient.Bytes(request), &done)
-	}
-	if s.fork.Source == "" { // the former cluster may have added it
-		if names, err := apiclient.All[string](ctx, p.api, "/shards/names", 0); err != nil || !slices.Contains(names, s.Name) && s.Messages == 0 {
-			return err
-		} else if !slices.Contains(names, s.Name) {
-			return errors.New("the cluster has no such shard: add it with `metaq cluster rebalance --shards`")
-		}
 	}
 	if err := errors.Join(p.createTopics(ctx, s), post()); err != nil { // the shard knows best how far it is
 		return err

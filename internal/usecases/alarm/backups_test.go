@@ -1,6 +1,8 @@
 package alarm
 
 import (
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -8,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 func TestABackupIsMissedFromTheFirstAttemptOn(t *testing.T) {
@@ -27,5 +30,23 @@ func TestABackupIsMissedFromTheFirstAttemptOn(t *testing.T) {
 		require.Equal(t, []string{"all resolved " + control}, told)
 		require.Equal(t, []string{"all firing " + control}, w.after(26*time.Hour, &sample.Sample{}))
 		require.Contains(t, w.find(&sample.Sample{})[key{BackupAge, control}].summary, "old: b1 in /backup")
+	})
+}
+
+func TestARestoredCopyMarksItsAlarmsUntilItIsReleased(t *testing.T) {
+	judging(t, func(t *testing.T, w *watch) {
+		for _, restore := range []health.Restore{{}, {Released: w.records.Now()}} {
+			require.NoError(t, w.records.Write(t.Context(), backups.Restores.Put(backups.Key, restore)))
+			require.Equal(t, restore.Held(), w.message(Lag, Firing).Restored)
+		}
+	})
+}
+
+func TestATakeoverFiresUntilItIsSalvagedAndASecondClusterWhileItAnswers(t *testing.T) {
+	judging(t, func(t *testing.T, w *watch) {
+		s := &sample.Sample{At: time.Now(), Takeover: sample.Takeover{Time: time.Now(), Unsalvaged: []string{"broker-b"}, Foreign: []string{"a:1"}}}
+		require.ElementsMatch(t, []key{{Takeover, "broker-b"}, {SecondCluster, "a:1"}}, slices.Collect(maps.Keys(w.find(s))))
+		s.At = s.At.Add(takeoverNotice + time.Second)
+		require.Equal(t, []key{{SecondCluster, "a:1"}}, slices.Collect(maps.Keys(w.find(s))))
 	})
 }

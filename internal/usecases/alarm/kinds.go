@@ -40,6 +40,8 @@ const (
 	ZoneAtRisk           Kind = "zone-at-risk"
 	StandbyLag           Kind = "standby-lag"
 	StandbyRetention     Kind = "standby-retention"
+	Takeover             Kind = "takeover"
+	SecondCluster        Kind = "second-cluster"
 	ReplicaFailed        Kind = "replica-failed"
 	Spooled              Kind = "spooled"
 	SpoolRefused         Kind = "spool-refused"
@@ -136,12 +138,16 @@ var kinds = []KindInfo{
 		"Run `metaq cluster status`, and check the node, its disk and the link between the regions.", 30, 30, Warning},
 	{StandbyRetention, ofNode, "percent", "A node of a standby region lacks much of what retention keeps. Once it is overtaken, it deletes its copy and takes a snapshot.",
 		"Repair the node or the link between the regions; meanwhile raise `retention-follower-wait`, and make room on the disks.", 25, 30, Critical},
+	{Takeover, ofShard, "", "The cluster has taken over from another one within the last day, and messages that only the old nodes have are not salvaged yet.",
+		"Stop the old nodes, and run `metaq cluster salvage` on each of their data folders; `metaq cluster status` says what may be missing.", 0, 0, Critical},
+	{SecondCluster, ofNode, "", "An address that a takeover has given up answers as another cluster. Clients that have the address send to that one.",
+		"Stop that node, and keep its data folder. To bring an old node back, use `metaq cluster rejoin` on its original folder.", 0, 0, Critical},
 	{ReplicaFailed, ofNode, "", "A replica cannot be opened or has stopped; the node serves its other shards.",
-		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, start the node with an empty data folder.", 0, 0, Critical},
+		"Remove the quoted cause; the node then opens the replica by itself. If its data is damaged, stop the node, run `metaq cluster rejoin FOLDER`, and start it again.", 0, 0, Critical},
 	{Spooled, ofNode, "messages", "Messages of available topics are only on this node's disk, and no consumer gets them yet.",
 		"Connect the node with the others again, and keep its data folder; see `metaq cluster spools`.", 0, 30, Critical},
 	{SpoolRefused, ofNode, "messages", "Spooled messages were acknowledged, and have not entered their topic.",
-		"Run `metaq cluster spools`: it names the causes, and the topic that has the refused messages.", 0, 0, Critical},
+		"Run `metaq cluster spools`: it names the causes, and how to send the refused messages again.", 0, 0, Critical},
 	{Certificate, ofNode, "", "The node's TLS certificate ends within 30 days, or has ended. Clients that verify it then cannot connect.",
 		"Replace the files of `tls-cert-file` and `tls-key-file`; the node reads them without a restart.", 0, 0, Warning},
 	{Expiry, ofApplication, "", "An application, or a topic or group on trial, is about to end.",

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
@@ -206,6 +207,6 @@ func (s *Service) message(kind Kind, state State) *notify.Message {
 	info := kind.info()
 	return &notify.Message{
 		Cluster: s.opts.Broker.Config().Cluster, Kind: string(kind), State: string(state), Meaning: info.Meaning, Next: info.Next, Link: s.link(),
-		Environment: s.environment(),
+		Environment: s.environment(), Restored: backups.Restored(s.records).Held(),
 	}
 }

@@ -3,10 +3,12 @@ package backup
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/message"
@@ -20,6 +22,10 @@ type Cut struct {
 	Format  int                          `json:"format" doc:"The data format that the logs need."`
 	Names   map[string]map[string]string `json:"names,omitempty" doc:"The name server's key-value configuration, of a single server."`
 	Shards  []ShardCut                   `json:"shards" doc:"The control shard first."`
+
+	ClusterID string         `json:"cluster_id,omitempty" doc:"Absent for a single server."`
+	Epochs    map[string]int `json:"epochs,omitempty" doc:"By shard. They tell a log from earlier and later ones of its name."`
+	Copy      time.Time      `json:"copy,omitzero" doc:"The time of the restore, if the cluster is a copy that is not released."`
 }
 
 // ShardCut is the part of a shard's log that belongs to a cut.
@@ -69,6 +75,7 @@ func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error
 		return cut, err
 	}
 	shards := s.router.Shards()
+	cut.ClusterID, cut.Epochs = s.opts.Identity()
 	marks, errs := leader.Each(shards, func(name string) (moment, error) {
 		return markOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, struct{}{})
 	})
@@ -82,10 +89,13 @@ func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error
 	if err := cmp.Or(errs...); err != nil {
 		return cut, err
 	}
-	if !slices.Equal(shards, s.router.Shards()) {
+	if _, epochs := s.opts.Identity(); !slices.Equal(shards, s.router.Shards()) || !maps.Equal(epochs, cut.Epochs) {
 		return cut, refusal.New(refusal.Unavailable, "a shard has just been added or removed")
 	}
 	cut.Time, cut.Cluster, cut.Names = time.UnixMilli(latest).UTC(), s.router.Catalog().Config().Cluster, s.opts.Names()
+	if restore := backups.Restored(s.router.Catalog().Records); restore.Held() {
+		cut.Copy = restore.Time
+	}
 	for _, r := range results {
 		cut.Shards, cut.Format = append(cut.Shards, r.Shard), max(cut.Format, r.Format)
 	}

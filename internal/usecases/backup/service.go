@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/leader"
 )
 
@@ -19,6 +20,8 @@ import (
 type Options struct {
 	Format func() int                          // of the data folder
 	Names  func() map[string]map[string]string // the name server's key-value configuration, unless the log has it
+	// Identity returns the cluster's ID, and the epoch of each shard besides the control shard. A single server has neither.
+	Identity func() (cluster string, epochs map[string]int)
 }
 
 // Service has the use cases. All but [Service.Log] and [Service.Base] run at the control shard's leader.
@@ -44,7 +47,8 @@ func (s *Service) admit(c *broker.Caller) error {
 // Status is the newest backup with its age.
 type Status struct {
 	backups.Status
-	AgeSeconds *int64 `json:"age_seconds,omitempty" doc:"Of the newest backup."`
+	AgeSeconds *int64          `json:"age_seconds,omitempty" doc:"Of the newest backup."`
+	Restored   *health.Restore `json:"restored,omitempty" doc:"The restore that the cluster comes from."`
 }
 
 // Status tells of the newest backup.
@@ -54,10 +58,30 @@ func (s *Service) Status(c *broker.Caller) (Status, error) {
 		return Status{}, err
 	}
 	status, age, _ := backups.Read(control.Records)
-	if status.Newest == nil {
-		return Status{Status: status}, nil
+	shown := Status{Status: status, Restored: backups.Restored(control.Records)}
+	if status.Newest != nil {
+		shown.AgeSeconds = new(int64(age / time.Second))
 	}
-	return Status{status, new(int64(age / time.Second))}, nil
+	return shown, nil
+}
+
+// Release says that a restored cluster replaces the original, and returns the restore as it was before. It may be repeated.
+func (s *Service) Release(ctx context.Context, c *broker.Caller) (health.Restore, error) {
+	if err := s.admit(c); err != nil {
+		return health.Restore{}, err
+	}
+	control := s.router.Catalog()
+	row, ok := backups.Restores.Get(control.Records, backups.Key)
+	if !ok {
+		return row.Value, refusal.New(refusal.Conflict, "this cluster was not restored from a backup, so nothing is held")
+	}
+	if !row.Value.Held() {
+		return row.Value, nil
+	}
+	released := row.Value
+	released.Released = control.Records.Now()
+	change := audit.Change{Action: "release", Kind: "cluster", Name: control.Config().Cluster, Before: row.Value, After: released}
+	return row.Value, control.Audit.Record(ctx, c, change, backups.Restores.Put(backups.Key, released))
 }
 
 // series returns the identity of the cluster's backups, and draws it for the first one.

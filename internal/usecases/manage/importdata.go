@@ -16,7 +16,7 @@ func defineImport[In, Out any](name string, run func(context.Context, Shard, In)
 
 // On runs the operation for an administrator.
 func (o importOp[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shard string, in In) (out Out, err error) {
-	if _, err := m.admitImport(c, shard); err != nil {
+	if _, err := m.admitImporter(c, shard); err != nil {
 		return out, err
 	}
 	return o.op.On(ctx, m, c, shard, in)

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -44,6 +45,25 @@ func (m *Service) admitImport(c *broker.Caller, shard string) (row records.Row[i
 	return row, err
 }
 
+// admitImporter is admitImport for a step of the import, which a restored copy does not take.
+func (m *Service) admitImporter(c *broker.Caller, shard string) (records.Row[importing.Import], error) {
+	row, err := m.admitImport(c, shard)
+	if err == nil {
+		err = m.checkReleased(&row.Value)
+	}
+	return row, err
+}
+
+func (m *Service) checkReleased(i *importing.Import) error {
+	if !backups.Restored(m.catalog.Records).Holds(i.Shard, i.Begun) {
+		return nil
+	}
+	return &refusal.Error{
+		Reason: refusal.IllegalOperation, Text: "this cluster is a restored copy, and the import of " + i.Shard + " belongs to the original",
+		Next: "name a node of the original; if this copy replaces that, run `metaq backup release`",
+	}
+}
+
 // NewImport asks for an import to begin.
 type NewImport struct {
 	importing.Source
@@ -65,7 +85,7 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 	defer m.importing.Unlock()
 	row, begun := importing.Imports.Get(m.catalog.Records, r.Shard)
 	next := row.Value
-	switch err := checkSource(&r.Source); {
+	switch err := cmp.Or(checkSource(&r.Source), m.checkReleased(&next)); {
 	case err != nil:
 		return next, err
 	case begun && next.Cluster != r.Cluster:
@@ -183,7 +203,7 @@ type ImportChange struct {
 
 // ChangeImport notes progress, or takes an import to its next phase.
 func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard string, ch ImportChange) (importing.Import, error) {
-	row, err := m.admitImport(c, shard)
+	row, err := m.admitImporter(c, shard)
 	if err != nil {
 		return row.Value, err
 	}

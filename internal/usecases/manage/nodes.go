@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/health"
@@ -83,7 +84,7 @@ func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (health.Status,
 		return health.Status{}, err
 	}
 	if !m.router.Clustered() {
-		return health.Status{Summary: "a single server: it has no replicas", Nodes: []health.NodeStatus{}}, nil
+		return health.Status{Summary: "a single server: it has no replicas", Nodes: []health.NodeStatus{}, Restored: backups.Restored(m.catalog.Records).Recent()}, nil
 	}
 	status, err := m.opts.Operator().Status(ctx)
 	if err != nil {
@@ -125,9 +126,22 @@ func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node 
 	})
 }
 
-// RemoveNode takes the node at an address out of the cluster.
-func (m *Service) RemoveNode(ctx context.Context, c *broker.Caller, node string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "remove", node, dryRun, func(o operator.Client) (string, error) { return o.Remove(ctx, node, dryRun) })
+// RemoveNode takes the node at an address out of the cluster. With discard, it gives up the node's spool.
+func (m *Service) RemoveNode(ctx context.Context, c *broker.Caller, node string, discard, dryRun bool) (string, error) {
+	if err := m.admitDiscard(c, discard); err != nil {
+		return "", err
+	}
+	return m.operate(ctx, c, "remove", node, dryRun, func(o operator.Client) (string, error) {
+		o.Discard = discard
+		return o.Remove(ctx, node, dryRun)
+	})
+}
+
+func (m *Service) admitDiscard(c *broker.Caller, discard bool) error {
+	if !discard {
+		return nil
+	}
+	return m.Admit(c, admission.RecoverShard, admission.Shard.Any())
 }
 
 // AddNode returns when a node that was started with --join has its share of the shards.
@@ -135,9 +149,15 @@ func (m *Service) AddNode(ctx context.Context, c *broker.Caller, node string, dr
 	return m.operate(ctx, c, "add", node, dryRun, func(o operator.Client) (string, error) { return o.Add(ctx, node, dryRun) })
 }
 
-// ReplaceNode removes a node as soon as another one is a member.
-func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by string, dryRun bool) (string, error) {
-	return m.operate(ctx, c, "replace", node, dryRun, func(o operator.Client) (string, error) { return o.Replace(ctx, node, cmp.Or(by, node), dryRun) })
+// ReplaceNode removes a node as soon as another one is a member. With discard, it gives up the node's spool.
+func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by string, discard, dryRun bool) (string, error) {
+	if err := m.admitDiscard(c, discard); err != nil {
+		return "", err
+	}
+	return m.operate(ctx, c, "replace", node, dryRun, func(o operator.Client) (string, error) {
+		o.Discard = discard
+		return o.Replace(ctx, node, cmp.Or(by, node), dryRun)
+	})
 }
 
 // Rebalance returns when there are so many shards (0: as now), and they are spread evenly. With discard, consumed messages do not delay the

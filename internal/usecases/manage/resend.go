@@ -106,9 +106,14 @@ func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group 
 	return err
 }
 
+// CanResend reports whether the dead letters of a group have a destination to which the caller may send them.
+func (m *Service) CanResend(c *broker.Caller, group string) bool {
+	return m.HasGroup(group) || group == letters.SpoolGroup && m.Permits(c, admission.RecoverShard, admission.Shard.Any())
+}
+
 // StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
-	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
+	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(group)), m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
 		return Resend{}, err
 	}
 	if r.Rate = cmp.Or(r.Rate, defaultResendRate); r.Rate < 1 || r.Rate > maxResendRate {
@@ -124,7 +129,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		begun.Sent, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return begun, err
 	}
-	if _, ok := m.catalog.Group(group); !ok {
+	if !m.CanResend(c, group) {
 		return Resend{}, noGroup(group)
 	}
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning

@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
@@ -30,11 +31,6 @@ const (
 
 type fencedNode struct{ Cluster, Address string }
 
-type salvageRequest struct {
-	Cluster  string
-	Messages []byte
-}
-
 var (
 	orphansOp = Define("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
 		return s.Orphans(s.m.catalog), nil
@@ -45,8 +41,8 @@ var (
 	fencedOp = Define("fenced", func(ctx context.Context, s Shard, n fencedNode) (done struct{}, _ error) {
 		return done, s.m.noteFenced(ctx, n)
 	})
-	salvageOp = Define("salvage", func(ctx context.Context, s Shard, r salvageRequest) (takeover.Salvaged, error) {
-		return s.Salvager.Store(ctx, r.Cluster, r.Messages, s.m.opts.Host(s.Name))
+	salvageOp = Define("salvage", func(ctx context.Context, s Shard, r salvaging.Request) (takeover.Salvaged, error) {
+		return s.Salvager.Store(ctx, s.Caller, s.m.catalog.Salvager, r, s.m.opts.Host(s.Name))
 	})
 )
 
@@ -188,29 +184,40 @@ func (m *Service) noteFenced(ctx context.Context, n fencedNode) error {
 	}))...)
 }
 
-// Salvage stores messages of a former cluster in a shard, unless they are salvaged already: see package salvaging.
-func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, shard string, messages []byte) (done takeover.Salvaged, err error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
+// Salvage stores messages of a former cluster's log, unless they are salvaged already: see package salvaging. The log's name is that of its shard,
+// or [takeover.LogName]. The control shard takes the messages of a shard that this cluster lacks.
+func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log string, messages []byte) (done takeover.Salvaged, err error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(log)); err != nil {
 		return done, err
 	}
 	t, err := m.findTakeover(from)
 	if err != nil {
 		return done, err
 	}
-	if done, err = salvageOp.On(ctx, m, c, shard, salvageRequest{from, messages}); err != nil {
+	shard, r := takeover.ShardOf(log), salvaging.Request{Cluster: from, Messages: messages}
+	if !slices.Contains(m.shards(), shard) {
+		shard = m.Control()
+	}
+	before, noted := t.Salvaged[log]
+	if shard != log {
+		if len(messages) == 0 && !noted { // any name would be noted
+			return done, nil
+		}
+		if err := m.catalog.RequireFormat(ctx, salvaging.Format); err != nil {
+			return done, err
+		}
+		r.Log = log
+	}
+	if done, err = salvageOp.On(ctx, m, c, shard, r); err != nil || noted && !done.After(before) {
 		return done, err
 	}
-	before, noted := t.Salvaged[shard]
-	if noted && done.Messages <= before.Messages {
-		return done, nil
-	}
-	if err := m.audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: shard, Before: before, After: done}); err != nil {
+	if err := m.audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {
 		return done, err
 	}
 	return done, m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
-		all := map[string]takeover.Salvaged{shard: done}
-		if maps.Copy(all, t.Salvaged); all[shard].Messages < done.Messages {
-			all[shard] = done
+		all := map[string]takeover.Salvaged{log: done}
+		if maps.Copy(all, t.Salvaged); done.After(all[log]) {
+			all[log] = done
 		}
 		t.Salvaged = all
 	})

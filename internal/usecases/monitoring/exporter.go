@@ -42,6 +42,8 @@ type Options struct {
 	Links func() (encrypted, plain int)
 	// Standby lists what standby nodes lack of the shards that this node leads. It may be nil.
 	Standby func() []sample.Standby
+	// Takeover reports the last one. It may be nil.
+	Takeover func() sample.Takeover
 	// CertificateExpires is when the certificate for clients ends; zero without one from a file.
 	CertificateExpires func() time.Time
 	// Memory is the budget of the node's requests. It may be nil.

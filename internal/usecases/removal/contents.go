@@ -3,11 +3,16 @@ package removal
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -24,6 +29,21 @@ type contents struct {
 	Consumed  int64    // messages that only retention keeps
 	Arrivals  int64    // messages, ever
 	Closed    bool     // the shard's leader refuses sends
+
+	// The control shard inherits these, so that no spool and no salvage begins again.
+	Spools   []spooled.Spool
+	Salvaged map[string]takeover.Salvaged
+}
+
+// inheritance is the changes that give the control shard the records of a shard that is dropped.
+func (c *contents) inheritance() (changes []records.Change) {
+	for i := range c.Spools {
+		changes = append(changes, c.Spools[i].Put())
+	}
+	for _, key := range slices.Sorted(maps.Keys(c.Salvaged)) {
+		changes = append(changes, salvaging.Progress.Put(key, c.Salvaged[key]))
+	}
+	return changes
 }
 
 var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
@@ -38,6 +58,7 @@ var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s man
 	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
 	r := s.Sampler.Count(ctx)
 	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t })
+	c.Spools, c.Salvaged = s.Spooled.Spools(), s.Salvager.Records()
 	c.Permanent, c.Pending = shorten(c.Permanent), shorten(c.Pending)
 	return c, ctx.Err() // after the end of ctx, the reading may be an old one
 })

@@ -133,7 +133,9 @@ func (s *Service) advance(ctx context.Context, place *placement.Shard) check {
 			c.emptySince = last.emptySince
 		}
 		if time.Since(c.emptySince) >= quietTime {
-			err = s.change(ctx, place, s.drop)
+			if err = s.opts.Control.Records.WriteAll(ctx, found.inheritance()...); err == nil {
+				err = s.change(ctx, place, s.drop)
+			}
 		}
 	}
 	if err != nil && ctx.Err() == nil {

@@ -6,6 +6,8 @@
 // the messages to a file (docs/formats/spool.md). Sends that arrive together share one write. While there is a leader, none of this is on
 // the path of a send.
 //
-// The node delivers each file in order. The leader writes the messages in one entry with the record of the file, by compare-and-set, and
+// The node delivers each file in order. The leader writes the messages in one entry with the record of the file, and
 // answers with the number of the next message. Any leader may therefore get any delivery again. The report consists of the same records.
+//
+// A salvage reads the files of a stopped node, and makes the same deliveries through the HTTP API.
 package spooling

@@ -99,18 +99,15 @@ func (s *Service) deliverOldest(ctx context.Context, shard string) (left bool, e
 	if !ok {
 		return false, nil
 	}
-	at := cursor{spool: s.opts.Spool, file: file}
-	defer at.close()
-	var done spooled.Spool
-	for done.Next() < file.Messages {
-		d := &spooled.Delivery{Spool: s.describe(file), From: done.Next()}
-		if d.First, d.Messages, err = at.read(d.From); err != nil {
-			return true, err
+	done, err := Deliver(s.opts.Spool, file, s.opts.Self, func(d *spooled.Delivery) (spooled.Spool, error) {
+		done, err := s.deliver(ctx, d)
+		if err == nil {
+			s.update(shard, func(d *drain) { *d = drain{id: file.ID, next: done.Next()} })
 		}
-		if done, err = deliverOp.Call(ctx, s.router, leader.Target{Shard: s.destination(shard)}, d); err != nil {
-			return true, err
-		}
-		s.update(shard, func(d *drain) { *d = drain{id: file.ID, next: done.Next()} })
+		return done, err
+	})
+	if err != nil {
+		return true, err
 	}
 	if err := s.opts.Spool.Remove(file.ID, done.Lost > 0); err != nil {
 		return true, err
@@ -119,8 +116,25 @@ func (s *Service) deliverOldest(ctx context.Context, shard string) (left bool, e
 	return true, nil
 }
 
-func (s *Service) describe(f spool.Info) spooled.Spool {
-	return spooled.Spool{ID: f.ID, Node: s.opts.Self, Shard: f.Shard, Began: f.Began.UTC(), Kept: f.Messages}
+func (s *Service) deliver(ctx context.Context, d *spooled.Delivery) (spooled.Spool, error) {
+	return deliverOp.Call(ctx, s.router, leader.Target{Shard: s.destination(d.Spool.Shard)}, d)
+}
+
+// Deliver hands the messages of a node's sealed file to a leader, from wherever that asks, and returns the leader's last record.
+func Deliver(files *spool.Spool, file spool.Info, node string, deliver func(*spooled.Delivery) (spooled.Spool, error)) (done spooled.Spool, err error) {
+	at := cursor{spool: files, file: file}
+	defer at.close()
+	for err == nil && done.Next() < file.Messages {
+		d := &spooled.Delivery{Spool: describe(file, node), From: done.Next()}
+		if d.First, d.Messages, err = at.read(d.From); err == nil {
+			done, err = deliver(d)
+		}
+	}
+	return done, err
+}
+
+func describe(f spool.Info, node string) spooled.Spool {
+	return spooled.Spool{ID: f.ID, Node: node, Shard: f.Shard, Began: f.Began.UTC(), Kept: f.Messages}
 }
 
 // noteEnd counts and logs a file that is removed.

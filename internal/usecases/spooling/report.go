@@ -18,6 +18,7 @@ type Report struct {
 	Partitions []Partition `json:"partitions" doc:"The newest first."`
 	Unreported []string    `json:"unreported" doc:"Nodes that did not answer. They may have messages that the report lacks."`
 	Missing    []string    `json:"missing" doc:"Shards whose leader did not answer. What they have received is not counted."`
+	Discarded  []Discarded `json:"discarded,omitempty" doc:"Nodes that were removed with their spools in the last 30 days."`
 }
 
 // Partition is the spools that had messages at the same time.
@@ -54,7 +55,7 @@ func (s *Service) handleReports() {
 	leader.Handle(s.router, filesOp, func(context.Context, leader.Shard, struct{}) (list []spooled.Spool, _ error) {
 		for _, f := range s.opts.Spool.Files() {
 			if f.Messages > 0 {
-				list = append(list, s.describe(f))
+				list = append(list, describe(f, s.opts.Self))
 			}
 		}
 		return list, nil
@@ -79,7 +80,9 @@ func (s *Service) Report(ctx context.Context, c *broker.Caller) (r Report, err e
 				silent = append(silent, names[i])
 			}
 			for _, one := range list {
-				byID[one.ID] = one
+				if known := byID[one.ID]; one.Next() >= known.Next() { // the control shard may have an older record too
+					byID[one.ID] = one
+				}
 			}
 		}
 		return silent
@@ -87,10 +90,7 @@ func (s *Service) Report(ctx context.Context, c *broker.Caller) (r Report, err e
 	nodes, shards := s.opts.Nodes(), s.router.Shards()
 	// The nodes come first: a file that is removed meanwhile has its record by then.
 	r.Unreported = collect(slices.Sorted(maps.Keys(nodes)), func(ctx context.Context, node string) ([]spooled.Spool, error) {
-		if nodes[node] == 0 && node != s.opts.Self {
-			return nil, leader.NotSent(nil)
-		}
-		return filesOp.Attempt(ctx, s.router, leader.Target{}, broker.Leader{ID: nodes[node], Here: node == s.opts.Self}, struct{}{})
+		return s.filesOf(ctx, node, nodes[node])
 	})
 	r.Missing = collect(shards, func(ctx context.Context, shard string) ([]spooled.Spool, error) {
 		if s.CutOff(shard) {
@@ -98,8 +98,16 @@ func (s *Service) Report(ctx context.Context, c *broker.Caller) (r Report, err e
 		}
 		return recordsOp.Call(ctx, s.router, leader.Target{Shard: shard}, struct{}{})
 	})
-	r.Partitions = partitions(slices.Collect(maps.Values(byID)))
+	r.Partitions, r.Discarded = partitions(slices.Collect(maps.Values(byID))), s.discarded()
 	return r, nil
+}
+
+// filesOf asks a node for its files. The ID is 0 for a node that is not heard.
+func (s *Service) filesOf(ctx context.Context, node string, id uint64) ([]spooled.Spool, error) {
+	if id == 0 && node != s.opts.Self {
+		return nil, leader.NotSent(nil)
+	}
+	return filesOp.Attempt(ctx, s.router, leader.Target{}, broker.Leader{ID: id, Here: node == s.opts.Self}, struct{}{})
 }
 
 // partitionGap is the least time between two partitions.

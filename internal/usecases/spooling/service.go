@@ -16,12 +16,13 @@ import (
 
 // Options are what a service stands on.
 type Options struct {
-	Router *leader.Router
-	Spool  *spool.Spool
-	Self   string                   // this node's address
-	Nodes  func() map[string]uint64 // the members' IDs by address, 0 for one that is not heard; not called on a single server
-	Limit  func() int64             // spool-bytes
-	Log    *slog.Logger             // may be nil
+	Router   *leader.Router
+	Spool    *spool.Spool
+	Self     string                    // this node's address
+	Nodes    func() map[string]uint64  // the members' IDs by address, 0 for one that is not heard; not called on a single server
+	Descends func(cluster string) bool // says whether this cluster has that ID, or comes from it by takeovers or a restore
+	Limit    func() int64              // spool-bytes
+	Log      *slog.Logger              // may be nil
 }
 
 // Service is the spool of a node. Any goroutine may use it.

@@ -25,7 +25,7 @@ func New() *cobra.Command {
 		Long:    "A place is a folder on this machine, or an S3 bucket: s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX, with the keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
 		Example: "  metaq backup create --to /backup/metaq\n  metaq backup restore --from /backup/metaq --data ./restored",
 	})
-	cmd.AddCommand(newCreate(), newList(), newVerify(), newRestore())
+	cmd.AddCommand(newCreate(), newList(), newVerify(), newRestore(), newRelease())
 	return cmd
 }
 

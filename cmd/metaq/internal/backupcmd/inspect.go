@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -70,9 +72,21 @@ func newVerify() *cobra.Command {
 			if err := cli.Print(cmd, *format, verdicts, g); err != nil || damaged == 0 {
 				return err
 			}
-			return fmt.Errorf("%d of %s are damaged: delete the files named above and run `metaq backup create`, which copies again what the server still has",
-				damaged, cli.Counted(len(verdicts), "backup"))
+			return fmt.Errorf("%d of %s are damaged: %s", damaged, cli.Counted(len(verdicts), "backup"), adviseOnDamage(verdicts))
 		})
 	}
 	return cmd
+}
+
+// adviseOnDamage names the newest whole backup, and the next step.
+func adviseOnDamage(verdicts []archive.Verdict) string {
+	const repair = "delete the files named above and run `metaq backup create`, which copies again what the server still has"
+	verdicts = slices.SortedFunc(slices.Values(verdicts), func(a, b archive.Verdict) int { return strings.Compare(b.ID, a.ID) })
+	switch i := slices.IndexFunc(verdicts, func(v archive.Verdict) bool { return len(v.Problems) == 0 }); {
+	case i < 0:
+		return repair
+	case i > 0:
+		return repair + ". The newest whole backup is " + verdicts[i].ID
+	}
+	return "the newest one, " + verdicts[0].ID + ", is whole, and a restore prefers whole ones. To drop a damaged backup, delete its file backups/ID.json"
 }

@@ -17,12 +17,14 @@ func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore", Short: "Make a data folder with all shards, as they were at a backup or at a time",
 		Long: "The folder has to be empty or new. It starts as one server, which can grow to a cluster again.\n" +
+			"The original may still run, so the copy holds its imports and marks its alarms until it is released.\n" +
 			"An interrupted restore goes on when the command is repeated.",
 		Example: "  metaq backup restore --from /backup/metaq --data ./restored\n  metaq backup restore --from /backup/metaq --data ./restored --at 2026-11-30T11:59:50",
 	}
 	in, flags := placeFlag(cmd, "from", "restoring"), cmd.Flags()
 	folder, id := flags.String("data", "", "the new data `FOLDER`"), flags.String("backup", "", "the `ID` of a backup, if not the newest")
 	when := flags.String("at", "", "restore up to this `TIME`, like 2026-11-30T12:00, and not to the backup's end")
+	release := flags.Bool("release", false, "the copy replaces the original, so hold nothing back")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var at time.Time
 		if *when != "" {
@@ -39,9 +41,9 @@ func newRestore() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			shards, err := restore.Run(ctx, plan, restore.Options{Folder: *folder, Step: func(text string) { line.Set("%s", text) }})
+			result, err := restore.Run(ctx, plan, restore.Options{Folder: *folder, Release: *release, Step: func(text string) { line.Set("%s", text) }})
 			if line.Clear(); err == nil {
-				report(cmd, plan, shards, *folder)
+				report(cmd, plan, result, *folder)
 			}
 			return err
 		})
@@ -50,13 +52,17 @@ func newRestore() *cobra.Command {
 }
 
 // report says what was restored, and how to start it.
-func report(cmd *cobra.Command, plan *archive.Plan, shards []restore.Shard, folder string) {
+func report(cmd *cobra.Command, plan *archive.Plan, result *restore.Result, folder string) {
+	shards := result.Shards
 	cli.Done(cmd, "restored %s as of %s, from backup %s", cli.Counted(len(shards), "shard"), moment(plan.At), plan.ID())
+	for _, id := range plan.Damaged {
+		cli.Done(cmd, "backup %s has that time too, but is damaged", id)
+	}
 	for _, s := range shards {
 		if s.Until.IsZero() {
 			cli.Done(cmd, "no backup has shard %s, so it is empty", s.Name)
 		} else if !s.Until.Equal(plan.At) {
-			cli.Done(cmd, "shard %s was removed before this backup, and is restored as of %s", s.Name, moment(s.Until))
+			cli.Done(cmd, "shard %s was removed or lost before this backup, and is restored as of %s", s.Name, moment(s.Until))
 		}
 	}
 	start, usual := "metaq server --data "+folder, daemon.Defaults()
@@ -77,4 +83,7 @@ func report(cmd *cobra.Command, plan *archive.Plan, shards []restore.Shard, fold
 		cli.Done(cmd, "the node keeps the address in --join: name one that other nodes can reach if it is to grow")
 	}
 	cli.Done(cmd, "retention applies to restored messages too: raise retention-time before you start an old backup")
+	for _, line := range result.Holding() {
+		cli.Done(cmd, "%s", line)
+	}
 }

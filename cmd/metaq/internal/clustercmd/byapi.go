@@ -22,7 +22,7 @@ type apiOperator struct {
 
 func (o apiOperator) Status(ctx context.Context) (s health.Status, err error) {
 	if err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s); err == nil && len(s.Nodes) == 0 {
-		return o.singleStatus(ctx, s.Summary)
+		return o.singleStatus(ctx, s)
 	}
 	return s, err
 }
@@ -36,17 +36,17 @@ func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s healt
 	case err != nil, len(s.Nodes) > 0:
 		return s, peerErr
 	}
-	return o.singleStatus(ctx, s.Summary)
+	return o.singleStatus(ctx, s)
 }
 
 // singleStatus describes a server without --join as a cluster of one node, so that scripts read both alike.
-func (o apiOperator) singleStatus(ctx context.Context, summary string) (health.Status, error) {
+func (o apiOperator) singleStatus(ctx context.Context, s health.Status) (health.Status, error) {
 	var server struct{ Version string }
 	if err := o.api.Do(ctx, http.MethodGet, "/version", nil, &server); err != nil {
 		return health.Status{}, err
 	}
 	shards, err := apiclient.All[manage.ShardInfo](ctx, o.api, "/shards", 0)
-	s := health.Status{Leader: o.address, Summary: summary}
+	s.Leader, s.Nodes = o.address, nil
 	for _, shard := range shards {
 		s.Nodes = []health.NodeStatus{{Member: noderecord.Member{Address: o.address}, Role: "leader", Up: true, Version: server.Version, Problem: shard.Problem}}
 		s.Shards = append(s.Shards, health.ShardStatus{Name: shard.Name, Leader: o.address, Nodes: s.Nodes})
@@ -74,19 +74,23 @@ func (o apiOperator) Promote(ctx context.Context, node string, dryRun bool) (str
 }
 
 func (o apiOperator) Remove(ctx context.Context, node string, dryRun bool) (string, error) {
-	return o.change(ctx, "remove", dryRun, map[string]any{"node": node})
+	return o.change(ctx, "remove", dryRun, o.withDiscard("discard_spool", map[string]any{"node": node}))
 }
 
 func (o apiOperator) Replace(ctx context.Context, node, by string, dryRun bool) (string, error) {
-	return o.change(ctx, "replace", dryRun, map[string]any{"node": node, "by": by})
+	return o.change(ctx, "replace", dryRun, o.withDiscard("discard_spool", map[string]any{"node": node, "by": by}))
 }
 
 func (o apiOperator) Rebalance(ctx context.Context, shards int, dryRun bool) (string, error) {
-	in := map[string]any{"shards": shards}
-	if o.discard { // older servers refuse the field
-		in["discard_consumed"] = true
+	return o.change(ctx, "rebalance", dryRun, o.withDiscard("discard_consumed", map[string]any{"shards": shards}))
+}
+
+// withDiscard adds a field only if it is true, because older servers refuse it.
+func (o apiOperator) withDiscard(field string, in map[string]any) map[string]any {
+	if o.discard {
+		in[field] = true
 	}
-	return o.change(ctx, "rebalance", dryRun, in)
+	return in
 }
 
 func (o apiOperator) MoveLeader(ctx context.Context, to string, dryRun bool) (string, error) {

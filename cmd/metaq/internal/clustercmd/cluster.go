@@ -15,6 +15,6 @@ func New() *cobra.Command {
 		Example: "  metaq cluster show\n  metaq cluster config --broker broker-a",
 	})
 	cmd.AddCommand(newShow(), newConfig(), newStatus(), newMoveLeader(), newAdd(), newRemove(), newReplace(), newRebalance(), newPromote(), newRecover(), newSecret())
-	cmd.AddCommand(newSpools(), newSwitchover(), newTakeover(), newSalvage())
+	cmd.AddCommand(newSpools(), newSwitchover(), newTakeover(), newSalvage(), newRejoin())
 	return cmd
 }

@@ -35,6 +35,7 @@ type clusterClient interface {
 type operatorFlags struct {
 	*cli.API
 	secretFile, shard string
+	discard           bool // see operator.Client
 }
 
 func addOperatorFlags(cmd *cobra.Command) *operatorFlags { return addFlags(cmd, time.Minute) }
@@ -46,6 +47,11 @@ func addFlags(cmd *cobra.Command, timeout time.Duration) *operatorFlags {
 	f := &operatorFlags{API: cli.NodeFlags(cmd, timeout)}
 	addSecretFlag(cmd, &f.secretFile)
 	return f
+}
+
+// addDiscardSpoolFlag is for commands that remove a node.
+func (f *operatorFlags) addDiscardSpoolFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.discard, "discard-spool", false, "go on although the node has, or may have, messages of available topics that it has not delivered")
 }
 
 func addSecretFlag(cmd *cobra.Command, file *string) {
@@ -87,10 +93,10 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, cluster
 		var errs []error
 		for _, address := range f.Addresses() {
 			api.Address = address.URL()
-			byAPI := apiOperator{api: api, address: address.HostPort, shard: f.shard}
+			byAPI := apiOperator{api: api, address: address.HostPort, shard: f.shard, discard: f.discard}
 			var o clusterClient = byAPI
 			if !byLogin {
-				o = operator.Client{Address: address.HostPort, Secret: secret, Shard: f.shard, Progress: func(step string) { cli.DoneLines(cmd, step) }}
+				o = operator.Client{Address: address.HostPort, Secret: secret, Shard: f.shard, Discard: f.discard, Progress: func(step string) { cli.DoneLines(cmd, step) }}
 			}
 			status, err := o.Status(ctx)
 			if !byLogin && operator.MayBeSingle(err) {

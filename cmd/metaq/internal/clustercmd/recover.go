@@ -73,6 +73,6 @@ func recoverNode(cmd *cobra.Command, folder, secretFile string, yes, dryRun bool
 	if err := r.Apply(); err != nil {
 		return err
 	}
-	cli.Done(cmd, "the statement is in %s. Start this node as before, and others with empty data folders", r.Path)
+	cli.Done(cmd, "the statement is in %s. Start this node as before, and others after `metaq cluster rejoin` on their data folders", r.Path)
 	return nil
 }

@@ -13,11 +13,12 @@ func newRemove() *cobra.Command {
 		Use:   "remove NODE",
 		Short: "Take a node out of the cluster",
 		Long: "Takes a node out of the cluster for good; it stops if it runs. A majority of the others has to be up.\n" +
-			"Its shards move to the other nodes first.",
+			"It first delivers its spool, and its shards move to the other nodes.",
 		Example: "  metaq cluster remove c:10911 --dry-run\n  metaq cluster remove c:10911 --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
 	node, yes, dryRun := addMoveFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
+	node.addDiscardSpoolFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := cli.Confirm(cmd, *yes || *dryRun, "remove node "+args[0]); err != nil {
 			return err

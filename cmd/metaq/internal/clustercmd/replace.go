@@ -17,6 +17,7 @@ func newReplace() *cobra.Command {
 		Args:    cli.Args(cobra.RangeArgs(1, 2)),
 	}
 	node, yes, dryRun := addMoveFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
+	node.addDiscardSpoolFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		old, by := args[0], args[len(args)-1]
 		if err := cli.Confirm(cmd, *yes || *dryRun || old == by, "remove node "+old); err != nil {

@@ -24,10 +24,10 @@ type salvageResult struct {
 func newSalvage() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "salvage FOLDER",
-		Short: "Send the messages again that only a node from before a takeover has",
-		Long: "Reads the data folder of a node that a takeover has given up, and stores its messages behind the fork in the new cluster, with their IDs.\n" +
-			"The cluster stores each once, however often the command runs, and on whichever of those folders. The folder is not changed.\n" +
-			"Offsets and decisions on earlier transactions are only listed.",
+		Short: "Send the messages again that only a stopped node has",
+		Long: "Reads the data folder of a stopped node, and stores what the cluster lacks: the node's spool and, if a takeover has given the node up,\n" +
+			"its messages and XA branches behind the fork. Messages keep their IDs. The cluster stores each once, however often the command runs, and on\n" +
+			"whichever folders. The folder is not changed. Offsets and decisions on earlier half messages are only listed.",
 		Example: "  metaq cluster salvage ./data --server d:10911 --dry-run\n  metaq cluster salvage ./data --server d:10911 --yes",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
@@ -56,7 +56,7 @@ func newSalvage() *cobra.Command {
 			if err := plan.CheckGaps(); err != nil && !*skipGaps {
 				return err
 			}
-			if err := cli.Confirm(cmd, *yes || plan.Messages() == 0, "send "+cli.Counted(plan.Messages(), "message")+" again"); err != nil {
+			if err := cli.Confirm(cmd, *yes || plan.Empty(), "send "+cli.Counted(plan.Messages(), "message")+" again"); err != nil {
 				return err
 			}
 			return runSalvage(ctx, cmd, *output, plan)
@@ -69,6 +69,9 @@ func describeSalvage(cmd *cobra.Command, plan *salvage.Plan) {
 	for _, name := range plan.Superseded {
 		cli.Done(cmd, "%s is left out: the shard had been recovered without this replica", name)
 	}
+	if plan.Spooled > 0 {
+		cli.Done(cmd, "the spool: %s to salvage", cli.Counted(plan.Spooled, "message"))
+	}
 	for _, s := range plan.Shards {
 		if s.Until.IsZero() {
 			cli.Done(cmd, "%s: the folder has nothing behind the fork", s.Name)
@@ -77,6 +80,12 @@ func describeSalvage(cmd *cobra.Command, plan *salvage.Plan) {
 		cli.Done(cmd, "%s: %s to salvage, %d salvaged already, up to %s", s.Name, cli.Counted(s.Messages, "message"), s.Salvaged, cli.Moment(s.Until.UnixMilli()))
 		if len(s.Gaps) > 0 {
 			cli.Done(cmd, "  the folder lacks the entries %s", strings.Join(s.Gaps, ", "))
+		}
+		if len(s.Branches) > 0 {
+			cli.Done(cmd, "  these XA branches are prepared again, unless the cluster knows them: %s", strings.Join(s.Branches, ", "))
+		}
+		if s.Imported > 0 {
+			cli.Done(cmd, "  not salvaged: %s that an import had copied; its source still has them", cli.Counted(s.Imported, "message"))
 		}
 		if len(s.Groups) > 0 {
 			cli.Done(cmd, "  not salvaged: offsets of %s, which may get messages again", strings.Join(s.Groups, ", "))
@@ -118,6 +127,13 @@ func runSalvage(ctx context.Context, cmd *cobra.Command, output cli.Format, plan
 	for _, s := range plan.Shards {
 		g.Add(s.Name, strconv.FormatInt(result.Stored[s.Name], 10))
 		total += result.Stored[s.Name]
+	}
+	if stored, ok := result.Stored[salvage.SpoolName]; ok {
+		g.Add(salvage.SpoolName, strconv.FormatInt(stored, 10))
+		total += stored
+	}
+	if refused := result.Stored[salvage.RefusedSpoolName]; refused > 0 {
+		cli.Done(cmd, "%s of the spool did not enter their topics: see `metaq cluster spools`", cli.Counted(refused, "message"))
 	}
 	if cli.Done(cmd, "salvaged %s", cli.Counted(total, "message")); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
@@ -30,8 +31,12 @@ func newSpools() *cobra.Command {
 			}
 			g.Add(began, ended, strings.Join(p.Nodes, ","), p.Kept, p.Delivered, p.Refused, p.Lost, p.Waiting)
 			if p.Refused > 0 {
-				notes = append(notes, "refused after "+began+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; "))
+				notes = append(notes, "refused after "+began+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; ")+
+					". Remove the cause, and run `metaq dead-letter resend --group "+letters.SpoolGroup+" --from earliest`")
 			}
+		}
+		for _, d := range r.Discarded {
+			notes = append(notes, d.Node+" was removed with its spool on "+cli.Moment(d.Time.UnixMilli())+": messages may be lost, unless `metaq cluster salvage` has read its data folder")
 		}
 		if len(r.Unreported) > 0 {
 			notes = append(notes, "these nodes have not reported, and may have more messages: "+strings.Join(r.Unreported, ", "))

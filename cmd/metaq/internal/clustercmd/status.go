@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -41,6 +42,13 @@ func newStatus() *cobra.Command {
 			}
 			for _, t := range status.Takeovers {
 				cli.DoneLines(cmd, t.String())
+			}
+			if len(status.Foreign) > 0 {
+				cli.Done(cmd, "a second cluster answers at %s, and clients that have those addresses send to it: stop those nodes, and keep their data folders",
+					strings.Join(status.Foreign, ", "))
+			}
+			if status.Restored != nil {
+				cli.DoneLines(cmd, status.Restored.String())
 			}
 			for _, l := range status.Losses {
 				cli.Done(cmd, "%s", l)

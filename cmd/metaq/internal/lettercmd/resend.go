@@ -117,7 +117,7 @@ func (r *resend) run(ctx context.Context, c *admin.Client, api *cli.UseCases) er
 
 // confirm ends a dry run, or asks whether to send some letters.
 func (r *resend) confirm(rows []row) (goOn bool, _ error) {
-	what := fmt.Sprintf("send %s to group %s again", cli.Counted(len(rows), "dead letter"), r.group)
+	what := fmt.Sprintf("send %s to %s again", cli.Counted(len(rows), "dead letter"), r.destination())
 	if *r.dryRun {
 		cli.Done(r.cmd, "would %s", what)
 		return false, r.print(rows)
@@ -155,8 +155,15 @@ func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel manage.DeadL
 	return job, nil
 }
 
+func (r *resend) destination() string {
+	if r.group == letters.SpoolGroup {
+		return "their topics"
+	}
+	return "group " + r.group
+}
+
 func (r *resend) done(sent int64) {
-	cli.Done(r.cmd, "%s sent to group %s again; the originals stay in %s", cli.Counted(sent, "dead letter"), r.group, message.DLQTopic(r.group))
+	cli.Done(r.cmd, "%s sent to %s again; the originals stay in %s", cli.Counted(sent, "dead letter"), r.destination(), message.DLQTopic(r.group))
 }
 
 func (r *resend) print(rows []row) error {

@@ -21,6 +21,7 @@ type Message struct {
 	Alarms  []Alarm `json:"alarms"`
 
 	Environment string `json:"environment,omitempty"` // its name, once one is set
+	Restored    bool   `json:"restored,omitempty"`    // the cluster is a restored copy, and the original may still run
 }
 
 // Alarm is an alarm in a message. ID, FiredAt and the message's State tell a repetition from news.
@@ -71,6 +72,9 @@ func (m *Message) title() string {
 		about += fmt.Sprintf(" and %d more", more)
 	}
 	origin := strings.TrimSpace(m.Environment + " " + m.Cluster)
+	if m.Restored {
+		origin += ", restored copy"
+	}
 	return Line(fmt.Sprintf("[MetaQ %s] %s %s: %s", origin, strings.ToUpper(m.State), m.Kind, about), 250)
 }
 

@@ -171,3 +171,11 @@ func TestAllowList(t *testing.T) {
 		require.ErrorContains(t, err, "alarm-allow", bad)
 	}
 }
+
+func TestTheAlertsOfARestoredCopyAreOthersThanThoseOfTheOriginal(t *testing.T) {
+	m := &Message{Cluster: "C", Kind: "lag", State: "firing", Alarms: []Alarm{{SubjectKind: "group", Subject: "g"}}}
+	require.NotContains(t, alerts(m, time.Now())[0]["labels"], "restored")
+	m.Restored = true
+	require.Contains(t, alerts(m, time.Now())[0]["labels"], "restored")
+	require.Equal(t, "[MetaQ C, restored copy] FIRING lag: group g", m.title())
+}

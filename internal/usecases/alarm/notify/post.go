@@ -60,6 +60,9 @@ func alerts(m *Message, now time.Time) (list []object) {
 	for _, a := range m.Alarms {
 		current := &Labels{Environment: m.Environment, Severity: a.Severity, Owner: a.Owner}
 		labels := cmp.Or(a.Labels, current).addTo(object{"alertname": m.Kind, "service": "metaq", "cluster": m.Cluster, a.SubjectKind: a.Subject})
+		if m.Restored { // else the copy would resolve the alerts of the original
+			labels["restored"] = "true"
+		}
 		ends := now.Add(5 * Refresh)
 		if m.State == Resolved {
 			ends = a.ResolvedAt

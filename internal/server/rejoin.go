@@ -1,0 +1,39 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/daemon"
+)
+
+// Rejoin prepares the data folder of a stopped node to join its cluster, or that cluster's successor, as a new member. It deletes nothing, and
+// returns the folder that has the old replicas; "" if the folder was prepared already.
+func Rejoin(folder string) (aside string, err error) {
+	if _, err := daemon.ReadNode(folder); err != nil { // opening would make one
+		return "", fmt.Errorf("%s is no data folder of this release: name the --data of a stopped node: %w", folder, err)
+	}
+	data, err := daemon.OpenData(folder)
+	if err != nil {
+		return "", err
+	}
+	defer func() { err = errors.Join(err, data.Close()) }()
+	var record noderecord.Record
+	switch err := daemon.ReadCluster(vfs.Default, data.Path, &record); {
+	case errors.Is(err, daemon.ErrClusterDamaged):
+		record = noderecord.Record{}
+	case err != nil:
+		return "", err
+	case record.Rejoin != nil:
+		return "", nil
+	case record.Cluster == "":
+		return "", fmt.Errorf("%s belongs to no cluster, so no other node has its data; nothing was changed", folder)
+	}
+	if aside, err = daemon.SetAside(vfs.Default, data.Path, record.Self.ID); err != nil {
+		return "", err
+	}
+	return aside, daemon.WriteCluster(vfs.Default, data.Path, record.Rejoining())
+}

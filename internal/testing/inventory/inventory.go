@@ -1,0 +1,64 @@
+package inventory
+
+// Operation is something that an operator does.
+type Operation int
+
+// The operations.
+const (
+	RemoveNode Operation = iota
+	RemoveShard
+	Takeover // for what the survivors have
+	Salvage  // for what only a stopped node has
+	Backup
+	Restore
+	DeleteTopic
+	operations
+)
+
+// Operations names them all, in order.
+var Operations = [operations]string{"Removing a node", "Removing a shard", "Takeover", "Salvage", "Backup", "Restore", "Deleting its topic"}
+
+// Fate is what becomes of a kind of state in an operation.
+type Fate string
+
+// The fates, as the manual calls them.
+const (
+	Kept    Fate = "Kept"
+	Blocks  Fate = "Blocks it" // the operation waits or is refused while the state exists
+	Dropped Fate = "Dropped"
+	Held    Fate = "Held" // kept, and without effect until an operator acts
+)
+
+// Kind is a kind of state.
+type Kind struct {
+	Name  string
+	Fates [operations]Fate
+	// Parts are where it is stored: the commands of package entry, the tables of records, and the files of the data folder.
+	Parts []string
+}
+
+// Kinds is the inventory.
+var Kinds = []Kind{
+	{"Messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindDropLog", "KindTrimQueues", "KindPutLights", "KindCompact"}},
+	{"Timers", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindTimerDone"}},
+	{"Half messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindEndTransaction", "KindCheckTransaction"}},
+	{"XA branches", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Blocks}, []string{"KindPrepareBranch", "KindEndBranch"}},
+	{"Leases", fates{Kept, Blocks, Kept, Dropped, Kept, Kept, Dropped}, []string{
+		"KindPop", "KindAckPops", "KindHidePop", "KindEndPops", "KindReturnPops", "KindPopFIFO", "KindRequeuePop", "KindFilterQueued", "KindRenewPops",
+		"KindPostponePop", "KindOwnQueues",
+	}},
+	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "manage.resendTable"}},
+	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets"}},
+	{"Spools", fates{Blocks, Kept, Kept, Kept, Dropped, Held, Held}, []string{"node+spool", "spooled.spools", "spooling.discardedTable"}},
+	{"Imports", fates{Kept, Blocks, Kept, Dropped, Kept, Held, Kept}, []string{"KindSkipOffsets", "KindBackdate", "importing.Imports", "importing.cursors"}},
+}
+
+type fates = [operations]Fate
+
+// Configuration is the parts that hold no work of clients: definitions, rights, alarms, and a node's or a cluster's notes about itself.
+var Configuration = []string{
+	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
+	"KindNote", "KindPutRecord",
+	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "manage.takeoverTable", "salvaging.Progress",
+	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
+}
