@@ -91,10 +91,15 @@ func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
-	case p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit: // Close does not wait for a far deadline
+	case p.overdue(pc):
 		return false
 	}
 	return len(p.c.routes.All()) > 0 // else the address may be wrong, which is better said at once
+}
+
+// overdue tells whether Close has waited long enough for a parcel: it does not wait for a far deadline.
+func (p *Producer) overdue(pc *parcel) bool {
+	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit
 }
 
 // again tells whether a message may be sent again after an error.
@@ -208,29 +213,46 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	}, nil
 }
 
-// start sends a parcel for the first time and returns: the answer comes later. What does not go at once is left to a goroutine.
+// start sends a parcel for the first time and returns: the answer comes later. What does not go at once is left to a goroutine, or to its sequence
+// if it has a fixed queue.
 func (p *Producer) start(ctx context.Context, pc *parcel) {
 	pc.ctx = ctx
-	if p.o.pick == nil && pc.m.OrderKey == "" && p.merge(pc, "") { // first, because only a message that begins a batch takes a queue's turn
+	anywhere := p.o.pick == nil && pc.m.OrderKey == ""
+	if anywhere && p.merge(pc, "") { // first, because only a message that begins a batch takes a queue's turn
 		return
 	}
-	if err := p.choose(ctx, pc, pc.began); err != nil {
-		if ctx.Err() == nil && p.again(err) && p.awaits(ctx, pc, err) {
+	err := p.choose(ctx, pc, pc.began)
+	if err != nil && ctx.Err() == nil && p.again(err) && p.awaits(ctx, pc, err) {
+		if anywhere {
 			go p.rest(ctx, pc, 0)
 			return
 		}
+		err = p.awaitRoute(ctx, pc, err)
+	}
+	if err != nil {
 		p.finish(pc, Sent{}, p.fail(pc, err))
 		return
 	}
-	if pc.link = pc.to.SendConn(); pc.link == nil {
+	switch pc.link = pc.to.SendConn(); {
+	case pc.link == nil && anywhere:
 		go p.rest(ctx, pc, 0)
-		return
+	case pc.link == nil || !p.merge(pc, pc.to.Name):
+		p.merger.Flush()
+		p.transmit(pc, pc.answer)
 	}
-	if p.merge(pc, pc.to.Name) {
-		return
+}
+
+// awaitRoute repeats choose while no name server answers. The caller waits, because a parcel without a queue has no sequence that could hold it.
+func (p *Producer) awaitRoute(ctx context.Context, pc *parcel, err error) error {
+	ctx, cancel := p.limited(ctx)
+	defer cancel()
+	for err != nil && p.again(err) && p.awaits(ctx, pc, err) && p.pause(ctx, cluster.Redial/2) {
+		err = p.choose(ctx, pc, time.Now())
 	}
-	p.merger.Flush()
-	pc.link.Go(p.request(pc), pc.answer)
+	if over := ctx.Err(); err != nil && over != nil && !errors.Is(err, over) {
+		return fmt.Errorf("%w: %w", over, err)
+	}
+	return err
 }
 
 // outcome reads the answer to the first attempt, or the error in its place.
@@ -241,8 +263,9 @@ func (pc *parcel) outcome(answer *protocol.Command, err error) (Sent, error) {
 	return pc.p.judge(pc, answer)
 }
 
-// answered takes the answer to the first attempt.
+// answered takes the answer to an attempt for which nobody waits.
 func (pc *parcel) answered(answer *protocol.Command, err error) {
+	defer pc.sequence.answered()
 	sent, err := pc.outcome(answer, err)
 	if err != nil {
 		pc.p.retry(pc, err)
@@ -252,11 +275,16 @@ func (pc *parcel) answered(answer *protocol.Command, err error) {
 	pc.p.finish(pc, sent, nil)
 }
 
-// retry goes on with a parcel whose first attempt has failed, or gives it up.
+// retry goes on with a parcel after such an attempt has failed, or gives it up.
 func (p *Producer) retry(pc *parcel, err error) {
 	if p.o.retries > 0 && p.again(err) && p.grace.Err() == nil {
-		go p.rest(pc.ctx, pc, 1)
-		return
+		if pc.sequence == nil {
+			go p.rest(pc.ctx, pc, 1)
+			return
+		}
+		if pc.sequence.repeat(pc, err) {
+			return
+		}
 	}
 	p.finish(pc, Sent{}, p.fail(pc, err))
 }

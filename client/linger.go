@@ -41,11 +41,10 @@ func (pc *parcel) splits(err error) bool {
 // finishParts tells the senders of a batch what became of it.
 func (p *Producer) finishParts(batch *parcel) {
 	if batch.splits(batch.err) {
-		go func() {
-			for _, pc := range batch.parts {
-				p.start(context.Background(), pc)
-			}
-		}()
+		for i, pc := range batch.parts {
+			pc.ctx, pc.sequence, pc.number = batch.ctx, batch.sequence, batch.number+int64(i)
+		}
+		p.startSingly(batch, batch.parts)
 		return
 	}
 	if batch.err == nil {

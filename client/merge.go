@@ -71,7 +71,9 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 	first, count := b.Members[0].pc, int64(len(b.Members))
 	if count == 1 {
 		p.merger.Reuse(b)
-		first.link.Go(p.request(first), func(answer *protocol.Command, err error) { p.merger.Answered(); first.answered(answer, err) })
+		if !p.transmit(first, func(answer *protocol.Command, err error) { p.merger.Answered(); first.answered(answer, err) }) {
+			p.merger.Answered()
+		}
 		return
 	}
 	batch := p.batchOf(first, count, b.Body)
@@ -80,11 +82,14 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 		batch.to.ID = protocol.NoQueue
 	}
 	batch.flight.Bytes, batch.flight.Messages, batch.flight.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.flight.Cohort
-	batch.link.Go(p.request(batch), func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) })
+	if !p.transmit(batch, func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) }) {
+		p.merger.Answered()
+	}
 }
 
 // finishMerged takes the answer to a merged batch.
 func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err error) {
+	defer batch.sequence.answered()
 	if batch.sent, err = batch.outcome(answer, err); err == nil {
 		p.stats.sent.Add(batch.count)
 		batch.merged.Stored(batch.sent.OffsetID)
@@ -94,25 +99,38 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 	parts := p.separate(batch)
 	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
 		p.merger.Learn(batch.target(), false)
-		go func() {
-			for _, pc := range parts {
-				pc.crowded = false
-				p.start(pc.ctx, pc)
-			}
-		}()
+		p.startSingly(batch, parts)
 	} else {
 		for _, pc := range parts {
-			pc.to, pc.doubt, pc.probe = batch.to, batch.doubt, batch.probe
+			pc.to, pc.link, pc.doubt, pc.probe = batch.to, batch.link, batch.doubt, batch.probe
 			p.retry(pc, err)
 		}
 	}
 	p.reuse(batch)
 }
 
+// startSingly sends the messages of a refused batch one by one, as if for the first time.
+func (p *Producer) startSingly(batch *parcel, parts []*parcel) {
+	for _, pc := range parts {
+		pc.crowded = false
+	}
+	if s := batch.sequence; s != nil {
+		for _, pc := range parts {
+			s.hold(pc)
+		}
+		return
+	}
+	go func() {
+		for _, pc := range parts {
+			p.start(pc.ctx, pc)
+		}
+	}()
+}
+
 // separate gives each message of a merged batch a parcel.
 func (p *Producer) separate(batch *parcel) (parts []*parcel) {
 	members := message.NewBatchReader(batch.body)
-	for _, s := range batch.merged.Members {
+	for i, s := range batch.merged.Members {
 		flag, body, properties, _ := members.Next()
 		pc := s.pc
 		if pc == nil {
@@ -123,6 +141,7 @@ func (p *Producer) separate(batch *parcel) (parts []*parcel) {
 			pc.at, pc.born, pc.began = s.at, batch.born, batch.began
 			pc.flight.Bytes, pc.flight.Messages, pc.flight.Cohort = pc.size(), 1, batch.flight.Cohort
 		}
+		pc.sequence, pc.number = batch.sequence, batch.number+int64(i)
 		parts = append(parts, pc)
 	}
 	return parts

@@ -47,6 +47,13 @@ type parcel struct {
 	flight inflight.Send
 	merged *merge.Batch[mergedSend] // in place of parts
 
+	// Of an asynchronous one with a fixed queue.
+	sequence *sequence
+	number   int64     // in the sequence
+	tried    int       // attempts that count against Retries
+	alone    bool      // nothing else of the sequence may be under way with its next attempt
+	until    time.Time // the end of SendLimit, from when it was first held
+
 	watching []func(Sent, error) // observers
 	sent     Sent                // what became of it
 	err      error

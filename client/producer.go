@@ -31,6 +31,7 @@ type Producer struct {
 	stats  producerStats
 
 	joinBelow int // see joinLimit
+	sequences sequences
 
 	running transactions
 	oneWay  atomic.Bool           // messages may still wait to be written
@@ -72,6 +73,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.fail, fmt.Errorf("producer: %w", ErrClosed))
 	p.merger, p.joinBelow = merge.New(p.sendMerged), p.joinLimit()
+	p.sequences.by = map[merge.Target]*sequence{}
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.picker = cluster.NewPicker(p.o.fastest)
 	if p.o.linger > 0 {
@@ -152,6 +154,9 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 
 // SendAsync sends a message and has done called, exactly once, with what became of it. It waits, as far as ctx allows, when too much is
 // under way, or when the topic is new to the client. m and its body may be used again as soon as it returns.
+//
+// MetaQ stores the messages of one [Message.OrderKey] in the order of the calls, also while there is no connection and across a change of leader.
+// A message is overtaken only if the server refuses it and takes a later one that was already under way. Later messages do not fail with it.
 //
 // done may send, and wait. Callbacks are called in turn while they are quick, and beside one that is not: what they share needs a lock. If done is nil,
 // a failure is logged, and returned by the next [Producer.Flush].

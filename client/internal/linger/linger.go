@@ -17,6 +17,8 @@ type Collector[T any] struct {
 	mu     sync.Mutex
 	bags   map[Key]*bag[T]
 	closed bool // nothing waits any more
+
+	leaving sync.Mutex // held while a bag for a certain queue is sent, so that the next one does not overtake it
 }
 
 // Key tells what may travel together: the topic, and the queue if it has to be a certain one.
@@ -47,27 +49,32 @@ func (c *Collector[T]) Add(key Key, part T, bytes int, cohort *inflight.Cohort) 
 	}
 	b.parts = append(b.parts, part)
 	b.bytes += bytes
-	full := c.closed || cohort.Sealed() || b.bytes >= c.maxBytes || len(b.parts) == message.MaxBatch
-	if full {
-		delete(c.bags, key)
+	if c.closed || cohort.Sealed() || b.bytes >= c.maxBytes || len(b.parts) == message.MaxBatch {
 		b.timer.Stop()
+		c.leave(key, b)
+	} else {
+		c.mu.Unlock()
+	}
+}
+
+// leave sends a bag. It is called with mu held, and returns without.
+func (c *Collector[T]) leave(key Key, b *bag[T]) {
+	delete(c.bags, key)
+	if key.Queue != 0 {
+		c.leaving.Lock()
+		defer c.leaving.Unlock()
 	}
 	c.mu.Unlock()
-	if full {
-		c.send(b.parts)
-	}
+	c.send(b.parts)
 }
 
 // due sends a bag whose time has come, unless it has left already.
 func (c *Collector[T]) due(key Key, b *bag[T]) {
 	c.mu.Lock()
-	there := c.bags[key] == b
-	if there {
-		delete(c.bags, key)
-	}
-	c.mu.Unlock()
-	if there {
-		c.send(b.parts)
+	if c.bags[key] == b {
+		c.leave(key, b)
+	} else {
+		c.mu.Unlock()
 	}
 }
 
@@ -85,6 +92,8 @@ func (c *Collector[T]) Close() {
 	c.mu.Lock()
 	bags := c.bags
 	c.bags, c.closed = map[Key]*bag[T]{}, true
+	c.leaving.Lock()
+	defer c.leaving.Unlock()
 	c.mu.Unlock()
 	for _, b := range bags {
 		b.timer.Stop()
