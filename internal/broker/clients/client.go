@@ -36,7 +36,8 @@ type Client struct {
 	Balances atomic.Bool // it has asked with whom it divides queues
 	Gone     atomic.Bool // its connection has ended, or it has been silent for too long
 
-	Pulls PullPositions // as a broadcast member
+	Pulls   PullPositions // as a broadcast member
+	Origins Origins
 
 	identity atomic.Pointer[Identity] // of its last heartbeat
 

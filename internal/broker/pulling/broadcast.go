@@ -92,7 +92,7 @@ func (p *Pass) resetIsForOthers(q *pull) bool {
 // notes is how far members are, until that is put into the log.
 type notes struct {
 	mu sync.Mutex // guards at
-	at map[note]message.QueueOffset
+	at map[note]notedOffset
 }
 
 // note is a queue as a member consumes it.
@@ -101,11 +101,11 @@ type note struct {
 	queue         int32
 }
 
-func (n *notes) set(at note, off message.QueueOffset) {
+func (n *notes) set(at note, off notedOffset) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.at == nil {
-		n.at = map[note]message.QueueOffset{}
+		n.at = map[note]notedOffset{}
 	}
 	if _, ok := n.at[at]; ok || len(n.at) < maxNotes { // else with a later pull
 		n.at[at] = off
@@ -116,7 +116,7 @@ func (n *notes) set(at note, off message.QueueOffset) {
 func (n *notes) drop(member, topic string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.at, func(at note, _ message.QueueOffset) bool { return at.member == member && at.topic == topic })
+	maps.DeleteFunc(n.at, func(at note, _ notedOffset) bool { return at.member == member && at.topic == topic })
 }
 
 // dropReset forgets what was noted of the queues that are reset.
@@ -130,7 +130,7 @@ func (n *notes) dropReset(resets []*entry.ResetOffsets) {
 	}
 }
 
-func (n *notes) take() map[note]message.QueueOffset {
+func (n *notes) take() map[note]notedOffset {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	at := n.at
@@ -146,7 +146,7 @@ func (p *Pass) advance(r *Request, q *pull, member string) {
 		return
 	}
 	if !r.Client.Pulls.Commits(q.group.Name) && p.store.Offsets.Of([]byte(member), r.Topic).At(r.QueueID) < r.Offset {
-		p.notes.set(note{member, q.dest.Config.Name, r.QueueID}, r.Offset)
+		p.notes.set(note{member, q.dest.Config.Name, r.QueueID}, notedOffset{r.Offset, q.group.ID, q.dest.Config.ID})
 	}
 }
 
@@ -232,7 +232,9 @@ func (s *Service) flushNotes(ctx context.Context) {
 	}
 	p := s.begin()
 	for n, off := range at {
-		p.commitMember(n.member, []byte(n.topic), n.queue, off)
+		if !p.outdated(n, off) {
+			p.commitMember(n.member, []byte(n.topic), n.queue, off.offset)
+		}
 	}
 	p.tx.Prompt = true
 	if err := p.tx.Commit(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, shard.ErrNotLeader) {

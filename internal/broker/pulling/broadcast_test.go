@@ -45,13 +45,13 @@ func TestMembersHaveALimit(t *testing.T) {
 func TestNotesHaveALimit(t *testing.T) {
 	var n notes
 	for i := range maxNotes + 10 {
-		n.set(note{"G@c", "T", int32(i)}, 1)
+		n.set(note{"G@c", "T", int32(i)}, notedOffset{offset: 1})
 	}
-	n.set(note{"G@c", "T", 3}, 2)
+	n.set(note{"G@c", "T", 3}, notedOffset{offset: 2})
 	require.Len(t, n.at, maxNotes)
 	n.drop("G@c", "U")
 	n.drop("G@d", "T")
-	require.Equal(t, message.QueueOffset(2), n.at[note{"G@c", "T", 3}])
+	require.Equal(t, message.QueueOffset(2), n.at[note{"G@c", "T", 3}].offset)
 	n.drop("G@c", "T")
 	require.Empty(t, n.take())
 }

@@ -63,6 +63,10 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		return CommitKnown, nil
 	}
 	o, q := committed{g.Name, d.Config.Name, r.QueueID}, d.Queues.Queues[r.QueueID]
+	if ofFormerTopic(r.Client, o, d.Config.ID) {
+		p.meters.Stats.IgnoredCommits.Add(1)
+		return CommitLate, nil
+	}
 	m := p.clients.MemberOf(g, r.Client)
 	if err := p.store.CheckSubscription(cmp.Or(m, o.group), o.topic); err != nil {
 		return CommitKnown, err

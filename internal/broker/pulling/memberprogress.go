@@ -15,6 +15,7 @@ import (
 type Broadcaster struct {
 	ID           string
 	group, topic string
+	topicID      uint64
 	client       *clients.Client // nil if the member is not connected
 	offsets      *offset.Table   // may be nil
 	stored       bool            // the server stores its progress; otherwise offsets only holds resets
@@ -37,7 +38,7 @@ func (b *Broadcaster) In(q *queue.Queue) Position {
 	if b.stored || p.Pending {
 		p.Consumed = b.offsets.At(q.ID())
 	}
-	if b.client != nil && !p.Pending {
+	if b.client != nil && !p.Pending && !ofFormerTopic(b.client, committed{b.group, b.topic, q.ID()}, b.topicID) {
 		p.Delivered = b.client.Pulls.At(b.group, b.topic, q.ID())
 		if p.Delivered != offset.None && (p.Consumed == offset.None || !b.client.Pulls.Commits(b.group)) {
 			p.Consumed = p.Delivered
@@ -61,10 +62,14 @@ func Slowest(members []Broadcaster, q *queue.Queue) Position {
 // Broadcaster finds a member by its client ID; client may be nil. REQUIRES: the state lock, shared.
 func (s *Service) Broadcaster(group, topic, id string, client *clients.Client) Broadcaster {
 	g := s.store.Groups.Get([]byte(group))
-	return Broadcaster{
+	b := Broadcaster{
 		ID: id, group: group, topic: topic, client: client, offsets: s.store.Offsets.Named(store.MemberName(group, id), topic),
 		stored: g != nil && clients.KeepsProgress(&g.Group),
 	}
+	if t := s.store.Topics.Get([]byte(topic)); t != nil {
+		b.topicID = t.ID
+	}
+	return b
 }
 
 // connectedBroadcasters selects the members that read a topic. REQUIRES: the state lock, shared.

@@ -178,6 +178,9 @@ func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error
 			return nil, err
 		}
 	}
+	if res, moved := p.leaveFormerTopic(q, r); moved {
+		return p.answerOf(q, res), nil
+	}
 	if res, moved := p.place(q, r); moved {
 		return p.answerOf(q, res), nil
 	}

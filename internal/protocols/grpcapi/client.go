@@ -46,8 +46,8 @@ type client struct {
 	beatAt    time.Time
 	stream    *telemetryStream // nil if it has none
 
-	clientType v2.ClientType         // of its settings, or else of its heartbeat
-	plain      map[subscription]bool // see receivesLite
+	clientType v2.ClientType           // of its settings, or else of its heartbeat
+	plain      map[subscription]uint64 // the IDs of their topics: see receivesLite
 }
 
 // signedSession is a session with its identity.

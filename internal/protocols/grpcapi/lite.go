@@ -6,6 +6,7 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
 	"github.com/metaqio/metaq/internal/broker/lite"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 var liteActions = map[v2.LiteSubscriptionAction]lite.Action{
@@ -86,19 +87,24 @@ func (c call) receivesLite(ctx context.Context, sub subscription) (bool, error) 
 		return true, nil
 	}
 	c.mu.Lock()
-	kind, plain := c.clientType, c.plain[sub]
+	kind := c.clientType
+	held, plain := c.plain[sub]
 	c.mu.Unlock()
-	if kind != v2.ClientType_CLIENT_TYPE_UNSPECIFIED || plain {
+	if kind != v2.ClientType_CLIENT_TYPE_UNSPECIFIED {
 		return isLiteType(kind), nil
+	}
+	topic, _ := c.server.catalog.CatalogTopic(sub.topic)
+	if plain && !entry.Remade(held, topic.ID) {
+		return false, nil
 	}
 	yes, err := c.session.ConsumesLite(ctx, sub.group, sub.topic)
 	if err == nil && !yes {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.plain == nil || len(c.plain) >= maxTopics {
-			c.plain = map[subscription]bool{}
+			c.plain = map[subscription]uint64{}
 		}
-		c.plain[sub] = true
+		c.plain[sub] = topic.ID
 	}
 	return yes, err
 }
