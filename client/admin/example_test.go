@@ -156,3 +156,28 @@ func ExampleClient_Pipeline() {
 	// 1
 	// 2
 }
+
+// A topic that is deleted and made again has another ID.
+func ExampleClient_TopicOn() {
+	srv := metaqtest.New()
+	defer srv.Close()
+
+	ctx := context.Background()
+	a, err := admin.Connect(ctx, srv.Addr(), admin.Options{})
+	check(err)
+	defer a.Close()
+	put := func(queues int32) admin.Topic {
+		check(a.PutTopic(ctx, "orders", admin.TopicConfig{ReadQueues: queues, WriteQueues: queues, Perm: admin.PermRead | admin.PermWrite}))
+		orders, err := a.TopicOn(ctx, "orders", "broker-a")
+		check(err)
+		return orders
+	}
+	first, reduced := put(4), put(2)
+	fmt.Println(reduced.ID == first.ID, reduced.Brokers[0].StoredQueues)
+	check(a.DeleteTopic(ctx, "orders"))
+	again := put(2)
+	fmt.Println(again.ID == first.ID, again.Brokers[0].StoredQueues)
+	// Output:
+	// true 4
+	// false 2
+}

@@ -15,6 +15,7 @@ import (
 // Group is a consumer group and what each broker says of it.
 type Group struct {
 	Name    string        `json:"group"`
+	ID      string        `json:"id,omitempty"`     // as that of a [Topic]
 	System  bool          `json:"system,omitempty"` // of servers and tools
 	Brokers []GroupConfig `json:"brokers"`
 }
@@ -55,7 +56,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	byName := map[string]*Group{}
 	for _, b := range brokers {
 		var w protocol.SubscriptionGroupWrapper
-		h := &protocol.GetAllSubscriptionGroupRequest{}
+		h := question{&protocol.GetAllSubscriptionGroupRequest{}, protocol.FieldIDs}
 		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllSubscriptiongroupConfig, h, &w); err != nil {
 			return nil, err
 		}
@@ -69,6 +70,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 				g = &Group{Name: name, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}
 				byName[name] = g
 			}
+			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // PutGroup sends the configuration back
 			g.Brokers = append(g.Brokers, fromGroupConfig(b.Name, config))
 		}
 	}

@@ -126,7 +126,7 @@ func (p *Pipeline) awaitTurn(ctx context.Context, b *pipelineBroker, q Queue) er
 		return nil
 	}
 	if !b.asked {
-		request := p.c.command(protocol.ReqGetTopicConfig, orderQuestion{&protocol.GetTopicConfigRequest{Topic: q.Topic}}, nil)
+		request := p.c.command(protocol.ReqGetTopicConfig, question{&protocol.GetTopicConfigRequest{Topic: q.Topic}, protocol.FieldOrdered}, nil)
 		answer, err := b.conn.Call(ctx, request)
 		if err != nil {
 			return fmt.Errorf("ask %s for %s: %w", b.addr, protocol.ReqName(request.Code), err)
@@ -145,10 +145,13 @@ func (p *Pipeline) awaitTurn(ctx context.Context, b *pipelineBroker, q Queue) er
 	}
 }
 
-// orderQuestion adds [protocol.FieldOrdered] to a header.
-type orderQuestion struct{ header }
+// question adds a field to a header, by which a MetaQ server is asked for more than RocketMQ tells.
+type question struct {
+	header
+	field string
+}
 
-func (h orderQuestion) Encode(e *protocol.Ext) {
+func (h question) Encode(e *protocol.Ext) {
 	h.header.Encode(e)
-	e.SetBool(protocol.FieldOrdered, true)
+	e.SetBool(h.field, true)
 }

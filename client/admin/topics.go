@@ -15,7 +15,10 @@ import (
 
 // Topic is a topic and what each broker says of it.
 type Topic struct {
-	Name    string        `json:"topic"`
+	Name string `json:"topic"`
+	// ID changes when the topic is deleted and made again. It is empty for the servers' own topics, for those that an older release has made, and
+	// in Apache RocketMQ.
+	ID      string        `json:"id,omitempty"`
 	System  bool          `json:"system,omitempty"` // made by the servers, for themselves
 	Brokers []TopicConfig `json:"brokers"`          // empty when no broker that is there has it
 }
@@ -29,14 +32,22 @@ type TopicConfig struct {
 	Order       bool              `json:"order,omitempty"`
 	MultiTag    bool              `json:"multi_tag,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
-	sysFlag     int32
+	// StoredQueues counts all queues, also those that are neither read nor written any more. It is 0 if the broker tells neither that nor IDs.
+	// PutTopic ignores it.
+	StoredQueues int32 `json:"stored_queues,omitempty"`
+	sysFlag      int32
 }
 
 func fromTopicConfig(broker string, t *protocol.TopicConfig) TopicConfig {
 	return TopicConfig{
 		Broker: broker, ReadQueues: t.ReadQueueNums, WriteQueues: t.WriteQueueNums, Perm: t.Perm, Order: t.Order,
-		MultiTag: t.TopicFilterType == protocol.MultiTag, Attributes: t.Attributes, sysFlag: t.TopicSysFlag,
+		MultiTag: t.TopicFilterType == protocol.MultiTag, Attributes: t.Attributes, StoredQueues: t.StoredQueues, sysFlag: t.TopicSysFlag,
 	}
+}
+
+// add takes what a broker says of the topic.
+func (t *Topic) add(broker string, config *protocol.TopicConfig) {
+	t.ID, t.Brokers = cmp.Or(t.ID, config.ID), append(t.Brokers, fromTopicConfig(broker, config))
 }
 
 // Topics lists all topics.
@@ -67,12 +78,13 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		// Topics of these names mark where a broker is; that of replies belongs to the cluster.
 		system[b.Name], system[b.Cluster], system[message.ReplyTopic(b.Cluster)] = true, true, true
 		var w protocol.TopicConfigWrapper
-		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllTopicConfig, &protocol.GetAllTopicConfigRequest{}, &w); err != nil {
+		h := question{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
+		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllTopicConfig, h, &w); err != nil {
 			return nil, err
 		}
 		for name, config := range w.TopicConfigTable {
 			t := topic(name)
-			t.Brokers = append(t.Brokers, fromTopicConfig(b.Name, &config))
+			t.add(b.Name, &config)
 		}
 	}
 	topics := make([]Topic, 0, len(byName))
@@ -89,12 +101,20 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 
 // Topic tells about one topic. Errors: ErrNotThere.
 func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
+	return c.TopicOn(ctx, name, "")
+}
+
+// TopicOn is Topic that asks only the broker of a name, or all if that is empty.
+func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error) {
 	r, err := c.Route(ctx, name)
 	if err != nil {
 		return Topic{}, err
 	}
 	t := Topic{Name: name, System: message.IsSystemTopic(name)}
 	for _, b := range r.Brokers {
+		if broker != "" && b.Name != broker {
+			continue
+		}
 		config, err := c.topicConfig(ctx, b.Addr, name)
 		if answered(err, protocol.RespTopicNotExist) {
 			continue // the route is older, or is for a topic that is made on first use
@@ -102,7 +122,7 @@ func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
 		if err != nil {
 			return Topic{}, err
 		}
-		t.Brokers = append(t.Brokers, fromTopicConfig(b.Name, config))
+		t.add(b.Name, config)
 	}
 	if len(t.Brokers) == 0 {
 		return Topic{}, fmt.Errorf("topic %s %w", name, ErrNotThere)
@@ -112,7 +132,8 @@ func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
 
 func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol.TopicConfig, error) {
 	var config protocol.TopicConfigAndQueueMapping
-	if err := c.callInto(ctx, addr, protocol.ReqGetTopicConfig, &protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, &config); err != nil {
+	h := question{&protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, protocol.FieldIDs}
+	if err := c.callInto(ctx, addr, protocol.ReqGetTopicConfig, h, &config); err != nil {
 		return nil, err
 	}
 	return &config.TopicConfig, nil

@@ -35,6 +35,7 @@ func newGroupShow() *cobra.Command {
 			for i := range shown.Rows {
 				shown.Rows[i] = append(shown.Rows[i], attributesText(g.Brokers[i].Attributes))
 			}
+			addID(&shown, g.ID)
 			return cli.Print(cmd, *output, g, shown)
 		})
 	}
@@ -51,7 +52,7 @@ func groupByName(ctx context.Context, server *cli.Admin, c *admin.Client, name s
 	if err := api.Do(ctx, http.MethodGet, cli.Path("groups", name), nil, &found); err != nil {
 		return admin.Group{}, err
 	}
-	g, config := admin.Group{Name: name, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}, found.Config
+	g, config := admin.Group{Name: name, ID: found.ID, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}, found.Config
 	brokers, err := c.Brokers(ctx)
 	for _, b := range brokers {
 		g.Brokers = append(g.Brokers, admin.GroupConfig{

@@ -31,6 +31,7 @@ func newTopicShow() *cobra.Command {
 			for _, b := range t.Brokers {
 				g.Add(b.Broker, b.ReadQueues, b.WriteQueues, permText(b.Perm), b.Order, b.MultiTag, attributesText(b.Attributes), t.bytesOn(b.Broker))
 			}
+			addID(&g, t.ID)
 			if t.TopicUsage != nil && t.Warnings.LargeBodies > 0 {
 				cli.Done(cmd, "note: messages with a body above 16 KiB: %d; the largest had %d bytes", t.Warnings.LargeBodies, t.Warnings.LargestBody)
 			}
@@ -42,6 +43,17 @@ func newTopicShow() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// addID adds a column with the ID of a topic or group, if it has one.
+func addID(g *cli.Grid, id string) {
+	if id == "" {
+		return
+	}
+	g.Header = append(g.Header, "ID")
+	for i := range g.Rows {
+		g.Rows[i] = append(g.Rows[i], id)
+	}
 }
 
 func attributesText(attributes map[string]string) string {

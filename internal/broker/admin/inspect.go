@@ -39,6 +39,16 @@ func (a *Admin) Bounds(topic string) (list []QueueStats) {
 	return list
 }
 
+// StoredQueues counts the queues of a topic, with those that it no longer reads or writes.
+func (a *Admin) StoredQueues(topic string) int32 {
+	a.f.Store.Shard.RLock()
+	defer a.f.Store.Shard.RUnlock()
+	if t := a.f.Store.Queues.Topic([]byte(topic)); t != nil {
+		return int32(len(t.Queues))
+	}
+	return 0
+}
+
 // recordHead is how many bytes of a record have its store time, also with an IPv6 address before it. No record is shorter.
 const recordHead = 76
 

@@ -122,7 +122,7 @@ func oldestFirst(queues []manage.Progress) []manage.Progress {
 }
 
 func (v *view) groupQueues(g *manage.Group) *ui.Table {
-	t := v.Table("Topic", "Queue", "Member", "Offset", "In flight", "Lag", "Oldest waiting")
+	t := v.Table("Topic", "Queue", "Member", "Offset", "In flight", "Lag", "Oldest waiting", "Lost to retention")
 	t.Empty = v.Empty("This group has not consumed anything yet.", subscribeCommand(g.Name, "orders"))
 	for _, q := range kit.Paged(v.Kit, t, "queues", kit.CardRows, oldestFirst(g.Queues)) {
 		offset := kit.Figure("")
@@ -130,7 +130,7 @@ func (v *view) groupQueues(g *manage.Group) *ui.Table {
 			offset = kit.Number(q.Offset).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Offset)))
 		}
 		t.Add(topicLink(q.Topic), kit.Text(queueName(q.Shard, q.Queue)), kit.Mono(q.Client).To(v.clientAt(g.Name, q.Client)), offset, kit.Number(q.InFlight), kit.Number(q.Lag),
-			v.Age(q.LagMillis))
+			v.Age(q.LagMillis), kit.Number(q.Lost))
 	}
 	t.Summary = strings.TrimSpace(t.Summary + " " + v.LeftOut(g.QueuesOmitted))
 	return t

@@ -29,6 +29,7 @@ func samples() []Command {
 	items := []QueueAt{{0, 0}, {7, 1 << 40}, {1, 5}, {-1, -1}}
 	return []Command{
 		&PutTopic{Topic: Topic{Name: topic.Name, Shards: map[string]Topic{"b": topic, "c": {Name: topic.Name, ReadQueues: 1}}}},
+		&PutTopic{Topic: Topic{Name: "T", ID: 1<<64 - 1}}, &PutGroup{Group: Group{Name: "G", ID: 1 << 63}, Actor: "a"},
 		&PutTopic{}, &PutTopic{Topic: topic, Actor: "someone at 10.0.0.1:5"}, &DeleteTopic{}, &DeleteTopic{Name: "T", Actor: "a"},
 		&PutGroup{}, &PutGroup{Group: group, Actor: "a"}, &PutGroup{Group: DefaultGroup("G")}, &DeleteGroup{}, &DeleteGroup{Name: "G", CleanOffsets: true, Actor: "a"},
 		&CommitOffsets{}, &CommitOffsets{Group: "G", Topic: "T", Items: items}, &ResetOffsets{}, &ResetOffsets{Group: "G", Topic: "T", Items: items, Pending: true, Actor: "a"},

@@ -16,6 +16,10 @@ type TopicConfig struct {
 	TopicName       string            `json:"topicName"`
 	TopicSysFlag    int32             `json:"topicSysFlag"` // 1 unit, 2 unit subscription
 	WriteQueueNums  int32             `json:"writeQueueNums"`
+
+	// These two answer FieldIDs. StoredQueues counts all queues, also those that are neither read nor written any more.
+	ID           string `json:"metaqId,omitempty"`
+	StoredQueues int32  `json:"metaqStoredQueues,omitempty"`
 }
 
 // setDefaults is what Java's class has when a member is absent.
@@ -63,6 +67,8 @@ type SubscriptionGroupConfig struct {
 	RetryQueueNums                 int32                    `json:"retryQueueNums"`
 	SubscriptionDataSet            []SimpleSubscriptionData `json:"subscriptionDataSet,omitempty"`
 	WhichBrokerWhenConsumeSlowly   int64                    `json:"whichBrokerWhenConsumeSlowly"`
+
+	ID string `json:"metaqId,omitempty"` // answers FieldIDs
 }
 
 // NewSubscriptionGroupConfig gives a group its defaults.

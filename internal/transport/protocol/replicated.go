@@ -24,6 +24,8 @@ const (
 	FieldNote = "metaqNote"
 	// FieldOrdered, in GET_TOPIC_CONFIG, asks whether the server stores the sends of a connection in their order. If so, the answer has it too.
 	FieldOrdered = "metaqOrdered"
+	// FieldIDs, in a request for the configuration of topics or groups, asks for the members of the body that only MetaQ has, such as the IDs.
+	FieldIDs = "metaqIds"
 	// RemarkNoLeader begins the remark of a node that cannot serve, and has changed nothing. Another one may.
 	RemarkNoLeader = "this node reaches no leader"
 )

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -18,6 +19,7 @@ type GroupSummary struct {
 	Members     int    `json:"members" doc:"That are connected."`
 	Lag         int64  `json:"lag" doc:"Messages that it has not consumed, with those in flight."`
 	LagMillis   int64  `json:"lag_ms" doc:"The age of the oldest of them."`
+	Lost        int64  `json:"lost,omitempty" doc:"Messages that retention has deleted before it consumed them. They are no part of the lag."`
 	DeadLetters int64  `json:"dead_letters"`
 	System      bool   `json:"system,omitempty"`
 }
@@ -25,7 +27,7 @@ type GroupSummary struct {
 // add adds what another shard says. Members are connected to all.
 func (g *GroupSummary) add(p GroupSummary) {
 	g.Members, g.LagMillis = max(g.Members, p.Members), max(g.LagMillis, p.LagMillis)
-	g.Lag, g.DeadLetters = g.Lag+p.Lag, g.DeadLetters+p.DeadLetters
+	g.Lag, g.Lost, g.DeadLetters = g.Lag+p.Lag, g.Lost+p.Lost, g.DeadLetters+p.DeadLetters
 }
 
 // Progress is how far a group is in a queue.
@@ -39,6 +41,7 @@ type Progress struct {
 	Max       int64  `json:"max"`
 	Lag       int64  `json:"lag"`
 	LagMillis int64  `json:"lag_ms"`
+	Lost      int64  `json:"lost,omitempty" doc:"Messages from the committed offset on that retention has deleted. They are no part of the lag."`
 	InFlight  int64  `json:"in_flight" doc:"Messages that members have."`
 	Client    string `json:"client,omitempty" doc:"The member that pulls the queue."`
 }
@@ -56,6 +59,9 @@ func (s Shard) progress(name string, topics ...string) (list []Progress) {
 			p := Progress{
 				Topic: topic, Shard: s.Name, Queue: b.Queue, Offset: int64(b.Offset), Oldest: int64(b.Oldest), Min: int64(b.Min), Max: int64(b.Max),
 				Lag: b.Messages, InFlight: b.Given, Client: b.Client,
+			}
+			if b.Offset >= 0 {
+				p.Lost = int64(max(b.Min-b.Offset, 0))
 			}
 			if p.Lag > 0 {
 				p.LagMillis = max(a.Now()-cmp.Or(a.StoredAt(topic, b.Queue, b.Oldest), math.MaxInt64), 0)
@@ -97,7 +103,7 @@ func (m *Service) consumers(ctx context.Context, c *broker.Caller, groups ...str
 func (s Shard) summary(group string, queues []Progress) GroupSummary {
 	g := GroupSummary{Members: s.Clients.Size(group), DeadLetters: stored(s.admin().Bounds(message.DLQTopic(group)))}
 	for _, q := range queues {
-		g.add(GroupSummary{Lag: q.Lag, LagMillis: q.LagMillis})
+		g.add(GroupSummary{Lag: q.Lag, LagMillis: q.LagMillis, Lost: q.Lost})
 	}
 	return g
 }
@@ -134,6 +140,7 @@ func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 // Group is a consumer group in all shards.
 type Group struct {
 	GroupSummary
+	ID            string      `json:"id,omitempty" doc:"Changes when the group is deleted and made again. Absent for the system's, and for those that an older release has made."`
 	Config        GroupConfig `json:"config"`
 	Rate          float64     `json:"rate" doc:"Messages a second that it got in the last minute."`
 	Topics        []string    `json:"topics"`
@@ -180,7 +187,10 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 		return Group{}, err
 	}
 	parts, missing, err := groupOp.All(ctx, m, c, groups[0])
-	g := Group{GroupSummary: GroupSummary{Name: name, System: systemGroup(name)}, Config: groupConfig(&found), Topics: groups[0].Topics, Missing: missing}
+	g := Group{
+		GroupSummary: GroupSummary{Name: name, System: systemGroup(name)}, ID: entry.IDText(found.ID), Config: groupConfig(&found),
+		Topics: groups[0].Topics, Missing: missing,
+	}
 	for _, p := range parts {
 		g.add(p.GroupSummary)
 		g.Rate, g.QueuesOmitted = g.Rate+p.Rate, g.QueuesOmitted+p.QueuesOmitted

@@ -101,6 +101,7 @@ func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 // Topic is a topic in all shards.
 type Topic struct {
 	Name          string                 `json:"name"`
+	ID            string                 `json:"id,omitempty" doc:"Changes when the topic is deleted and made again. Absent for the system's, and for those that an older release has made."`
 	Config        TopicConfig            `json:"config" doc:"On the first of its shards."`
 	ShardConfigs  map[string]TopicConfig `json:"shard_configs,omitempty" doc:"By shard, if the shards differ."`
 	Shards        []string               `json:"shards"`
@@ -170,6 +171,8 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 		return Topic{}, err
 	}
 	t := parts[0]
+	listed, _ := m.catalog.CatalogTopic(name) // a leader of an older release would leave it out
+	t.ID = entry.IDText(listed.ID)
 	if slices.ContainsFunc(parts, func(p Topic) bool { return !reflect.DeepEqual(p.Config, t.Config) }) {
 		t.ShardConfigs = map[string]TopicConfig{}
 		for _, p := range parts {

@@ -92,7 +92,11 @@ func allGroups(_ context.Context, r *request) *protocol.Command {
 	}
 	for i := range groups {
 		g := &groups[i]
-		body.SubscriptionGroupTable[g.Name] = groupConfig(g)
+		c := groupConfig(g)
+		if r.asksForIDs() {
+			c.ID = entry.IDText(g.ID)
+		}
+		body.SubscriptionGroupTable[g.Name] = c
 		for _, topic := range g.Forbidden {
 			if body.ForbiddenTable[g.Name] == nil {
 				body.ForbiddenTable[g.Name] = map[string]int32{}

@@ -73,6 +73,20 @@ func TopicConfig(t *entry.Topic) protocol.TopicConfig {
 	return c
 }
 
+// topicConfig is TopicConfig with what [protocol.FieldIDs] asks for.
+func (r *request) topicConfig(t *entry.Topic) protocol.TopicConfig {
+	c := TopicConfig(t)
+	if r.asksForIDs() {
+		c.ID, c.StoredQueues = entry.IDText(t.ID), r.admin().StoredQueues(t.Name)
+	}
+	return c
+}
+
+func (r *request) asksForIDs() bool {
+	_, asked := r.Ext.Get(protocol.FieldIDs)
+	return asked
+}
+
 func (r *request) hasTopic(t *entry.Topic) bool {
 	_, ok := t.On(r.b.Config().Name)
 	return ok
@@ -96,7 +110,7 @@ func allTopics(_ context.Context, r *request) *protocol.Command {
 		topics = page(topics, h.TopicSeq, h.MaxTopicNum, h.DataVersion, body.DataVersion)
 	}
 	for i := range topics {
-		body.TopicConfigTable[topics[i].Name] = TopicConfig(&topics[i])
+		body.TopicConfigTable[topics[i].Name] = r.topicConfig(&topics[i])
 	}
 	a := r.json(protocol.AppendJSON(nil, &body))
 	a.Ext.SetInt("totalTopicNum", int64(total))
@@ -113,7 +127,7 @@ func getTopic(_ context.Context, r *request) *protocol.Command {
 	if !ok || !r.hasTopic(&t) {
 		return r.Reply(protocol.RespTopicNotExist, "No topic in this broker. topic: "+h.Topic)
 	}
-	return r.json(protocol.AppendJSON(nil, &protocol.TopicConfigAndQueueMapping{TopicConfig: TopicConfig(&t)}))
+	return r.json(protocol.AppendJSON(nil, &protocol.TopicConfigAndQueueMapping{TopicConfig: r.topicConfig(&t)}))
 }
 
 // getTopicAndOrder is getTopic, and tells a client that asks that it may pipeline sends without losing their order.
