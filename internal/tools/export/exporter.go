@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
@@ -42,7 +43,7 @@ type Status struct {
 	Messages int64 `json:"messages"` // in published files
 	Files    int64 `json:"files"`
 	Bytes    int64 `json:"bytes"`
-	// Lost counts messages that the servers no longer had, and those without their body.
+	// Lost counts messages that the servers no longer had, those without their body, and those in queues that cannot be read.
 	Lost int64 `json:"lost"`
 	// Misdated counts messages that are not in the hour of their store time, because a clock was wrong.
 	Misdated      int64     `json:"misdated"`
@@ -64,6 +65,8 @@ type Exporter struct {
 
 	mu     sync.Mutex // guards the following, and calls of Warn
 	status Status
+
+	identity atomic.Pointer[identity] // nil until it is read from the target
 }
 
 // ParseFilter reads tags that are joined by ||, or else a SQL92 condition.

@@ -2,6 +2,7 @@ package export
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"sync"
@@ -15,8 +16,8 @@ const (
 	retryPause      = 10 * time.Second
 )
 
-// Follow makes a pass at each multiple of an interval, until ctx ends or Until is over. Only an error of the first pass ends it: that one shows a
-// wrong set-up. Later ones are warnings, and the pass is repeated.
+// Follow makes a pass at each multiple of an interval, until ctx ends or Until is over. An error of the first pass ends it, because that one shows a
+// wrong set-up, and so does a topic with another ID. Other errors are warnings, and the pass is repeated.
 func (e *Exporter) Follow(ctx context.Context, interval time.Duration) error {
 	for first := true; ; first = false {
 		last := !e.Until.IsZero() && e.Now().After(e.Until.Add(e.Grace))
@@ -26,7 +27,7 @@ func (e *Exporter) Follow(ctx context.Context, interval time.Duration) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil && last, err != nil && first:
+		case err == nil && last, err != nil && first, errors.Is(err, errRemade):
 			return err
 		case err != nil:
 			pause = min(pause, retryPause)

@@ -18,6 +18,7 @@ import (
 const (
 	stateDir      = "_export"
 	manifestName  = stateDir + "/export.json"
+	identityName  = stateDir + "/topic.json"
 	watermarkName = stateDir + "/complete.json"
 	shardsDir     = stateDir + "/shards" // an empty file for each shard that hours wait for
 	successName   = "_SUCCESS"
@@ -34,6 +35,11 @@ type manifest struct {
 	Filter string    `json:"filter,omitempty"`
 	From   time.Time `json:"from,omitzero"`
 	First  time.Time `json:"first_hour"`
+}
+
+// identity says which topic of the manifest's name it is.
+type identity struct {
+	ID uint64 `json:"id,string"` // 0: it has none
 }
 
 // watermark says that all hours before one are closed.
@@ -54,6 +60,8 @@ type span struct {
 	From int64 `json:"from"`
 	To   int64 `json:"to"`             // excluded
 	Last int64 `json:"last,omitempty"` // the store time of the message before To, in ms, by which a later run recognizes the queue
+	// Unread is where the queue ended when its messages were last reported as left out, because it could not be read.
+	Unread int64 `json:"unread,omitempty"`
 }
 
 // loss is offsets whose messages or bodies could not be exported.

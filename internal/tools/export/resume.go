@@ -1,9 +1,11 @@
 package export
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,11 +15,23 @@ import (
 
 // resume finds the last plan, fulfils it, and returns cursors from there to the queues' ends.
 func (s *shard) resume(ctx context.Context) ([]*cursor, error) {
-	err := s.loadPlan(ctx)
-	if err == nil && s.sequence < 0 {
-		if err = s.begin(ctx); errors.Is(err, errOvertaken) {
-			err = s.loadPlan(ctx)
+	for {
+		cursors, err := s.tryResume(ctx)
+		if !errors.Is(err, errOvertaken) {
+			s.resumed = s.resumed || err == nil
+			return cursors, err
 		}
+	}
+}
+
+// tryResume is resume. Errors: errOvertaken.
+func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
+	topic, err := s.describe(ctx)
+	if err == nil {
+		err = s.loadPlan(ctx)
+	}
+	if err == nil && s.sequence < 0 {
+		err = s.begin(ctx, s.unreadQueues(topic.Brokers[0]))
 	}
 	if err != nil {
 		return nil, err
@@ -29,13 +43,19 @@ func (s *shard) resume(ctx context.Context) ([]*cursor, error) {
 			cursors[i].next, cursors[i].ask, cursors[i].last = at.To, at.To, at.Last
 		}
 	}
-	if err := s.findEnds(ctx, cursors); err != nil {
-		return nil, err
+	if err = s.findEnds(ctx, cursors); err == nil {
+		err = s.verify(ctx, cursors)
 	}
-	if err := s.verify(ctx, cursors); err != nil {
+	if err == nil || s.identity.Load() != nil { // an export without an identity must not get that of another topic
+		err = cmp.Or(s.checkIdentity(ctx, topic), err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if err := s.fulfil(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.reportUnread(ctx, s.unreadQueues(topic.Brokers[0])); err != nil {
 		return nil, err
 	}
 	return cursors, s.commit(ctx)
@@ -70,13 +90,14 @@ func (s *shard) loadPlan(ctx context.Context) error {
 }
 
 // begin creates the first plan, which only says where the queues begin.
-func (s *shard) begin(ctx context.Context) (err error) {
-	p := plan{Queues: make([]span, len(s.queues))}
+func (s *shard) begin(ctx context.Context, unread []admin.Queue) (err error) {
+	queues := slices.Concat(s.queues, unread)
+	p := plan{Queues: make([]span, queues[len(queues)-1].ID+1)}
 	if p.Hour, err = s.firstOpenHour(ctx); err != nil {
 		return err
 	}
 	var removed int64
-	for i, q := range s.queues {
+	for _, q := range queues {
 		first, end, err := s.client.Bounds(ctx, q)
 		at := first
 		if from := s.manifest.From; err == nil && !from.IsZero() {
@@ -88,7 +109,7 @@ func (s *shard) begin(ctx context.Context) (err error) {
 		if at = max(at, first); at == first {
 			removed += first
 		}
-		p.Queues[i] = span{From: at, To: at}
+		p.Queues[q.ID] = span{From: at, To: at}
 	}
 	if removed > 0 && !s.sparse {
 		s.warn("shard %s begins with the oldest messages that it still has: retention has removed %d earlier ones, so the first hours may lack some", s.name, removed)
@@ -99,8 +120,8 @@ func (s *shard) begin(ctx context.Context) (err error) {
 // offsetAt finds the first message at or after a time. If all are older, Apache RocketMQ 4 answers with the last message, and not with the end.
 func (s *shard) offsetAt(ctx context.Context, q admin.Queue, t time.Time, end int64) (int64, error) {
 	at, err := s.client.OffsetAt(ctx, q, t.UnixMilli())
-	if err != nil {
-		return 0, err
+	if err != nil || int(q.ID) >= len(s.queues) { // only a readable queue can be checked
+		return at, err
 	}
 	stored, offset, err := s.storeTime(ctx, q, at, end)
 	if stored != 0 && stored < t.UnixMilli() {
@@ -130,10 +151,11 @@ func replaced(c *cursor, finding string) error {
 		"export to a new place", c.queue.ID, c.next, finding)
 }
 
-// verify checks that the last exported message of each queue is still the same, as far as the queue has it. A cursor at its end needs no check yet.
+// verify checks that the last exported message of each queue is still the same, as far as the queue has it. A cursor at its end is checked
+// once in a run.
 func (s *shard) verify(ctx context.Context, cursors []*cursor) error {
 	for _, c := range cursors {
-		if c.last == 0 || c.next == c.end {
+		if c.last == 0 || c.next == c.end && s.resumed {
 			continue
 		}
 		stored, offset, err := s.storeTime(ctx, c.queue, c.next-1, c.next)

@@ -21,6 +21,7 @@ type shard struct {
 	sequence  int64 // of plan; -1 before the first
 	plan      plan  // the last that this run knows
 	fulfilled bool  // its file and its reports of losses are published
+	resumed   bool  // in this run
 	committed map[int32]int64
 	left      atomic.Int64
 }
@@ -71,7 +72,7 @@ func (s *shard) nextHour(cursors []*cursor, proven time.Time) time.Time {
 func (s *shard) nextPlan(hour time.Time, cursors []*cursor) plan {
 	p := plan{Hour: hour, Queues: make([]span, max(len(s.plan.Queues), len(cursors)))}
 	for i, before := range s.plan.Queues {
-		p.Queues[i] = span{before.To, before.To, before.Last}
+		p.Queues[i] = span{before.To, before.To, before.Last, before.Unread}
 	}
 	for i, c := range cursors {
 		p.Queues[i].To, p.Queues[i].Last = c.next, c.last
@@ -104,7 +105,14 @@ var errOvertaken = errors.New("another exporter has created the next plan")
 func (s *shard) save(ctx context.Context, p plan, f *file) error {
 	name := planName(s.name, s.sequence+1)
 	if p.Rows > 0 {
-		if err := s.checkName(ctx, f.name, name); err != nil {
+		topic, err := s.describe(ctx)
+		if err == nil {
+			err = s.checkIdentity(ctx, topic) // it may have been made anew while the file was filled
+		}
+		if err == nil {
+			err = s.checkName(ctx, f.name, name)
+		}
+		if err != nil {
 			return err
 		}
 	}
