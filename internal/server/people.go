@@ -30,7 +30,7 @@ func (n *Server) openPeople() {
 	})
 }
 
-var producerGroupsOp = manage.Define("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) (names []string, _ error) {
+var producerGroupsOp = manage.DefineRead("connected-producer-groups", func(_ context.Context, s manage.Shard, _ struct{}) (names []string, _ error) {
 	for _, g := range s.ProducerGroups() {
 		names = append(names, g.Name)
 	}

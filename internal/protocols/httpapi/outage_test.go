@@ -1,7 +1,11 @@
 package httpapi
 
 import (
+	"context"
+	"net"
 	"net/http/httptest"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +36,44 @@ func TestAShardWithoutALeaderIsNamedAndAvoided(t *testing.T) {
 		r.do("POST /topics/T/messages", "x")
 	}
 	require.Len(t, r.receive("max=32"), 12, "the reset has changed nothing")
+}
+
+// The leader of broker-b dies during the first attempt of each call, and this node takes its place.
+func TestReadsAreRepeatedAtTheNextLeader(t *testing.T) {
+	t.Parallel()
+	r := start(t)
+	r.fill(2)
+	r.do("POST /groups", `{"name":"G"}`)
+	var died atomic.Bool
+	var dying sync.WaitGroup
+	defer dying.Wait()
+	o := optionsOn(leader.Options{Control: r.b, Cluster: &leader.Cluster{
+		Shards: func() []string { return []string{"broker-a", "broker-b"} },
+		Leader: func(name string) broker.Leader {
+			if name == "broker-a" || died.Swap(false) {
+				return r.b.Leader()
+			}
+			return broker.Leader{ID: 99}
+		},
+		Borrow: func(string) (*broker.Broker, func()) { return r.b, func() {} },
+		Dial: func(context.Context, uint64) (net.Conn, error) {
+			ours, theirs := net.Pipe()
+			dying.Go(func() {
+				theirs.Read(make([]byte, 1))
+				died.Store(true)
+				theirs.Close()
+			})
+			return ours, nil
+		},
+	}}, 1)
+	defer o.Router.Close()
+	r = &rig{t: t, b: r.b, server: httptest.NewServer(New(o))}
+	defer r.server.Close()
+	for _, target := range []string{
+		"/topics", "/topics/T", "/topics/T/messages", "/topics/T/messages?key=k", "/topics/T/search?text=x", "/messages?key=k", "/groups", "/groups/G",
+		"/dead-letters", "/timers", "/transactions", "/branches", "/clients", "/shards",
+	} {
+		require.NotContains(t, r.do("GET "+target, ""), `"missing"`, target)
+	}
+	r.refused("503 unavailable", "DELETE /timers/broker-b/0", "")
 }

@@ -31,7 +31,7 @@ type inquiry struct {
 	err   error // of the first search that failed
 }
 
-var fromLog = manage.Define("journey", func(ctx context.Context, s manage.Shard, q Query) (Journey, error) {
+var fromLog = manage.DefineRead("journey", func(ctx context.Context, s manage.Shard, q Query) (Journey, error) {
 	asked, err := s.Record(q.Position)
 	if err != nil {
 		return Journey{}, err

@@ -41,7 +41,7 @@ type breakerOrder struct {
 }
 
 var (
-	breakerOp = manage.Define("breaker", func(_ context.Context, s manage.Shard, group string) (b shardBreaker, _ error) {
+	breakerOp = manage.DefineRead("breaker", func(_ context.Context, s manage.Shard, group string) (b shardBreaker, _ error) {
 		g, _ := s.Group(group) // a new group may not have reached the shard yet
 		g.Name = group
 		b.State, b.History = s.Breakers.Status(&g)

@@ -73,7 +73,7 @@ type HeldQueue struct {
 	LastConsume time.Time `json:"last_consume,omitzero"`
 }
 
-var runningOp = Define("running", func(ctx context.Context, s Shard, q question) (Running, error) {
+var runningOp = DefineRead("running", func(ctx context.Context, s Shard, q question) (Running, error) {
 	var info protocol.ConsumerRunningInfo
 	var queues map[protocol.MessageQueue]struct {
 		Committed   int64 `json:"commitOffset"`

@@ -39,7 +39,7 @@ type Denials struct {
 	Missing []string `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-var denialsOp = Define("denials", func(_ context.Context, s Shard, _ struct{}) (list []Denial, _ error) {
+var denialsOp = DefineRead("denials", func(_ context.Context, s Shard, _ struct{}) (list []Denial, _ error) {
 	rows := s.Broker.Denials()
 	if s.Broker != s.m.catalog { // a node refuses HTTP messaging by its own replica of the control shard, and no leader sees that
 		rows = append(rows, slices.DeleteFunc(s.m.catalog.Denials(), func(d admission.Denial) bool { return !d.Enforced })...)

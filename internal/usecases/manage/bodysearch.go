@@ -59,10 +59,10 @@ func (f *bodyFilter) matches(r *message.Record) bool {
 func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
 
 // searchBodiesOp is scanOp for a search in bodies.
-var searchBodiesOp = Define("search-bodies", scanShard)
+var searchBodiesOp = DefineRead("search-bodies", scanShard)
 
 // aheadOp counts the messages that a scan has still to examine: from its beginning, and from its cursor.
-var aheadOp = Define("scan-ahead", func(ctx context.Context, s Shard, q *scan) (counts [2]int64, _ error) {
+var aheadOp = DefineRead("scan-ahead", func(ctx context.Context, s Shard, q *scan) (counts [2]int64, _ error) {
 	var until int64
 	if q.End.Kind == atTime {
 		until = q.End.At

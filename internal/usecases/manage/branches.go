@@ -19,7 +19,7 @@ type BranchRef struct {
 	XID   string `path:"xid" maxLength:"300"`
 }
 
-var branchesOp = Define("branches", func(_ context.Context, s Shard, _ struct{}) ([]branches.Branch, error) { return s.Branches.List(), nil })
+var branchesOp = DefineRead("branches", func(_ context.Context, s Shard, _ struct{}) ([]branches.Branch, error) { return s.Branches.List(), nil })
 
 // Branches lists the XA branches that are prepared, or decided by an operator, the oldest first.
 func (m *Service) Branches(ctx context.Context, c *broker.Caller, p Paging) (page Page[branches.Branch], err error) {

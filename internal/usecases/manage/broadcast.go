@@ -31,7 +31,7 @@ func (b *Broadcaster) add(p Broadcaster) {
 	b.Lag, b.InFlight, b.LagMillis = b.Lag+p.Lag, b.InFlight+p.InFlight, max(b.LagMillis, p.LagMillis)
 }
 
-var broadcastersOp = Define("broadcasters", func(ctx context.Context, s Shard, of offsetsOf) (list []Broadcaster, _ error) {
+var broadcastersOp = DefineRead("broadcasters", func(ctx context.Context, s Shard, of offsetsOf) (list []Broadcaster, _ error) {
 	type position struct {
 		queue  int32
 		offset message.QueueOffset

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
-var changesOp = Define("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], _ error) {
+var changesOp = DefineRead("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], _ error) {
 	page.Items, page.Next = s.Audit.List(q)
 	return page, nil
 })
@@ -35,7 +35,7 @@ type changeQuery struct {
 	Personal bool
 }
 
-var changeOp = Define("change", func(_ context.Context, s Shard, q changeQuery) (audit.Event, error) {
+var changeOp = DefineRead("change", func(_ context.Context, s Shard, q changeQuery) (audit.Event, error) {
 	e, ok := s.Audit.Get(q.ID, q.Personal)
 	if !ok {
 		return e, noChange(q.ID)

@@ -79,7 +79,7 @@ func (q *ClientQuery) matchesCredentials(c Client) bool {
 	return (q.User == "" || strings.EqualFold(q.User, c.User)) && cmp.Or(q.Key, c.Key) == c.Key
 }
 
-var clientsOp = Define("clients", func(_ context.Context, s Shard, q ClientQuery) (Page[Client], error) {
+var clientsOp = DefineRead("clients", func(_ context.Context, s Shard, q ClientQuery) (Page[Client], error) {
 	var all []Client
 	for _, group := range s.Clients.ConsumerGroups() {
 		if q.Kind != "producer" && cmp.Or(q.Group, group) == group {

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 )
 
-var topicConsumersOp = Define("topic-consumers", func(_ context.Context, s Shard, topics []string) (map[string][]string, error) {
+var topicConsumersOp = DefineRead("topic-consumers", func(_ context.Context, s Shard, topics []string) (map[string][]string, error) {
 	return s.Consumers(topics), nil
 })
 

@@ -45,7 +45,7 @@ func stateOrNew(state string) (string, error) {
 // inState is the input of deadGroupsOp.
 type inState struct{ State letters.State }
 
-var deadGroupsOp = Define("dead-letter-groups", func(_ context.Context, s Shard, in inState) (groups []string, _ error) {
+var deadGroupsOp = DefineRead("dead-letter-groups", func(_ context.Context, s Shard, in inState) (groups []string, _ error) {
 	for _, topic := range s.admin().TopicNames() {
 		group, ok := strings.CutPrefix(topic, message.DLQPrefix)
 		if !ok {
@@ -70,7 +70,7 @@ type deadCounts struct {
 	States        []letters.Counts
 }
 
-var deadCountsOp = Define("dead-letter-counts", func(_ context.Context, s Shard, groups []string) (deadCounts, error) {
+var deadCountsOp = DefineRead("dead-letter-counts", func(_ context.Context, s Shard, groups []string) (deadCounts, error) {
 	d := deadCounts{Shard: s.Name, End: int64(s.Broker.Shard().Applied())}
 	for _, group := range groups {
 		set, err := s.admin().Letters().Read(group)
@@ -140,7 +140,7 @@ func (r *Reasons) add(n ReasonCount) {
 	r.Reasons = append(r.Reasons, n)
 }
 
-var reasonsOp = Define("dead-letter-reasons", func(ctx context.Context, s Shard, topic string) (Reasons, error) {
+var reasonsOp = DefineRead("dead-letter-reasons", func(ctx context.Context, s Shard, topic string) (Reasons, error) {
 	end := cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
 	set, err := s.admin().Letters().Read(strings.TrimPrefix(topic, message.DLQPrefix))
 	if err != nil {

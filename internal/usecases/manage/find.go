@@ -25,7 +25,7 @@ type FindQuery struct {
 }
 
 // findOp asks the index of keys for the newest messages in all topics.
-var findOp = Define("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
+var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
 	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: q.Begin.At, Max: q.limit()}
 	switch {
 	case q.OrKey:

@@ -72,7 +72,7 @@ type consumer struct {
 	Topics []string
 }
 
-var consumesOp = Define("consumes", func(_ context.Context, s Shard, groups []string) ([][]string, error) {
+var consumesOp = DefineRead("consumes", func(_ context.Context, s Shard, groups []string) ([][]string, error) {
 	list := make([][]string, len(groups))
 	for i, name := range groups {
 		list[i] = s.admin().Consumes(name)
@@ -102,7 +102,7 @@ func (s Shard) summary(group string, queues []Progress) GroupSummary {
 	return g
 }
 
-var lagsOp = Define("lags", func(ctx context.Context, s Shard, groups []consumer) ([]GroupSummary, error) {
+var lagsOp = DefineRead("lags", func(ctx context.Context, s Shard, groups []consumer) ([]GroupSummary, error) {
 	list := make([]GroupSummary, len(groups))
 	for i := 0; i < len(groups) && ctx.Err() == nil; i++ {
 		list[i] = s.summary(groups[i].Name, s.progress(groups[i].Name, groups[i].Topics...))
@@ -156,7 +156,7 @@ func (g *Group) shorten() {
 	g.Queues, g.Clients = cut(g.Queues, &g.QueuesOmitted), pageOfClients(g.Clients, Paging{Limit: MaxLimit}).Items
 }
 
-var groupOp = Define("group", func(_ context.Context, s Shard, in consumer) (Group, error) {
+var groupOp = DefineRead("group", func(_ context.Context, s Shard, in consumer) (Group, error) {
 	g := Group{
 		Rate: s.Meters.GetRate(in.Name, in.Topics), Queues: s.progress(in.Name, in.Topics...), Clients: s.members(in.Name),
 		Broadcasters: s.admin().Broadcasters(in.Name),

@@ -14,6 +14,10 @@ func defineImport[In, Out any](name string, run func(context.Context, Shard, In)
 	return importOp[In, Out]{Define(name, run)}
 }
 
+func defineImportRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) importOp[In, Out] {
+	return importOp[In, Out]{DefineRead(name, run)}
+}
+
 // On runs the operation for an administrator.
 func (o importOp[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shard string, in In) (out Out, err error) {
 	if _, err := m.admitImport(c, shard); err != nil {
@@ -30,7 +34,7 @@ type ImportedOffsets struct {
 
 // The methods of [importing.Service].
 var (
-	ImportContents = defineImport("import-contents", func(_ context.Context, s Shard, _ struct{}) (importing.Contents, error) {
+	ImportContents = defineImportRead("import-contents", func(_ context.Context, s Shard, _ struct{}) (importing.Contents, error) {
 		return s.Importer.Contents(), nil
 	})
 	ImportSkip = defineImport("import-skip", func(ctx context.Context, s Shard, places []importing.Place) (struct{}, error) {
@@ -45,7 +49,7 @@ var (
 	ImportAdopt = defineImport("import-adopt", func(ctx context.Context, s Shard, records []byte) (importing.Adopted, error) {
 		return s.Importer.Adopt(ctx, records, s.m.opts.Host(s.Name))
 	})
-	ImportCompare = defineImport("import-compare", func(ctx context.Context, s Shard, records []byte) ([]importing.Difference, error) {
+	ImportCompare = defineImportRead("import-compare", func(ctx context.Context, s Shard, records []byte) ([]importing.Difference, error) {
 		return s.Importer.Compare(ctx, records)
 	})
 )

@@ -144,7 +144,7 @@ func (m *Service) checkShard(ctx context.Context, c *broker.Caller, shard string
 }
 
 // contentsOp says what a shard has that makes it not empty, or "".
-var contentsOp = Define("describe-contents", func(_ context.Context, s Shard, _ struct{}) (string, error) {
+var contentsOp = DefineRead("describe-contents", func(_ context.Context, s Shard, _ struct{}) (string, error) {
 	if g := s.Gauges(); g.Timers+g.Transactions > 0 {
 		return "delayed messages or transactions", nil
 	}

@@ -181,7 +181,7 @@ func (s Shard) Record(position int64) (*message.Record, error) {
 	return r, err
 }
 
-var messageOp = Define("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
+var messageOp = DefineRead("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
 	return reading(ctx, reader{shard: s.Name, decodes: true, viewer: s.admin()}, func(d *reader) (Message, error) {
 		r, err := s.Record(position)
 		if err != nil {

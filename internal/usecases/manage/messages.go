@@ -133,7 +133,7 @@ func property(r *message.Record, name string) string {
 }
 
 // scanOp reads queues. The Total of its result is how many messages it has examined.
-var scanOp = Define("scan", scanShard)
+var scanOp = DefineRead("scan", scanShard)
 
 func scanShard(ctx context.Context, s Shard, q *scan) (part[Message], error) {
 	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) {
@@ -150,7 +150,7 @@ func scanShard(ctx context.Context, s Shard, q *scan) (part[Message], error) {
 }
 
 // lookUpOp asks the index of keys for the newest messages.
-var lookUpOp = Define("look-up", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
+var lookUpOp = DefineRead("look-up", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
 	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) { return q.lookUp(ctx, s, d) })
 })
 

@@ -57,7 +57,7 @@ func systemGroup(name string) bool {
 // Names are those of all that users have made, sorted.
 type Names struct{ Topics, Groups, Producers []string }
 
-var producersOp = Define("producer-groups", func(_ context.Context, s Shard, _ struct{}) ([]string, error) {
+var producersOp = DefineRead("producer-groups", func(_ context.Context, s Shard, _ struct{}) ([]string, error) {
 	return slices.Collect(maps.Keys(s.Clients.AllProducers())), nil
 })
 

@@ -32,7 +32,7 @@ type ShardInfo struct {
 	Removing     []string  `json:"removing,omitempty" doc:"What the shard's removal waits for; absent if the shard stays."`
 }
 
-var shardOp = Define("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
+var shardOp = DefineRead("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
 		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,

@@ -30,7 +30,7 @@ func (o offsetsOf) check(s Shard) error {
 	return nil
 }
 
-var offsetsOp = Define("offsets", func(_ context.Context, s Shard, o offsetsOf) ([]Progress, error) {
+var offsetsOp = DefineRead("offsets", func(_ context.Context, s Shard, o offsetsOf) ([]Progress, error) {
 	return s.progress(o.name(), o.Topic), o.check(s)
 })
 

@@ -28,7 +28,15 @@ var handlers []func(*Service)
 
 // Define makes an operation. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	op := leader.Op[In, Out]{Name: name, Large: true}
+	return define(leader.Op[In, Out]{Name: name, Large: true}, run)
+}
+
+// DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.
+func DefineRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
+	return define(leader.Op[In, Out]{Name: name, Large: true, Repeatable: true}, run)
+}
+
+func define[In, Out any](op leader.Op[In, Out], run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	handlers = append(handlers, func(m *Service) {
 		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
 			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)

@@ -36,7 +36,7 @@ type salvageRequest struct {
 }
 
 var (
-	orphansOp = Define("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
+	orphansOp = DefineRead("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
 		return s.Orphans(s.m.catalog), nil
 	})
 	guardOp = Define("renew-guard", func(ctx context.Context, s Shard, lost int64) (done struct{}, _ error) {

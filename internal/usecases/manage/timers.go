@@ -60,7 +60,7 @@ func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listin
 	return page, err
 }
 
-var timersOp = Define("timers", func(_ context.Context, s Shard, in listing) (part[Timer], error) {
+var timersOp = DefineRead("timers", func(_ context.Context, s Shard, in listing) (part[Timer], error) {
 	at := in.At[s.Name]
 	l, err := s.admin().Timers(timers.Query{From: timer.Place{Due: at[0], Position: message.Position(at[1])}, Topic: in.Of, Limit: in.Limit})
 	return part[Timer]{s.Name, s.timers(l), mark{l.Next.Due, int64(l.Next.Position)}, l.More, l.Pending}, err
@@ -71,7 +71,7 @@ func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (P
 	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic, func(t *Timer) (time.Time, mark) { return t.Due, mark{t.Due.UnixMilli(), t.Position} })
 }
 
-var timerOp = Define("timer", func(_ context.Context, s Shard, position int64) (Timer, error) {
+var timerOp = DefineRead("timer", func(_ context.Context, s Shard, position int64) (Timer, error) {
 	l, err := s.admin().Timer(message.Position(position))
 	if len(l.Timers) == 0 {
 		return Timer{}, cmp.Or(err, refusal.New(refusal.NoMessage, "no message waits at position %d of shard %s", position, s.Name))

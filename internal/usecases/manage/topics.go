@@ -65,7 +65,7 @@ func (s Shard) hosted(name string) (entry.Topic, bool) {
 	return t, ok && (cmp.Or(admin.HomeOf(&t), s.Name) == s.Name || stored(s.admin().Bounds(name)) > 0)
 }
 
-var topicSizesOp = Define("topic-sizes", func(_ context.Context, s Shard, names []string) ([]TopicSummary, error) {
+var topicSizesOp = DefineRead("topic-sizes", func(_ context.Context, s Shard, names []string) ([]TopicSummary, error) {
 	list, usage := make([]TopicSummary, len(names)), s.Sampler.Usage(names...)
 	for i, name := range names {
 		if t, ok := s.hosted(name); ok {
@@ -131,7 +131,7 @@ type Queue struct {
 	LastStored time.Time `json:"last_stored,omitzero"`
 }
 
-var topicOp = Define("topic", func(ctx context.Context, s Shard, name string) (Topic, error) {
+var topicOp = DefineRead("topic", func(ctx context.Context, s Shard, name string) (Topic, error) {
 	found, ok := s.hosted(name)
 	if !ok {
 		return Topic{}, noTopic(name)

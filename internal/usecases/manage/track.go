@@ -23,7 +23,7 @@ type Consumption struct {
 	Expression string `json:"expression,omitempty" doc:"What the members subscribe of the topic."`
 }
 
-var trackOp = Define("track", func(_ context.Context, s Shard, position int64) ([]Consumption, error) {
+var trackOp = DefineRead("track", func(_ context.Context, s Shard, position int64) ([]Consumption, error) {
 	r, err := s.Record(position)
 	if err != nil {
 		return nil, err

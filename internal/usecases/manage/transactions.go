@@ -46,7 +46,7 @@ func (s Shard) transactions(from int64, group string, limit int) part[Transactio
 	return p
 }
 
-var transactionsOp = Define("transactions", func(_ context.Context, s Shard, in listing) (part[Transaction], error) {
+var transactionsOp = DefineRead("transactions", func(_ context.Context, s Shard, in listing) (part[Transaction], error) {
 	return s.transactions(in.At[s.Name][0], in.Of, in.Limit), nil
 })
 
@@ -55,7 +55,7 @@ func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q Transact
 	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group, func(t *Transaction) (time.Time, mark) { return t.Stored, mark{t.Position} })
 }
 
-var transactionOp = Define("transaction", func(_ context.Context, s Shard, position int64) (Transaction, error) {
+var transactionOp = DefineRead("transaction", func(_ context.Context, s Shard, position int64) (Transaction, error) {
 	if found := s.transactions(position, "", 1).Items; len(found) > 0 && found[0].Position == position {
 		return found[0], nil
 	}

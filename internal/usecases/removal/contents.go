@@ -26,7 +26,7 @@ type contents struct {
 	Closed    bool     // the shard's leader refuses sends
 }
 
-var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
+var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
 	c.Closed = s.Config().Hold.Covers("*")
 	if _, err := s.Fence(ctx); err != nil { // all sends that were acknowledged are in the views
 		return c, err
