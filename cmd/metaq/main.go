@@ -18,6 +18,7 @@ const (
 )
 
 func main() {
+	cli.ExitOnSignal(os.Stderr)
 	os.Exit(run(os.Args[1:], os.Stdout, os.Stderr))
 }
 

@@ -109,6 +109,7 @@ func newServer() *cobra.Command {
 		reload.Subscribe(func(s daemon.State) { level.Set(s.LogLevel) })
 		ctx, stop := daemon.Signals(context.WithoutCancel(cmd.Context()), daemon.SignalOptions{Reload: reload.Do, Log: log})
 		defer stop()
+		cli.HandleSignals() // for good: a second signal must not replace the exit code
 		if limit, err := daemon.LimitMemory(); err != nil {
 			log.Warn("memory limit not set", "error", err)
 		} else if limit > 0 {

@@ -112,6 +112,9 @@ func (o Client) await(ctx context.Context, r wire.Request) (outcome string, err 
 			return outcome, err
 		}
 	}
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return "", fmt.Errorf("the change goes on: %w. After that, repeat the command to complete it", last)
+	}
 	return "", fmt.Errorf("the time is up, and the change goes on: %w. After that, repeat the command to complete it", last)
 }
 

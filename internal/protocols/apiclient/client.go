@@ -21,7 +21,7 @@ import (
 
 // Client calls one server or cluster. It keeps no connection open.
 type Client struct {
-	// Address is host:port of any of the server's ports, or the URL of a proxy. Of several, separated by ";", the first that can be reached is used.
+	// Address is host:port of any of the server's ports, or the URL of a proxy. Of several, separated by ";", the first that serves is used.
 	Address string
 	Token   string        // may be empty
 	Timeout time.Duration // of each request; 0: none
@@ -43,24 +43,52 @@ type Bytes []byte
 // Reading takes the place of a result, and reads the body of the answer itself.
 type Reading func(body io.Reader) error
 
+// Query is the body of a request that changes nothing although its method is not GET.
+type Query struct{ Body any }
+
 // Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
+// A request goes on to the next address if it has not been served, and one that only reads also if its answer is lost.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
+	query, reads := in.(Query)
+	if reads {
+		in = query.Body
+	}
+	_, streams := out.(Reading) // it may have got a part of the answer
+	reads = (reads || method == http.MethodGet) && !streams
 	body, raw := in.(Bytes)
 	if in != nil && !raw {
 		if body, err = json.Marshal(in); err != nil {
 			return err
 		}
 	}
+	var answered error // says more than that a later address is down
 	for address := range strings.SplitSeq(strings.Trim(c.Address, "; "), ";") {
 		if address = strings.TrimSpace(address); !strings.Contains(address, "://") {
 			address = c.scheme() + address
 		}
 		err = c.do(ctx, method, strings.TrimSuffix(address, "/")+"/api/v1"+path, body, out)
-		if op, ok := errors.AsType[*net.OpError](err); !ok || op.Op != "dial" {
-			break
+		if ctx.Err() != nil || !NotServed(err) && !(reads && unanswered(err)) {
+			return err
+		}
+		if p, ok := errors.AsType[*problem.Problem](err); ok && answered == nil {
+			answered = p
 		}
 	}
-	return err
+	return cmp.Or(answered, err)
+}
+
+// NotServed reports whether an error proves that a request has not reached a server that could serve it.
+func NotServed(err error) bool {
+	op, network := errors.AsType[*net.OpError](err)
+	return network && op.Op == "dial" || isStarting(err)
+}
+
+// unanswered reports whether a node has failed during a request, or has found no leader.
+func unanswered(err error) bool {
+	if p, ok := errors.AsType[*problem.Problem](err); ok {
+		return p.Status == http.StatusServiceUnavailable
+	}
+	return errors.As(err, new(net.Error)) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 func (c *Client) scheme() string {
@@ -80,7 +108,8 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	}
 	r.Header.Set("Content-Type", "application/json")
 	dialer := net.Dialer{Timeout: cmp.Or(c.DialTimeout, c.Timeout/2)} // so that it fails as a dial, and the next address is tried
-	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true, TLSClientConfig: c.TLS}}
+	secure := tlsDialer{tls.Dialer{NetDialer: &dialer, Config: c.TLS}}
+	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DialTLSContext: secure.dial, DisableKeepAlives: true}}
 	switch {
 	case c.Classic:
 		client.Transport = classicTransport{dialer.Timeout, c.TLS, c.credentials()}
@@ -98,6 +127,9 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 		p := new(problem.Problem)
 		if decode(answer, p) != nil || p.Code == "" {
 			return fmt.Errorf("%s answers %s: it is no MetaQ server with an HTTP API", r.URL.Host, answer.Status)
+		}
+		if p.Code == problem.Starting {
+			p.Cause = r.URL.Host + ": " + p.Cause
 		}
 		return p
 	}

@@ -11,6 +11,9 @@ import (
 // MediaType is that of a [Problem].
 const MediaType = "application/problem+json"
 
+// Starting is the code with which a server refuses all requests until it is open.
+const Starting = "starting"
+
 // Problem says why a request has failed.
 type Problem struct {
 	Status  int    `json:"status"`

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -38,11 +36,8 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 		if err != nil {
 			return cli.Usagef("--%s: %w", name, err)
 		}
-		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-		defer stop()
 		line, shown := cli.NewStatusLine(cmd), time.Now()
-		defer line.Clear()
-		return run(ctx, &archive.Archive{Place: p, Progress: func(done, total int64) {
+		a := &archive.Archive{Place: p, Progress: func(done, total int64) {
 			switch since := time.Since(shown); {
 			case line.Live() && since > livePeriod:
 				line.Set("%s %s %s of %s", doing, cli.Bar(float64(done)/float64(max(total, 1))), size(done), size(total))
@@ -52,7 +47,11 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 				return
 			}
 			shown = time.Now()
-		}}, line)
+		}}
+		return cli.Interruptible(cmd, func(ctx context.Context) error {
+			defer line.Clear()
+			return run(ctx, a, line)
+		})
 	}
 }
 

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -102,14 +99,14 @@ func newEcho() *cobra.Command {
 	}
 	address := cmd.Flags().String("listen", "127.0.0.1:8082", "`ADDRESS` to listen on")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-		defer stop()
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", *address)
-		if err != nil {
-			return err
-		}
-		cli.Done(cmd, "answering gRPC sends at %s", l.Addr())
-		return bench.ServeEcho(ctx, l)
+		return cli.Interruptible(cmd, func(ctx context.Context) error {
+			l, err := new(net.ListenConfig).Listen(ctx, "tcp", *address)
+			if err != nil {
+				return err
+			}
+			cli.Done(cmd, "answering gRPC sends at %s", l.Addr())
+			return bench.ServeEcho(ctx, l)
+		})
 	}
 	return cmd
 }

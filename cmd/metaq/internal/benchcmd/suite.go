@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -97,15 +95,15 @@ func newSuite() *cobra.Command {
 		if i := slices.IndexFunc(remoteFlags, func(name string) bool { return name != "server" && flags.Changed(name) }); i >= 0 {
 			return cli.Usagef("--%s goes with --server: a server of its own is measured in plain text and without a login", remoteFlags[i])
 		}
-		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
-		defer stop()
-		return withOwnServer(ctx, *durability, func(own *localcluster.Node) error {
-			s.own = own
-			c, err := admin.Connect(ctx, own.Ready.Addresses["nameserver"], admin.Options{})
-			if err != nil {
-				return err
-			}
-			return errors.Join(s.measure(ctx, c, *output), c.Close())
+		return cli.Interruptible(cmd, func(ctx context.Context) error {
+			return withOwnServer(ctx, *durability, func(own *localcluster.Node) error {
+				s.own = own
+				c, err := admin.Connect(ctx, own.Ready.Addresses["nameserver"], admin.Options{})
+				if err != nil {
+					return err
+				}
+				return errors.Join(s.measure(ctx, c, *output), c.Close())
+			})
 		})
 	}
 	return cmd

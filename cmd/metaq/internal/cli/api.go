@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,11 +46,11 @@ func (a *API) RunIn(cmd *cobra.Command, in Context, fn func(ctx context.Context,
 
 // RunResolved is Run after [Remote.Resolve].
 func (a *API) RunResolved(cmd *cobra.Command, fn func(ctx context.Context, c *apiclient.Client) error) error {
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	err := fn(ctx, new(a.client(strings.Join(a.addresses.texts(Address.URL), ";"), false)))
-	if _, ok := errors.AsType[*url.Error](err); ok {
-		return a.trust.explainConnection(err, "a MetaQ server")
-	}
-	return err
+	return Interruptible(cmd, func(ctx context.Context) error {
+		err := fn(ctx, new(a.client(strings.Join(a.addresses.texts(Address.URL), ";"), false)))
+		if _, ok := errors.AsType[*url.Error](err); ok && ctx.Err() == nil && ProblemCode(err) == "" {
+			return a.trust.explainConnection(err, "a MetaQ server")
+		}
+		return err
+	})
 }

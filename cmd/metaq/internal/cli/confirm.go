@@ -20,10 +20,17 @@ func Confirm(cmd *cobra.Command, yes bool, what string) error {
 	}
 	in := cmd.InOrStdin()
 	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", Escape(what))
-	answer, _ := bufio.NewReader(in).ReadString('\n') // an end without an answer is a no
-	switch strings.ToLower(strings.TrimSpace(answer)) {
-	case "y", "yes":
-		return nil
+	typed := make(chan string, 1)
+	go func() { // a read cannot be interrupted; it ends with the process
+		answer, _ := bufio.NewReader(in).ReadString('\n') // an end without an answer is a no
+		typed <- strings.ToLower(strings.TrimSpace(answer))
+	}()
+	select {
+	case answer := <-typed:
+		if answer == "y" || answer == "yes" {
+			return nil
+		}
+	case <-cmd.Context().Done():
 	}
 	return &ReportedError{What: "not confirmed"}
 }

@@ -8,9 +8,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -171,22 +170,43 @@ func (r *Remote) Run(cmd *cobra.Command, fn func(ctx context.Context, c *admin.C
 	if err := r.Resolve(cmd); err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
+	return Interruptible(cmd, func(ctx context.Context) error { return r.run(ctx, cmd, fn) })
+}
+
+func (r *Remote) run(ctx context.Context, cmd *cobra.Command, fn func(ctx context.Context, c *admin.Client) error) error {
 	c, err := admin.Connect(ctx, strings.Join(r.addresses.HostPorts(), ";"), admin.Options{
 		Timeout: r.Timeout, TLS: r.tls, Token: r.login.Token, AccessKey: r.login.AccessKey, SecretKey: r.login.SecretKey, EnforceKey: true,
 		Note: func(text string) { Done(cmd, "note: %s", text) },
 	})
-	if err != nil {
-		return r.trust.explainConnection(err, "a server")
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return err
+	case err != nil:
+		return cmp.Or(r.starting(ctx, err), r.trust.explainConnection(err, "a server"))
 	}
 	if err = r.checkTokenSupport(ctx, cmd, c); err == nil {
 		err = r.explainRefusal(fn(ctx, c))
 	}
-	if errors.Is(err, remoting.ErrClosed) && r.addresses[0].Scheme != "" {
+	if starting := r.starting(ctx, err); starting != nil {
+		err = errors.Join(err, starting)
+	} else if errors.Is(err, remoting.ErrClosed) && r.addresses[0].Scheme != "" {
 		err = fmt.Errorf("%w\nthis command uses the classic protocol, which an HTTP proxy does not pass on: name a port of the server itself", err)
 	}
 	return errors.Join(err, c.Close())
+}
+
+// starting names the servers that are starting, if that may be the cause of an error. They do not answer the classic protocol.
+func (r *Remote) starting(ctx context.Context, cause error) error {
+	if !apiclient.Silent(cause) && !errors.Is(cause, remoting.ErrClosed) && !apiclient.NotServed(cause) {
+		return nil
+	}
+	errs := make([]error, len(r.addresses))
+	var asking sync.WaitGroup
+	for i, a := range r.addresses {
+		asking.Go(func() { errs[i] = apiclient.Starting(ctx, a.HostPort, r.Timeout) })
+	}
+	asking.Wait()
+	return errors.Join(errs...)
 }
 
 // checkTokenSupport finds a server that would ignore the token. That is only noted for a token of the environment, which may be meant for

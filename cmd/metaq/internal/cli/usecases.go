@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -157,8 +156,7 @@ func transient(err error) bool {
 // notExecuted reports whether a transient error proves that the request has changed nothing.
 func notExecuted(err error) bool {
 	refused, classic := errors.AsType[*apiclient.ClassicError](err)
-	op, network := errors.AsType[*net.OpError](err)
-	return classic && refused.Detail == protocol.DetailNoLeader || network && op.Op == "dial" || ProblemCode(err) == "not-leading"
+	return classic && refused.Detail == protocol.DetailNoLeader || apiclient.NotServed(err) || ProblemCode(err) == "not-leading"
 }
 
 // Shard names the one broker that the command is about.

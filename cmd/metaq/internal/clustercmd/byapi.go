@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // apiOperator operates a cluster through the HTTP API, with the rights of a user.
@@ -31,6 +32,8 @@ func (o apiOperator) Status(ctx context.Context) (s health.Status, err error) {
 func (o apiOperator) statusIfSingle(ctx context.Context, peerErr error) (s health.Status, err error) {
 	err = o.api.Do(ctx, http.MethodGet, "/cluster", nil, &s)
 	switch {
+	case cli.ProblemCode(err) == problem.Starting:
+		return s, err
 	case cli.ProblemCode(err) != "":
 		return s, fmt.Errorf("%w\na single server tells its status by its HTTP API, which answers: %w", peerErr, err)
 	case err != nil, len(s.Nodes) > 0:

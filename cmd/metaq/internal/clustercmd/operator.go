@@ -100,7 +100,9 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, cluster
 			if err == nil {
 				return fn(ctx, o, status)
 			}
-			errs = append(errs, fmt.Errorf("server %s: %w", address.HostPort, err))
+			if errs = append(errs, fmt.Errorf("server %s: %w", address.HostPort, err)); ctx.Err() != nil {
+				break
+			}
 		}
 		return errors.Join(errs...)
 	})

@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -64,6 +65,9 @@ func awaitTakeover(ctx context.Context, cmd *cobra.Command, o clusterClient, bef
 			cli.Done(cmd, "%s", s.Summary)
 			return nil
 		}
+	}
+	if !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("the takeover has begun and goes on: %s. See `metaq cluster status`", state)
 	}
 	return fmt.Errorf("the takeover has begun and goes on, but the time is up: %s. See `metaq cluster status`", state)
 }
