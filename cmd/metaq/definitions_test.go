@@ -159,3 +159,15 @@ func TestAnEmptyDecisionDoesNotAllow(t *testing.T) {
 	err := startLive(t).request(`POST /users/shop/rules {"rules": [{"resource": "*", "actions": ["All"], "decision": ""}]}`, nil)
 	require.ErrorContains(t, err, "rules[0].decision")
 }
+
+func TestDefinitionsOfOtherShardsAreRenamed(t *testing.T) {
+	l := startLive(t)
+	east := l.saved("topics:\n- name: orders\n  shards:\n    east: {queues: 3}\n- name: pinned\n  attributes: {shard: east}\n")
+	l.says(exitFailed, "this server lacks (east): put their topics on its own shards, as with --rename-shard east=broker-a", "definitions import "+east)
+	l.says(exitUsage, "one of the file's shards, which are: east", "definitions import --rename-shard west=broker-a "+east)
+	l.says(exitDone, "2 created", "definitions import --rename-shard east=broker-a "+east)
+	require.Contains(t, l.ok("topic show orders"), "broker-a     3      3  rw")
+
+	both := l.saved("topics:\n- name: orders\n  shards:\n    east: {queues: 3}\n    broker-a: {queues: 1}\n")
+	l.says(exitUsage, "topic orders would have two entries for shard broker-a", "definitions import --rename-shard east=broker-a "+both)
+}

@@ -58,8 +58,12 @@ func newImport() *cobra.Command {
 		Example: "  metaq definitions import metaq.yaml --dry-run\n  metaq definitions import store/config/topics.json",
 	}
 	dryRun := cli.DryRunFlag(cmd)
+	renamed := cmd.Flags().StringToString("rename-shard", nil, "`OLD=NEW`: put what the file has on one shard on another")
 	cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		f, err := readFile(ctx, c, c.Args[0])
+		if err == nil {
+			err = f.renameShards(*renamed)
+		}
 		if err != nil {
 			return err
 		}
@@ -79,7 +83,8 @@ func newImport() *cobra.Command {
 		switch created, updated := p.count(definitions.Create), p.count(definitions.Update); {
 		case refused >= 0:
 			first := p.changes[refused]
-			return fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, first.Name, first.Details[0])
+			err := fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, first.Name, first.Details[0])
+			return explainShards(ctx, c, &f, err)
 		case len(p.changes) == 0:
 			cli.Done(cmd, "nothing differs")
 		case *dryRun:
