@@ -116,7 +116,7 @@ func (m *move) start(step ...string) *process {
 
 // startSwitch waits for several of the clients' commits and route polls, which come every second.
 func (m *move) startSwitch(broker string) *process {
-	return m.start("switch", "--broker", broker, "--yes", "--settle", "2s", "--quiet", "5s")
+	return m.start(append([]string{"switch", "--broker", broker, "--yes", "--settle", "2s", "--quiet", "5s"}, m.source.lock.switchOption...)...)
 }
 
 func (m *move) requireEnd(p *process, code int) {

@@ -26,7 +26,9 @@ import (
 )
 
 func TestImportFromApacheWithKeysAndTLS(t *testing.T) {
-	moveIn(t, apache5, newSourceLock(t), mishaps{planned: true})
+	lock := newSourceLock(t)
+	lock.switchOption = []string{"--allow-anonymous"} // the test reads MetaQ without a key
+	moveIn(t, apache5, lock, mishaps{planned: true})
 }
 
 func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
@@ -48,6 +50,7 @@ func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
 	s.administer(protocol.ReqAuthCreateUser, "username", "shop", `{"username":"shop","password":"the-secret-of-shop","userType":"Normal"}`)
 	s.administer(protocol.ReqAuthCreateAcl, "subject", "User:shop",
 		`{"subject":"User:shop","policies":[{"entries":[{"resource":"Topic:small","actions":["Pub"],"decision":"Allow"}]}]}`)
+	s.administer(protocol.ReqAuthCreateUser, "username", "gone", `{"username":"gone","password":"the-secret-of-gone","userType":"Normal"}`)
 	m.sendSmall("first")
 	denied := startProcess(t, "check", command(t.Context(), binary, append(m.arguments("check"), "--from-access-key", "nobody")...))
 	m.requireEnd(denied, 1)
@@ -69,9 +72,17 @@ func TestImportFromApacheCopiesUsersAndOutlastsARestart(t *testing.T) {
 	s.restartBrokers()
 	m.sendSmall("second")
 	awaitSmall(2)
+	users := func() string {
+		var list page[struct{ Name string }]
+		require.NoError(t, m.api.call(t.Context(), n, "GET", "/users", nil, &list))
+		return fmt.Sprint(list.Items)
+	}
+	require.Equal(t, "[{gone} {owner} {root} {shop}]", users())
+	s.administer(protocol.ReqAuthDeleteUser, "username", "gone", "")
 	m.requireEnd(m.startSwitch(brokerA), 0)
 	m.requireEnd(follow, 0)
 	require.Empty(t, m.verify(0))
+	require.Equal(t, "[{owner} {root} {shop}]", users())
 
 	shop, err := admin.Connect(t.Context(), n.address, admin.Options{Timeout: limit, AccessKey: "shop", SecretKey: "the-secret-of-shop"})
 	require.NoError(t, err)

@@ -128,6 +128,7 @@ type sourceLock struct {
 	jvm, settings  []string
 	key, secret    string
 	importerOption []string
+	switchOption   []string
 }
 
 func startSource(t testing.TB, r release, lock sourceLock, brokers ...string) *source {

@@ -55,6 +55,10 @@ func keyRoutes(r routes, s *access.Service) {
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body access.ImportedAccount }) (access.ImportResult, error) {
 			return s.Import(ctx, c, in.Body)
 		}, withRules)
+	route(r, "POST /imports/{shard}/users", "import-users", "Have users and rules follow those of the broker",
+		func(ctx context.Context, c *broker.Caller, in *importAnd[access.SourceUsers]) (manage.Page[access.UserNote], error) {
+			return listed(s.Follow(ctx, c, in.Shard, in.Body))
+		}, bulk)
 }
 
 func accessRuleRoutes(r routes, s *access.Service) {

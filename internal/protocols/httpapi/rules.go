@@ -183,6 +183,7 @@ var routeRules = map[string]routeRule{
 	"POST /imports/{shard}/finish":  {action: admission.Configure, resource: admission.Cluster},
 	"POST /imports/{shard}/skip":    {action: admission.Configure, resource: admission.Cluster},
 	"POST /imports/{shard}/offsets": {action: admission.Configure, resource: admission.Cluster},
+	"POST /imports/{shard}/users":   {action: admission.ManageUsers, resource: admission.User},
 	"POST /imports/{shard}/copy":    {action: admission.Configure, resource: admission.Cluster},
 	"POST /imports/{shard}/adopt":   {action: admission.Configure, resource: admission.Cluster},
 	"POST /imports/{shard}/compare": {action: admission.Configure, resource: admission.Cluster},

@@ -48,6 +48,7 @@ type BrokerPlan struct {
 	settings map[string]string
 	set      definitions.Set
 	slaves   []string
+	opens    string // why the switch would let in clients that the broker refuses
 }
 
 func (p *BrokerPlan) readsSlaves() bool {
@@ -138,7 +139,7 @@ func refusalOf(err error) (text string, _ error) {
 
 func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings) error {
 	var state importing.Import
-	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports", manage.NewImport{Source: p.Source, DryRun: true}, &state))
+	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports", apiclient.Query{Body: manage.NewImport{Source: p.Source, DryRun: true}}, &state))
 	if err != nil {
 		return err
 	}
@@ -149,14 +150,10 @@ func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings)
 	if err := j.examine(ctx, p, f); err != nil {
 		return err
 	}
-	users, err := readUsers(ctx, j.broker, p.settings)
-	for i := 0; err == nil && i < len(users); i++ {
-		if why, err = im.putUser(ctx, &users[i], true); why != "" {
-			f.note("user %s does not move: %s", users[i].Username, why)
-		}
+	if p.opens != "" {
+		f.note("%s before the switch", p.opens)
 	}
-	p.Users = len(users)
-	return err
+	return nil
 }
 
 // checkDefinitions has MetaQ judge the topics and groups of all brokers together.
@@ -223,6 +220,9 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 	if environment.Mode == "controlled" {
 		plan.block("MetaQ's environment is controlled, so it would refuse the clients: set it to open, and back after the import")
 	}
+	if im.Source.TLS != nil && settings["nameservers-tls"] == "false" {
+		plan.note("MetaQ will register with the source's name servers in plain text: if they enforce TLS, start its nodes with nameservers-tls")
+	}
 	var needed int64
 	for _, b := range plan.Brokers {
 		for _, name := range compared {
@@ -255,6 +255,7 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, m
 			added++
 		}
 	}
+	plan.checkNodes(&status, added > 0)
 	if len(shards)+added > placement.MaxShards {
 		plan.block("the source needs %d more shards, MetaQ has %d, and the limit is %d: drain some brokers first", added, len(shards), placement.MaxShards)
 	}
@@ -270,6 +271,19 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, m
 		}
 	}
 	return nil
+}
+
+// checkNodes names those of MetaQ that are down. adding says that the import has to add a shard.
+func (f *Findings) checkNodes(status *health.Status, adding bool) {
+	for _, n := range status.Nodes {
+		switch {
+		case n.Up:
+		case adding:
+			f.block("MetaQ's node %s is down, and a shard is added only while all are up: start it, or see `metaq cluster status`", n.Address)
+		default:
+			f.note("MetaQ's node %s is down: see `metaq cluster status`", n.Address)
+		}
+	}
 }
 
 // Size rounds a number of bytes up to whole mebibytes, or to whole gibibytes if there are many.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/importing"
@@ -18,6 +19,7 @@ var unmoved = []struct {
 }{
 	{"enableLmq", "true", "light queues do not move, only the topics of their messages", false},
 	{"aclEnable", "true", "the accounts of plain_acl.yml cannot be read over the network: import that file with `metaq access import` before the switch", false},
+	{"fetchNamesrvAddrByAddressServer", "true", "its name servers cannot be listed, so make sure that --from names all", false},
 	{"defaultMessageRequestMode", "POP", "MetaQ has no such default, so its push consumers pull unless their mode is set", false},
 	{"popConsumerKVServiceEnable", "true", "its popped messages cannot be seen: switch with a --quiet that is longer than any invisible time", false},
 	{"timerRocksDBEnable", "true", "the progress of timers in RocksDB cannot be read", true},
@@ -61,7 +63,13 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 	if err := j.examineConsumers(ctx, p, f); err != nil {
 		return err
 	}
-	if err := j.examineNameservers(ctx, f); err != nil {
+	if err := j.examineNameservers(ctx, p.settings["namesrvAddr"], f); err != nil {
+		return err
+	}
+	if p.opens, err = j.examineAccess(ctx, p.settings, f); err != nil {
+		return err
+	}
+	if p.Users, err = j.examineUsers(ctx, p.settings, f); err != nil {
 		return err
 	}
 	if err := j.examineSystemTopics(ctx, f); err != nil {
@@ -82,8 +90,10 @@ func (j *job) examineConsumers(ctx context.Context, p *BrokerPlan, f *Findings) 
 	return err
 }
 
-func (j *job) examineNameservers(ctx context.Context, f *Findings) error {
-	for _, address := range j.Source.Nameservers {
+// examineNameservers looks at those with which the shard will register. listed are those with which the broker does.
+func (j *job) examineNameservers(ctx context.Context, listed string, f *Findings) error {
+	j.findOtherNameservers(ctx, strings.FieldsFunc(listed, func(r rune) bool { return r == ';' || r == ' ' }), f)
+	for _, address := range j.state.Nameservers {
 		switch compares, err := j.Source.ComparesVersions(ctx, address); {
 		case err != nil:
 			f.block("the name server %s does not answer, and MetaQ has to register with all: %v", address, err)
@@ -92,6 +102,31 @@ func (j *job) examineNameservers(ctx context.Context, f *Findings) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// findOtherNameservers names those that would go on sending clients to the old broker. The broker and the operator may know a server by different
+// addresses, so only those block that answer and are too many for that.
+func (j *job) findOtherNameservers(ctx context.Context, listed []string, f *Findings) {
+	given := j.state.Nameservers
+	others, aliases := missingFrom(given, listed), missingFrom(listed, given)
+	answering := slices.DeleteFunc(slices.Clone(others), func(address string) bool {
+		_, err := j.Source.BrokersAt(ctx, address)
+		return err != nil
+	})
+	const text = "%s also registers with %s, and the import has only the name servers %s: "
+	switch shard := j.state.Shard; {
+	case len(answering) > len(aliases):
+		f.block(text+"give all to --from of check and follow, or take the others out of its namesrvAddr", shard, some(others), some(given))
+	case len(others) > 0:
+		f.note(text+"add any that clients use to --from, unless it is there by another address", shard, some(others), some(given))
+	}
+}
+
+// missingFrom returns those of some addresses that a list does not have, each once.
+func missingFrom(list, addresses []string) []string {
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(addresses))), func(a string) bool {
+		return slices.ContainsFunc(list, func(b string) bool { return strings.EqualFold(a, b) })
+	})
 }
 
 func (j *job) examineSystemTopics(ctx context.Context, f *Findings) error {

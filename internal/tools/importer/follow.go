@@ -24,8 +24,9 @@ const (
 	followPause, catalogPeriod = 500 * time.Millisecond, 5 * time.Second
 	// pauseFactor lengthens the pause for a broker that answers slowly: 5.x scans its whole timer wheel for each answer about its state.
 	pauseFactor = 20
-	// caughtUp is the longest round after which a copy counts as caught up with a broker that still gets messages.
-	caughtUp = 5 * time.Second
+	// shortRound is the longest round after which a copy counts as caught up with a broker that still gets messages. A round whose messages fit
+	// into one request counts too, because no later one would be shorter.
+	shortRound = 5 * time.Second
 )
 
 // Follow gives each broker of a plan its shard, and copies all brokers that are not switched. It returns when none is left, ctx ends or, with once,
@@ -59,13 +60,12 @@ func (j *job) follow(ctx context.Context, once bool) error {
 		limit = rate.NewLimiter(rate.Limit(j.Rate), batchBytes)
 	}
 	var cataloged time.Time
-	var users []source.User
 	for copiedTo := int64(-1); ; {
-		began := time.Now()
+		began, copies := time.Now(), j.copies
 		var offsets map[source.Subscription]map[int32]int64
 		var err error
 		if once || time.Since(cataloged) >= catalogPeriod {
-			offsets, err = j.readSource(ctx, &users)
+			offsets, err = j.readSource(ctx)
 			cataloged, copiedTo = time.Now(), -1 // a new topic may have older messages
 		}
 		asked := time.Now()
@@ -88,7 +88,7 @@ func (j *job) follow(ctx context.Context, once bool) error {
 			return nil
 		case err != nil:
 			return err
-		case once && time.Since(began) < caughtUp:
+		case once && (time.Since(began) < j.shortRound || j.copies-copies <= 1):
 			return nil
 		}
 		j.report.update(func(p *importing.Progress) { p.Problem = "" })
@@ -99,7 +99,7 @@ func (j *job) follow(ctx context.Context, once bool) error {
 }
 
 // readSource copies all but messages and offsets, and returns the offsets. They are older than the messages that are copied next.
-func (j *job) readSource(ctx context.Context, users *[]source.User) (offsets map[source.Subscription]map[int32]int64, err error) {
+func (j *job) readSource(ctx context.Context) (offsets map[source.Subscription]map[int32]int64, err error) {
 	if j.state.Phase != importing.Following {
 		return nil, errNotFollowing
 	}
@@ -114,7 +114,7 @@ func (j *job) readSource(ctx context.Context, users *[]source.User) (offsets map
 	case err != nil:
 		return nil, err
 	}
-	return offsets, j.copyUsers(ctx, users)
+	return offsets, j.copyUsers(ctx)
 }
 
 // copyMessages copies what the queues have now. limit may be nil.
@@ -136,6 +136,7 @@ func (j *job) copyMessages(ctx context.Context, limit *rate.Limiter) error {
 				return err
 			}
 		}
+		j.copies++
 		err := j.post(ctx, "/copy", records, nil)
 		if err == nil {
 			j.report.update(func(p *importing.Progress) { p.Lag, p.Problem = max(p.Lag-count, 0), "" })

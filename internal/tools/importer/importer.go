@@ -48,11 +48,11 @@ func Select(ctx context.Context, target apiclient.Doer, only string) ([]importin
 	}
 	switch i := slices.Index(names, only); {
 	case len(all) == 0:
-		return nil, errors.New("nothing is being imported: begin with `metaq import rocketmq follow`")
+		return nil, finalf("nothing is being imported: begin with `metaq import rocketmq follow`")
 	case only == "":
 		return all, nil
 	case i < 0:
-		return nil, fmt.Errorf("%s is not being imported, only %s", only, strings.Join(names, ", "))
+		return nil, finalf("%s is not being imported, only %s", only, strings.Join(names, ", "))
 	default:
 		return all[i : i+1], nil
 	}
@@ -68,7 +68,7 @@ func (e finalError) Unwrap() error { return e.error }
 
 func finalf(format string, args ...any) error { return finalError{fmt.Errorf(format, args...)} }
 
-// isFinal is false for what may pass: a server that is away, an election, a full disk, and a shard that does not know a new topic or phase yet.
+// isFinal is false for what may pass: a server that is away or starting, an election, a full disk, and a shard that does not know a new topic or phase yet.
 func isFinal(err error) bool {
 	if p, ok := errors.AsType[*problem.Problem](err); ok {
 		passing := []string{refusal.Conflict.String(), refusal.TopicNotFound.String(), refusal.GroupNotFound.String()}
@@ -89,8 +89,6 @@ func (im *Importer) persist(ctx context.Context, state importing.Import, work fu
 		current, err := Select(ctx, im.Target, state.Shard)
 		if err == nil {
 			err = work(ctx, im.newJob(current[0], r))
-		} else if ctx.Err() == nil && !isUnreachable(err) {
-			return err
 		}
 		switch {
 		case err == nil:
@@ -109,10 +107,4 @@ func (im *Importer) persist(ctx context.Context, state importing.Import, work fu
 		}
 		period.Sleep(ctx, pause)
 	}
-}
-
-// isUnreachable says that MetaQ has not answered, or has no leader.
-func isUnreachable(err error) bool {
-	_, refused := errors.AsType[*problem.Problem](err)
-	return errors.As(err, new(*url.Error)) || refused && !isFinal(err)
 }

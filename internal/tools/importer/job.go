@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -25,17 +27,22 @@ type job struct {
 	broker *source.Broker
 	report *reporter // nil if the job only reads
 
+	shortRound time.Duration // see the constant
+
 	runtime source.Runtime
 	catalog source.Catalog
 	topics  map[string]protocol.TopicConfig // that move
 
 	defined  definitions.Set                         // what MetaQ was told last
 	offsets  map[source.Subscription]map[int32]int64 // likewise
+	users    []access.SourceUser                     // likewise
+	copies   int                                     // requests with messages so far
 	verified map[source.Queue]bool                   // its last copied message was compared since the broker's start
 }
 
 func (im *Importer) newJob(state importing.Import, r *reporter) *job {
-	return &job{Importer: im, state: state, broker: im.Source.Broker(state.Shard, state.Cluster, state.Address), report: r, verified: map[source.Queue]bool{}}
+	b := im.Source.Broker(state.Shard, state.Cluster, state.Address)
+	return &job{Importer: im, state: state, broker: b, report: r, shortRound: shortRound, verified: map[source.Queue]bool{}}
 }
 
 func (j *job) post(ctx context.Context, route string, in, out any) error {
@@ -132,7 +139,7 @@ func (j *job) definitions() (set definitions.Set) {
 
 func (im *Importer) define(ctx context.Context, r definitions.Request) ([]definitions.Change, error) {
 	var page manage.Page[definitions.Change]
-	err := im.Target.Do(ctx, http.MethodPost, "/definitions", r, &page)
+	err := im.Target.Do(ctx, http.MethodPost, "/definitions", queryIf(r.DryRun, r), &page)
 	return page.Items, err
 }
 
@@ -239,7 +246,7 @@ func (j *job) putOffsets(ctx context.Context, all map[source.Subscription]map[in
 	}
 	for part := range slices.Chunk(list, offsetsAtOnce) {
 		var page manage.Page[importing.OffsetChange]
-		if err := j.post(ctx, "/offsets", manage.ImportedOffsets{Offsets: part, DryRun: dryRun}, &page); err != nil {
+		if err := j.post(ctx, "/offsets", queryIf(dryRun, manage.ImportedOffsets{Offsets: part, DryRun: dryRun}), &page); err != nil {
 			return nil, err
 		}
 		changes = append(changes, page.Items...)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
@@ -35,7 +36,8 @@ type Switch struct {
 const maxHeld = 200
 
 // PlanSwitch finds out what a switch would do, and changes nothing. ordered are topics that count as ordered in any case.
-func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []string) (*Switch, error) {
+// Unless anonymous is set, it refuses a switch that would let in clients which the broker refuses.
+func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []string, anonymous bool) (*Switch, error) {
 	found, err := Select(ctx, im.Target, shard)
 	if err != nil {
 		return nil, err
@@ -60,6 +62,16 @@ func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []stri
 	if p.readsSlaves() {
 		findings.block("consumers may read from the slaves of %s, and would stay there: set slaveReadEnable=false on the master and its slaves", shard)
 	}
+	if p.opens != "" && anonymous {
+		findings.note("%s", p.opens)
+	} else if p.opens != "" {
+		findings.block("%s, or switch with --allow-anonymous", p.opens)
+	}
+	var status health.Status
+	if err := im.Target.Do(ctx, http.MethodGet, "/cluster", nil, &status); err != nil {
+		return nil, err
+	}
+	findings.checkNodes(&status, false)
 	if err := findings.Err(); err != nil {
 		return nil, err
 	}
@@ -123,6 +135,9 @@ func (im *Importer) Run(ctx context.Context, s *Switch) error {
 		if err := j.retire(ctx); err != nil {
 			return err
 		}
+		if err := j.releaseUsers(ctx); err != nil {
+			return err
+		}
 		return j.sweep(ctx, s.Quiet)
 	})
 }
@@ -138,6 +153,9 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 		return err
 	}
 	if err := j.copyMessages(ctx, nil); err != nil { // while the consumers still work
+		return err
+	}
+	if err := j.copyUsers(ctx); err != nil {
 		return err
 	}
 	j.Say("%s: stopping its consumers", j.state.Shard)
@@ -163,6 +181,9 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 	_, sealed, err := j.contents(ctx)
 	if err == nil && !sealed {
 		_, err = j.putOffsets(ctx, offsets, false)
+	}
+	if err == nil {
+		err = j.copyUsers(ctx)
 	}
 	if err == nil {
 		err = j.followMaster(ctx) // a master may become a slave without a restart

@@ -98,7 +98,7 @@ func (v *verifier) compare(ctx context.Context, fill func(*batcher) error) error
 	counts := map[source.Queue]int64{}
 	err := batched(func(records apiclient.Bytes, _ int64) error {
 		var page manage.Page[importing.Difference]
-		err := v.post(ctx, "/compare", records, &page)
+		err := v.post(ctx, "/compare", apiclient.Query{Body: records}, &page)
 		for _, d := range page.Items {
 			if counts[source.Queue{Topic: d.Topic, ID: d.Queue}]++; len(found) < maxDifferences {
 				found = append(found, d)

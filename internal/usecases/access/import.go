@@ -35,10 +35,7 @@ func (s *Service) Import(ctx context.Context, c *broker.Caller, in ImportedAccou
 		return result, err
 	}
 	if in.DryRun {
-		stored, _ := accounts.Get(s.records, canonical(in.Name))
-		principal, _ := principals.Get(s.records, stored.Key)
-		stored.Value.keys, stored.Value.rules = principal.Value.Keys, slices.Clone(principal.Value.Rules)
-		_, result, err = s.applyImport(&stored.Value, in)
+		_, result, err = s.applyImport(s.copyOf(in.Name), in)
 		return result, err
 	}
 	err = s.upsert(ctx, c, in.Name, func(a *account) (event *audit.Change, err error) {

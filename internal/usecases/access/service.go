@@ -39,6 +39,8 @@ type account struct {
 	// These are stored in the user's principal, and set only within upsert.
 	keys  []admission.Key
 	rules []admission.Rule
+
+	with []records.Change // further writes of the same log entry; set only within upsert
 }
 
 // setRole changes the role, and drops what the new role cannot have.
@@ -69,7 +71,8 @@ type Service struct {
 	hasher  hasher
 	guesses guesses
 
-	changing sync.Mutex // so that changes do not fail for each other
+	changing  sync.Mutex // so that changes do not fail for each other
+	following sync.Mutex // held during Follow, before changing
 }
 
 // New makes the service of the control shard's broker.
@@ -94,6 +97,14 @@ func (s *Service) update(ctx context.Context, c *broker.Caller, name string, f f
 	})
 }
 
+// copyOf is an account with its keys and rules, for a dry run. One without a name is none.
+func (s *Service) copyOf(name string) *account {
+	stored, _ := accounts.Get(s.records, canonical(name))
+	principal, _ := principals.Get(s.records, stored.Key)
+	stored.Value.keys, stored.Value.rules = slices.Clone(principal.Value.Keys), slices.Clone(principal.Value.Rules)
+	return &stored.Value
+}
+
 // upsert has f change a copy of an account, and stores that with the change that f reports, if any. An account without a name is none.
 func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f func(*account) (*audit.Change, error)) error {
 	s.changing.Lock()
@@ -116,7 +127,7 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 	if err != nil {
 		return err
 	}
-	writes := append([]records.Change{accounts.Put(old.Key, a).If(old.Version)}, shared...)
+	writes := slices.Concat([]records.Change{accounts.Put(old.Key, a).If(old.Version)}, shared, a.with)
 	if a.Name == "" {
 		writes[0] = accounts.Delete(old.Key).If(old.Version)
 	}

@@ -26,6 +26,7 @@ func newSwitch() *cobra.Command {
 	f, yes, dryRun := addFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	shard := cmd.Flags().String("broker", "", "`NAME` of the broker")
 	ordered := cmd.Flags().StringSlice("ordered", nil, "`TOPICS` that must keep their order although no flag, type or connected consumer says so")
+	anonymous := cmd.Flags().Bool("allow-anonymous", false, "switch although MetaQ would serve clients that RocketMQ refuses for their keys or rules")
 	var settle, quiet time.Duration
 	cli.DurationVar(cmd.Flags(), &settle, "settle", 6*time.Second, "how long the offsets must stay the same; more than the consumers take to commit")
 	cli.DurationVar(cmd.Flags(), &quiet, "quiet", 40*time.Second, "how long nothing may reach the old broker; more than the clients take to poll routes")
@@ -34,7 +35,7 @@ func newSwitch() *cobra.Command {
 			return cli.Usagef("--broker is needed: brokers are switched one at a time")
 		}
 		return f.run(cmd, func(ctx context.Context, im *importer.Importer) error {
-			s, err := im.PlanSwitch(ctx, *shard, *ordered)
+			s, err := im.PlanSwitch(ctx, *shard, *ordered, *anonymous)
 			if err != nil {
 				return err
 			}
