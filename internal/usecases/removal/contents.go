@@ -46,7 +46,7 @@ func (c *contents) inheritance() (changes []records.Change) {
 	return changes
 }
 
-var contentsOp = manage.Define("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
+var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
 	c.Closed = s.Config().Hold.Covers("*")
 	if _, err := s.Fence(ctx); err != nil { // all sends that were acknowledged are in the views
 		return c, err
