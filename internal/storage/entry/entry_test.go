@@ -32,6 +32,7 @@ func samples() []Command {
 		&PutTopic{}, &PutTopic{Topic: topic, Actor: "someone at 10.0.0.1:5"}, &DeleteTopic{}, &DeleteTopic{Name: "T", Actor: "a"},
 		&PutGroup{}, &PutGroup{Group: group, Actor: "a"}, &PutGroup{Group: DefaultGroup("G")}, &DeleteGroup{}, &DeleteGroup{Name: "G", CleanOffsets: true, Actor: "a"},
 		&CommitOffsets{}, &CommitOffsets{Group: "G", Topic: "T", Items: items}, &ResetOffsets{}, &ResetOffsets{Group: "G", Topic: "T", Items: items, Pending: true, Actor: "a"},
+		&CommitOffsets{Group: "G", Topic: "T", Fence: &Fence{Queue: 3, Version: 9, Until: 1 << 40, Members: []Member{{"c1", "G"}, {}}}},
 		&DropLog{}, &DropLog{Before: 1 << 50, Reason: "old"}, &TimerDone{}, &TimerDone{Parked: message.Position(1 << 50), Due: 1 << 41, Outcome: Recalled, Actor: "a"},
 		&PutSetting{}, &PutSetting{Name: "n", Value: strings.Repeat("long", 1000), Actor: "a"},
 		&EndTransaction{}, &EndTransaction{Half: 1 << 50, Decision: Commit, Answer: true, Actor: "p at 10.0.0.1:5"}, &EndTransaction{Half: 1, Decision: Resume},

@@ -1,6 +1,8 @@
 package entry
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/metaqio/metaq/message"
@@ -18,6 +20,7 @@ type CommitOffsets struct {
 	Group string
 	Topic string
 	Items []QueueAt
+	Fence *Fence // replaces that of its queue; may be nil. Older releases pass over it.
 }
 
 // Kind implements Command.
@@ -25,15 +28,24 @@ func (*CommitOffsets) Kind() Kind { return KindCommitOffsets }
 
 // AppendBody implements Command.
 func (c *CommitOffsets) AppendBody(dst []byte) []byte {
-	return appendOffsets(dst, c.Group, c.Topic, c.Items)
+	dst = appendOffsets(dst, c.Group, c.Topic, c.Items)
+	if c.Fence != nil {
+		dst = protowire.AppendBytes(protowire.AppendTag(dst, 6, protowire.BytesType), c.Fence.Append(nil))
+	}
+	return dst
 }
 
 // ParseBody implements Command.
 func (c *CommitOffsets) ParseBody(b []byte) error {
 	*c = CommitOffsets{}
-	return fields(b, func(n protowire.Number, f field) {
+	var inner error
+	err := fields(b, func(n protowire.Number, f field) {
 		parseOffsets(n, f, &c.Group, &c.Topic, &c.Items)
+		if n == 6 {
+			c.Fence, inner = ParseFence(f.bytes)
+		}
 	})
+	return cmp.Or(err, inner)
 }
 
 // ResetOffsets sets offsets to a given value, back or forth: the only way in
@@ -77,12 +89,13 @@ func (c *ResetOffsets) ParseBody(b []byte) error {
 type RawOffsets struct {
 	Group, Topic []byte
 	Items        []QueueAt
-	Pending      bool // of a reset
+	Pending      bool   // of a reset
+	Fence        []byte // of a commit, for ParseFence; may be empty
 }
 
 // Parse reads the body of either command.
 func (o *RawOffsets) Parse(b []byte) error {
-	o.Group, o.Topic, o.Items, o.Pending = nil, nil, o.Items[:0], false
+	o.Group, o.Topic, o.Items, o.Pending, o.Fence = nil, nil, o.Items[:0], false, nil
 	return fields(b, func(n protowire.Number, f field) {
 		switch n {
 		case 1:
@@ -93,6 +106,8 @@ func (o *RawOffsets) Parse(b []byte) error {
 			o.Items = parseItems(n, f, o.Items)
 		case 5:
 			o.Pending = f.bool()
+		case 6:
+			o.Fence = f.bytes
 		}
 	})
 }

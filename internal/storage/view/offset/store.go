@@ -2,6 +2,7 @@ package offset
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 
@@ -41,10 +42,10 @@ func (v *View) Load(s *kv.Store) error {
 		return true
 	})
 	clear(v.dirty)
-	if bad != nil {
-		return bad
+	if err := cmp.Or(bad, err); err != nil {
+		return err
 	}
-	return err
+	return v.loadFences(s)
 }
 
 // Checkpoint implements shard.View.
@@ -71,7 +72,9 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	clear(v.dirty)
 	gone := v.gone
 	v.gone = map[key]struct{}{}
+	writeFences := v.checkpointFences()
 	return func(b *kv.Batch) {
+		writeFences(b)
 		for k := range gone {
 			b.Delete(k.bytes())
 		}

@@ -16,11 +16,12 @@ const None message.QueueOffset = -1
 
 // Table holds the offsets of one group in one topic, indexed by queue.
 type Table struct {
-	offsets []message.QueueOffset // None where nothing was committed
-	pending []bool                // a reset binds
-	coming  []int64               // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
-	ending  []uint32              // atomic: not 0 if the end of the pending reset was announced
-	reset   uint64                // see Reset
+	offsets []message.QueueOffset  // None where nothing was committed
+	pending []bool                 // a reset binds
+	coming  []int64                // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
+	ending  []uint32               // atomic: not 0 if the end of the pending reset was announced
+	reset   uint64                 // see Reset
+	fences  map[int32]*entry.Fence // by queue; nil while there are none
 	dirty   bool
 }
 
@@ -108,13 +109,14 @@ type View struct {
 	tables int                          // so many
 	dirty  map[key]struct{}
 	gone   map[key]struct{}
-	resets uint64           // that bind, folded so far
-	parsed entry.RawOffsets // of the command that is being folded
+	fenced map[fenceKey]struct{} // changed or gone since the last checkpoint
+	resets uint64                // that bind, folded so far
+	parsed entry.RawOffsets      // of the command that is being folded
 }
 
 // New makes an empty view.
 func New() *View {
-	return &View{groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{}}
+	return &View{groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{}, fenced: map[fenceKey]struct{}{}}
 }
 
 // Of finds the offsets of a group in a topic; nil when there are none. Names may alias anything.
@@ -174,6 +176,9 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 			case !t.pending[it.Queue]:
 				t.offsets[it.Queue] = max(t.offsets[it.Queue], it.Offset)
 			}
+		}
+		if len(o.Fence) > 0 {
+			return v.foldFence(t, o)
 		}
 	case entry.KindDeleteOffsets:
 		var d entry.DeleteOffsets
@@ -263,6 +268,9 @@ func (v *View) remove(k key) {
 	topics := v.groups[k.group]
 	if topics[k.topic] == nil {
 		return
+	}
+	for queue := range topics[k.topic].fences {
+		v.fenced[fenceKey{k, queue}] = struct{}{}
 	}
 	delete(topics, k.topic)
 	v.tables--

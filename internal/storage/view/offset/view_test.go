@@ -32,6 +32,10 @@ func reset(group, topic string, queue int32, off int64, pending bool) entry.Comm
 	return &entry.ResetOffsets{Group: group, Topic: topic, Items: at(queue, off), Pending: pending, Actor: "a"}
 }
 
+func fence(group, topic string, queue int32, version int64) entry.Command {
+	return &entry.CommitOffsets{Group: group, Topic: topic, Fence: &entry.Fence{Queue: queue, Version: version, Until: 9, Members: []entry.Member{{Client: "c", Name: group}}}}
+}
+
 func openStore(t *testing.T) *kv.Store {
 	t.Helper()
 	s, err := kv.Open(vfs.NewMem(), "views", slog.New(slog.DiscardHandler))
@@ -77,6 +81,24 @@ func TestACommitNeverTakesAnOffsetBack(t *testing.T) {
 	fold(t, v, commit("G", "T", -1, 6))
 	fold(t, v, commit("G", "T", maxQueues, 6))
 	require.Equal(t, int32(4), v.Of([]byte("G"), []byte("T")).Queues(), "queue numbers are bounded")
+}
+
+func TestTheNewestFenceIsKeptAsLongAsItsOffsets(t *testing.T) {
+	s, v := openStore(t), New()
+	for _, version := range []int64{1, 3, 2} {
+		fold(t, v, fence("G", "T", 1, version))
+	}
+	checkpoint(t, s, v)
+	require.EqualValues(t, 3, load(t, s).Named("G", "T").Fence(1).Version)
+	require.Nil(t, v.Named("G", "T").Fence(0))
+
+	b := s.NewBatch() // as a release deletes offsets that knows no fences
+	b.Delete(key{"G", "T"}.bytes())
+	require.NoError(t, s.Commit(b, kv.Applied{Position: 1, Index: 1, Term: 1}))
+	v = load(t, s)
+	fold(t, v, commit("G", "T", 1, 5))
+	checkpoint(t, s, v)
+	require.Nil(t, load(t, s).Named("G", "T").Fence(1))
 }
 
 func TestAnnouncedCommits(t *testing.T) {
@@ -159,6 +181,8 @@ func TestOffsetsAreLoadedAsTheyWereFolded(t *testing.T) {
 				fold(t, v, &entry.DeleteGroup{Name: g, CleanOffsets: rng.IntN(2) == 0})
 			case 2:
 				fold(t, v, reset(g, topic, queue, off, rng.IntN(2) == 0))
+			case 3:
+				fold(t, v, fence(g, topic, queue, 1+off))
 			default:
 				fold(t, v, commit(g, topic, queue, off))
 			}
