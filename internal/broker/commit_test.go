@@ -51,6 +51,39 @@ func TestAnOffsetThatIsTakenBackIsToldAtOnce(t *testing.T) {
 	}
 }
 
+// The first pull of a member after a reset lists it in the log. Later ones cost no more than in any other group.
+func TestSteadyPullsAndCommitsStoreNothingAboutTheirMember(t *testing.T) {
+	d := &day{t: t, fs: vfs.NewCrashableMem()}
+	d.open()
+	defer d.b.Close()
+	require.NoError(t, d.b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
+	d.b.sendN(t, "T", 9)
+	require.NoError(t, d.b.Registry.EnsureGroups(t.Context(), []string{"G"}))
+	require.NoError(t, d.b.pulling.ResetOffset(t.Context(), "G", "T", []entry.QueueAt{{Offset: 2}}, true, "test"))
+	m := &dayMember{d: d, id: "c1", release: &release{[]int{1}, []string{"T"}}}
+	m.beat()
+	pull := &pulling.Request{Group: []byte("G"), Topic: []byte("T"), Max: 1, Client: m.client}
+	commit := &pulling.CommitRequest{Group: pull.Group, Topic: pull.Topic, Offset: 2, Client: m.client}
+	admitted := d.b.admittedRead()
+	both := func(at message.QueueOffset) {
+		pull.Offset, pull.Commit = at, 2
+		if _, err := d.p.pull.Pull(admitted, pull); err != nil {
+			t.Error(err)
+		}
+		if _, err := d.p.pull.Commit(commit); err != nil {
+			t.Error(err)
+		}
+	}
+	d.pass(func(*testPass) { both(2); both(2) })
+	require.NoError(t, d.b.Admin(tester).PutGroup(t.Context(), entry.DefaultGroup("other"))) // the pass is stored before
+	batch := passBatch()
+	d.p.Begin(batch)
+	defer d.p.End()
+	require.Equal(t, []entry.Member{{Client: "c1", Name: "G"}}, d.b.store.Offsets.Named("G", "T").Fence(0).Members)
+	require.Zero(t, testing.AllocsPerRun(100, func() { both(5) }))
+	require.True(t, batch.Empty())
+}
+
 // Members connect again before they say who they are. What such a connection commits may be old.
 func TestAfterAStartUnknownClientsOnlyCommitForward(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

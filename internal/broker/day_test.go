@@ -23,7 +23,8 @@ import (
 
 // TestADayOfAGroup plays 24 hours in simulated time. In each, the group is disturbed for a minute while messages are sent, comes to rest, and gets
 // more messages in peace. Each message that a member subscribes has to be consumed, again after a seek or a reset to before it, and no other; twice
-// only if it was under way during the disturbance. METAQ_DAYS is the number of seeds, and -run 'ADayOfAGroup/^7$' repeats one.
+// only if it was under way during the disturbance. METAQ_DAYS is the number of seeds from METAQ_FIRST_DAY on, and -run 'ADayOfAGroup/^7$'
+// repeats one of them.
 func TestADayOfAGroup(t *testing.T) {
 	seeds := 5
 	if n, err := strconv.Atoi(os.Getenv("METAQ_DAYS")); err == nil {
@@ -32,15 +33,14 @@ func TestADayOfAGroup(t *testing.T) {
 	var adding sync.Mutex
 	total := map[string]int{}
 	t.Cleanup(func() { t.Log(total) })
-	const changedSubscriptionBehindCursor = 142
-	for seed := range uint64(max(seeds, changedSubscriptionBehindCursor+1)) {
-		if seed >= uint64(seeds) && seed != changedSubscriptionBehindCursor {
-			continue
-		}
+	run := []uint64{142, 404, 453, 677, 832} // a subscription changes behind its cursor; a restart comes before a reset
+	first, _ := strconv.ParseUint(os.Getenv("METAQ_FIRST_DAY"), 10, 64)
+	for seed := range uint64(seeds) {
+		run = append(run, first+seed)
+	}
+	slices.Sort(run)
+	for _, seed := range slices.Compact(run) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			if slices.Contains(knownSeeds, seed) && os.Getenv("METAQ_KNOWN") == "" {
-				t.Skip("known fault: a restart of the broker can undo a reset of offsets; METAQ_KNOWN=1 runs this seed")
-			}
 			t.Parallel()
 			counts := map[string]int{}
 			synctest.Test(t, func(t *testing.T) {
@@ -55,9 +55,6 @@ func TestADayOfAGroup(t *testing.T) {
 		})
 	}
 }
-
-// knownSeeds fail because of a fault in the product: see "Known faults" in CONTRIBUTING.md.
-var knownSeeds = []uint64{404, 453, 677, 832}
 
 const dayQueues = 3
 

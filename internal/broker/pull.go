@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 )
 
 var errTooManyPulls = refusal.New(refusal.Busy, "[OVERLOAD]system busy: too many pulls wait for messages (max-waiters)")
@@ -89,6 +90,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 		l.parkPull(c, r, to)
 	case got.Status == pulling.Found && !to.Conn.Room(got.Bytes()):
 		own := r.Clone()
+		own.Commit = offset.None // it has counted, and would undo a seek that comes in between
 		to.Conn.Later(func() { l.pull(c, own, to) })
 	case to.Conn.Pulled(to, got) != nil:
 		l.pullFromDisk(c, r.Clone(), to)

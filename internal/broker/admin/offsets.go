@@ -80,7 +80,7 @@ func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, 
 			continue
 		}
 		if items := a.resumeOffsets(r.From, topic); len(items) > 0 {
-			some, err := a.resetsOf(a.f.Pulling.ResetTargets(r.To, topic, nil), topic, items, online)
+			some, err := a.resetsOf(a.f.Pulling.ResetTargets(r.To, topic, nil), topic, items, online || a.f.Clients.Returning(r.To))
 			if err != nil {
 				return 0, err
 			}

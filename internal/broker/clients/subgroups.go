@@ -82,6 +82,9 @@ func (c *Consumer) subgroupName() string {
 	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupMark, sum[:8]))
 }
 
+// Subgroup is the name of the member's subgroup, also while its group is not split; "" if it divides no queues.
+func (c *Consumer) Subgroup() string { return c.subgroup }
+
 // regroup finds the subgroups of a group whose members have changed. REQUIRES: mu.
 func (t *Table) regroup(group string) {
 	list, now := slices.Clone(t.splits[group].All()), time.Now()

@@ -11,7 +11,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -42,7 +41,7 @@ const (
 )
 
 // Commit stores a group's offset. The member that reads the queue may set it anywhere, and so may a client from outside the group. Other members can
-// only move it forward, and not even that once it was taken back. A connection without a heartbeat is taken for the member at its address: Java
+// only move it forward, and not even that while their position is doubted (rules.go). A connection without a heartbeat is taken for the member at its address: Java
 // clients up to 4.4 commit over a second one. ErrCold: call [Service.Commit].
 func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	g := p.store.GroupOf(r.Group)
@@ -81,8 +80,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 
 // judge finds out whose a commit is, and stores it as far as it counts.
 func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
-	g := p.readings.reach(o)
-	g.mu.Lock()
+	g := p.open(o)
 	defer g.mu.Unlock()
 	client, sure := r.Client, true
 	if client == nil {
@@ -90,7 +88,7 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	}
 	role := p.clients.Role(client, o.group)
 	early := r.Client == nil && p.clients.Returning(o.group)
-	if !sure || role.Split != nil && (early || r.Client == nil && g.leftFrom(r.From.Addr())) { // it would count for the wrong subgroup
+	if !sure || role.Split != nil && (early || r.Client == nil && g.leftFrom(r.From.Addr(), false)) { // it would count for the wrong subgroup
 		return CommitUnknown
 	}
 	p.arrange(g, o, role.Split)
@@ -98,25 +96,31 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	if client != nil {
 		c = g.cursor(client)
 	}
+	m := memberOf(client, &role)
 	if c != nil && role.Consumer == nil {
-		role.Name = c.name // it has left the group
+		m = c.member // it has left the group
 	}
-	at := p.table(role.Name, o).At(o.queue)
+	f := factsOf(p.table(m.name, o), q)
+	at := f.at
 	off := p.before.Load().credible(o, q, r.Client, r.Offset, at)
 	back := off == r.Offset && !early
 	off = min(off, q.End())
+	if off > at && g.fenced(&f) && (early || client == nil && g.leftFrom(r.From.Addr(), true)) { // it may be from before the reset or seek
+		return CommitUnknown
+	}
 	var stored, late bool
 	if c == nil && role.Consumer == nil {
-		stored, late = p.commitOutside(g, r, o, off, back)
+		stored, late = p.commitOutside(g, r, o, q, off, back)
 	} else {
-		stored, late = p.commitInside(g, client, role.Name, o, off, back)
+		stored, late = p.commitInside(g, &m, o, &f, off, back)
 	}
 	if role.Split != nil {
-		p.follow(g, o)
+		p.follow(g, o, q)
 		g.release(q)
 	}
+	p.save(g, o)
 	switch {
-	case stored, off == at && p.awaitAnnounced(role.Name, o, off):
+	case stored, off == at && p.awaitAnnounced(m.name, o, off):
 		return CommitPending
 	case off < at && early:
 		return CommitUnknown
@@ -137,32 +141,19 @@ func (p *Pass) awaitAnnounced(name string, o committed, off message.QueueOffset)
 }
 
 // commitInside is the commit of a client that is a member, or was one.
-func (p *Pass) commitInside(g *reading, client *clients.Client, name string, o committed, off message.QueueOffset, back bool) (stored, late bool) {
-	t := p.table(name, o)
-	if t.Pending(o.queue) || p.locks.Denies(o.group, o.topic, o.queue, client) {
+func (p *Pass) commitInside(g *reading, m *member, o committed, f *facts, off message.QueueOffset, back bool) (stored, late bool) {
+	if p.locks.Denies(o.group, o.topic, o.queue, m.client) {
 		return false, true
 	}
-	c, reader := g.cursor(client), g.reader(name)
-	if c != nil {
-		g.rename(c, name)
-		if c.void {
-			return false, true
-		}
-	}
-	if c == nil || c != reader {
-		vacant := reader == nil || c == nil && p.clients.Consumer(reader.client, o.group) == nil
-		if vacant || reader.at() == offset.None && off > t.At(o.queue) || p.locks.Holds(o.group, o.topic, o.queue, client) { // where nobody pulls, it is who commits
-			c = g.join(client, name)
-			g.promote(c)
-		} else {
-			back = false
-		}
-	}
-	return p.accept(g, c, name, o, off, back), false
+	c, reader := g.cursor(m.client), g.reader(m.name)
+	takes := reader != nil && c != reader &&
+		(c == nil && p.clients.Consumer(reader.client, o.group) == nil || p.locks.Holds(o.group, o.topic, o.queue, m.client))
+	to := g.commit(m, f, off, back && !p.poppedBeyond(o, c, f, off), takes)
+	return p.apply(g, m, o, f, off, to), to == ignored
 }
 
 // commitOutside is the commit of an administrator or a tool. It counts for all subgroups, and takes the place of a reset that nobody has heard of.
-func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, off message.QueueOffset, back bool) (stored, late bool) {
+func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, q *queue.Queue, off message.QueueOffset, back bool) (stored, late bool) {
 	for i := -1; i < len(g.split.All()); i++ {
 		name := o.group
 		if i >= 0 {
@@ -172,6 +163,9 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, off mess
 		at, pending := t.At(o.queue), t.Pending(o.queue)
 		switch {
 		case back && (off < at || !pending && off < g.outside || pending && off > at && r.Client != nil):
+			if reader := g.reader(name); reader != nil {
+				g.set(name, q.End(), reader)
+			}
 			g.rewind(name)
 			p.rewind(name, o, off, pending, clients.Actor(r.Client, r.From))
 		case off > at && !pending:
@@ -191,37 +185,35 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, off mess
 	return stored, late
 }
 
-// accept puts a member's offset into the batch, if it is further than the one that is known, or else if it may go back. c may be nil if it may not.
-// REQUIRES: the lock of g.
-func (p *Pass) accept(g *reading, c *pullCursor, name string, o committed, off message.QueueOffset, back bool) bool {
-	at := p.table(name, o).At(o.queue)
-	switch {
-	case back && off < max(at, c.committed) && !p.poppedBeyond(o, c, at): // its last commit may be on its way still
-		g.rewind(name)
-		p.seeked(o, at-off, metrics.JumpBack)
-		who := clients.Actor(c.client, c.client.Peer.Addr())
-		p.rewind(name, o, off, false, who)
-		if whole := p.table(o.group, o); name != o.group && off < whole.At(o.queue) && !whole.Pending(o.queue) {
+// apply puts the move of a member's offset into the batch, and says whether there is one. REQUIRES: the lock of g.
+func (p *Pass) apply(g *reading, m *member, o committed, f *facts, off message.QueueOffset, to move) bool {
+	switch to {
+	case backward:
+		g.rewind(m.name)
+		p.seeked(o, f.at-off, metrics.JumpBack)
+		who := clients.Actor(m.client, m.client.Peer.Addr())
+		p.rewind(m.name, o, off, false, who)
+		if whole := p.table(o.group, o); m.name != o.group && off < whole.At(o.queue) && !whole.Pending(o.queue) {
 			p.rewind(o.group, o, off, false, who)
 		}
-	case off > at:
-		p.forward(name, o, off)
+	case forward:
+		p.forward(m.name, o, off)
 	default:
 		return false
 	}
-	if c != nil {
-		c.committed = off
-	}
-	if h := g.share(name); h != nil {
+	if h := g.share(m.name); h != nil {
 		h.commit(off)
 	}
 	return true
 }
 
-// poppedBeyond says whether pops have taken a queue over from the member that pulled it last.
-func (s *Service) poppedBeyond(o committed, c *pullCursor, at message.QueueOffset) bool {
+// poppedBeyond says whether a commit is behind the offset because pops have taken the queue over from its member. c may be nil.
+func (s *Service) poppedBeyond(o committed, c *pullCursor, f *facts, off message.QueueOffset) bool {
+	if off >= f.at || c != nil && f.at <= c.committed {
+		return false
+	}
 	mode, _ := s.pops.Mode(o.group, o.topic)
-	return at > c.committed && (mode.Pop || s.pops.Out([]byte(o.group), []byte(o.topic), o.queue) > 0)
+	return mode.Pop || s.pops.Out([]byte(o.group), []byte(o.topic), o.queue) > 0
 }
 
 // forward moves an offset on with the pass's batch.

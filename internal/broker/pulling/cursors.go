@@ -13,7 +13,7 @@ import (
 )
 
 // Classic clients do not say which queues they have taken. Their pulls show it: the member that began to pull a queue last is its reader, and those
-// before it have lost the queue. That decides whose commits count. It is kept in memory, and the next pulls bring it back after a restart.
+// before it have lost the queue. That decides who may move the offset back. It is kept in memory, and the next pulls bring it back after a restart.
 
 // committed names an offset.
 type committed struct {
@@ -43,19 +43,24 @@ type reading struct {
 	split   *clients.Split // that shares were made for
 	shares  []*share
 	outside message.QueueOffset // committed last from outside the group; it may be on its way still
+
+	fence   entry.Fence // that of the log, with the changes since
+	loaded  bool        // the fence was read from the log
+	unsaved bool        // it has changed since it was put into a batch
 }
 
 // pullCursor is where a member is in a queue.
 type pullCursor struct {
 	next atomic.Int64 // where its last answer has led it; offset.None: it has only committed
 
-	client    *clients.Client
-	name      string              // see role
+	member
 	began     message.QueueOffset // where its pulls began, or last jumped ahead to; offset.None before the first
 	committed message.QueueOffset // last, or offset.None
+	claimed   message.QueueOffset // how far it has said to have consumed, also if that was no news; a commit below is a seek
+	left      message.QueueOffset // from where its pulls went back last, or offset.None
+	sought    message.QueueOffset // where it was at a seek, until it pulls there again; else offset.None
 	strayed   bool                // it has pulled once more since the reader did
-	void      bool                // the offset was set since it lost the queue: what it says to have consumed is to be read again
-	misplaced bool                // if it goes on where it was, it has to be sent to the committed offset
+	void      bool                // it has to go on at the committed offset, and has not yet: its commits are ignored
 	told      uint64              // the reset that it was told of over this connection, see offset.Table.Reset
 }
 
@@ -139,15 +144,26 @@ func (r *reading) cursor(client *clients.Client) *pullCursor {
 }
 
 // leftFrom says whether a member at an address has lost its connection: it commits over a new one before it sends a heartbeat.
-func (r *reading) leftFrom(addr netip.Addr) bool {
-	return slices.ContainsFunc(r.cursors, func(c *pullCursor) bool { return c.client.Gone.Load() && c.client.Peer.Addr().Addr() == addr })
+// With doubted, only members count that the fence does not list.
+func (r *reading) leftFrom(addr netip.Addr, doubted bool) bool {
+	return slices.ContainsFunc(r.cursors, func(c *pullCursor) bool {
+		return c.client.Gone.Load() && c.client.Peer.Addr().Addr() == addr && !(doubted && slices.Contains(r.fence.Members, c.entry()))
+	})
+}
+
+// enter is join that notes what the member is now.
+func (r *reading) enter(m *member) *pullCursor {
+	c := r.join(m.client, m.name)
+	c.subgroup, c.active = m.subgroup, m.active
+	return c
 }
 
 // join is the cursor of a member. One that is new is the reader.
 func (r *reading) join(client *clients.Client, name string) *pullCursor {
 	c := r.cursor(client)
 	if c == nil {
-		c = &pullCursor{client: client, name: name, began: offset.None, committed: offset.None}
+		const none = offset.None
+		c = &pullCursor{member: member{client: client, name: name}, began: none, committed: none, claimed: none, left: none, sought: none}
 		c.lead(offset.None)
 		r.cursors = slices.Insert(r.cursors, 0, c)
 		for i := len(r.cursors) - 1; i > 0 && len(r.cursors) > maxCursors; i-- {
@@ -164,7 +180,7 @@ func (r *reading) join(client *clients.Client, name string) *pullCursor {
 func (r *reading) promote(c *pullCursor) {
 	i := slices.Index(r.cursors, c)
 	copy(r.cursors[1:], r.cursors[:i])
-	r.cursors[0], c.void = c, false
+	r.cursors[0] = c
 }
 
 // pull notes that a member asks for an offset. One that has lost the queue often pulls once more before it knows: it has the queue again only if
@@ -185,14 +201,10 @@ func (r *reading) pull(c *pullCursor, off message.QueueOffset) {
 	r.pulled.Store(int64(off))
 }
 
-// rewind notes that the offset was set: those who lost the queue before must not bring it back to where they were.
+// rewind notes that the offset under a name was taken back: its subgroup reads again on purpose.
 func (r *reading) rewind(name string) {
-	reader := r.reader(name)
-	if h := r.share(name); h != nil && reader != nil {
+	if h, reader := r.share(name), r.reader(name); h != nil && reader != nil {
 		h.most = max(h.most, reader.at())
-	}
-	for _, c := range r.cursors {
-		c.void = c.void || c.name == name && c != reader
 	}
 }
 

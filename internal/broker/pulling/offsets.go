@@ -3,6 +3,7 @@ package pulling
 import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -15,6 +16,42 @@ func (p *Pass) table(name string, o committed) *offset.Table {
 		return p.store.Offsets.Named(o.group, o.topic)
 	}
 	return t
+}
+
+// factsOf reads what the rules need of the offsets in t and of a queue.
+func factsOf(t *offset.Table, q *queue.Queue) facts {
+	f := facts{at: t.At(q.ID()), min: q.Min(), end: q.End()}
+	if t.Pending(q.ID()) {
+		f.reset = t.Reset()
+	}
+	return f
+}
+
+// memberOf is what the rules need of a client.
+func memberOf(client *clients.Client, role *clients.Role) member {
+	m := member{client: client, name: role.Name}
+	if c := role.Consumer; c != nil {
+		m.subgroup, m.active = c.Subgroup(), c.Type == clients.ConsumeActively
+	}
+	return m
+}
+
+// open finds how a group reads a queue, with the fence of the log, and takes its lock.
+func (p *Pass) open(o committed) *reading {
+	g := p.readings.reach(o)
+	g.mu.Lock()
+	if !g.loaded {
+		g.load(p.store.Offsets.Named(o.group, o.topic).Fence(o.queue))
+	}
+	return g
+}
+
+// save puts the fence into the batch if the log needs it. It waits for the group's first offset in the topic, which max-subscriptions may refuse.
+// REQUIRES: the lock of g.
+func (p *Pass) save(g *reading, o committed) {
+	if g.needsSaving() && p.store.Offsets.Named(o.group, o.topic) != nil {
+		p.tx.Batch.Command(&entry.CommitOffsets{Group: o.group, Topic: o.topic, Fence: g.saved(o.queue)})
+	}
 }
 
 // Offset is how far a group has consumed a queue, or the client that asks, where the server keeps that for each member. A group without an offset begins

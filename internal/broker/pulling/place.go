@@ -8,9 +8,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Where a pull reads is its client's choice, but for a reset by an administrator. That binds until the consumer is seen to have heard of it, for the
-// answer may be lost, and clients go on committing their old offset for seconds.
-
 // version5 is the ordinal of RocketMQ 5.0.0, as clients send it.
 const version5 = 413
 
@@ -55,13 +52,8 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 			return res, true
 		}
 	}
-	if at := t.At(o.queue); q.member == "" && t.Pending(o.queue) && !p.resetIsForOthers(q) { // what the pull commits is older than the reset, and void
-		if q.role.Split == nil {
-			p.settle(q.role.Name, o, t, r)
-		}
-		if q.role.Split == nil || q.Offset != at {
-			return p.redirect(q, at), true
-		}
+	if q.member == "" && p.placeOutside(q, r, t) {
+		return p.redirect(q, t.At(o.queue)), true
 	}
 	if r == nil {
 		return res, false
@@ -87,30 +79,61 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	return res, false
 }
 
+// placeOutside says whether a pull has to go on at its group's offset, if it comes from a member that broadcasts or from no member at all. It takes the
+// commit out of a request for which that does not count.
+func (p *Pass) placeOutside(q *pull, r *Request, t *offset.Table) (moved bool) {
+	o := q.key()
+	f := factsOf(t, q.Queue)
+	switch {
+	case f.reset == 0 && (r == nil || r.Commit <= f.at || q.role.Consumer != nil), f.reset != 0 && p.resetIsForOthers(q):
+		return false
+	case q.role.Split != nil:
+		return f.reset != 0 && q.Offset != f.at
+	case p.cold:
+		return true
+	}
+	g := p.open(o)
+	defer g.mu.Unlock()
+	p.arrange(g, o, nil)
+	v, ends := g.admitUnknown(&f, q.Offset, q.role.Consumer == nil && g.mayBeMember(p.clients.Returning(o.group)))
+	if ends {
+		p.settle(o.group, o, t, r)
+		p.save(g, o)
+	}
+	if v == followed && r != nil {
+		r.Commit = offset.None
+	}
+	return v == redirected
+}
+
 // placeMember is place for a member that divides queues with others.
 func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, moved bool) {
 	o := q.key()
-	g := p.readings.reach(o)
-	g.mu.Lock()
+	g := p.open(o)
 	defer g.mu.Unlock()
 	p.arrange(g, o, q.role.Split)
-	c, h, at := g.join(q.client, q.role.Name), g.share(q.role.Name), t.At(o.queue)
+	m, f := memberOf(q.client, &q.role), factsOf(t, q.Queue)
+	c, h := g.enter(&m), g.share(m.name)
 	q.reading, q.cursor = g, c
-	if t.Pending(o.queue) && !p.heardOfReset(q, t, r) {
-		return p.redirect(q, at), true
+	if f.reset != 0 && !g.announced(c.name, &f) {
+		p.restartShares(g, o)
 	}
-	if c.misplaced {
-		c.misplaced = false
-		continues := q.Offset == c.at() || at < q.Offset && q.Offset < c.at() // the cursor is ahead after an answer that was cut short or lost
-		if continues && q.Offset != at && at != offset.None {
-			return p.redirect(q, at), true
-		}
+	v := g.admit(c, &f, q.Offset, r != nil)
+	if v == redirected {
+		return p.redirect(q, f.at), true
 	}
 	if r != nil {
-		if to, back := p.before.Load().sendBack(r, q, at); back {
+		defer p.save(g, o)
+		if v == followed {
+			r.Commit = offset.None
+		}
+		if f.reset != 0 {
+			p.settle(c.name, o, t, r)
+		}
+		if to, back := p.before.Load().sendBack(r, q, f.at); back {
 			return p.redirect(q, to), true
 		}
-		p.pulls(q, r, t)
+		p.pulls(q, r, &f)
 	}
 	if h != nil && q.client.Balances.Load() && g.contested(h, q.Offset) { // who chooses its queues itself gets what it asks for
 		q.share, q.Claim, q.Held, q.locked = h, q.claim, h.waits(q.Offset), p.locks.Holds(o.group, o.topic, o.queue, q.client)
@@ -119,56 +142,36 @@ func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, mo
 }
 
 // pulls notes what a member's new pull says: where it reads, and how far it has consumed. REQUIRES: the lock of q.reading.
-func (p *Pass) pulls(q *pull, r *Request, t *offset.Table) {
+func (p *Pass) pulls(q *pull, r *Request, f *facts) {
 	g, c, o := q.reading, q.cursor, q.key()
-	h, at, was := g.share(c.name), t.At(o.queue), c.at()
-	rereads := g.reader(c.name) == c && was != offset.None && q.Offset < at // else a lower commit is just older than one that came another way
-	g.pull(c, q.Offset)
+	h, was := g.share(c.name), c.at()
 	if q.Offset > was && was != offset.None {
-		p.seeked(o, min(q.Offset, q.Queue.End())-max(was, at, q.Queue.Min()), metrics.JumpAhead)
+		p.seeked(o, min(q.Offset, f.end)-max(was, f.at, f.min), metrics.JumpAhead)
 	}
-	if beyond := q.Offset - q.Queue.End(); beyond > 0 {
+	if beyond := q.Offset - f.end; beyond > 0 {
 		p.meters.Jumped(o.group, o.topic, int64(beyond), metrics.JumpBeyond)
 	}
-	off := min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, at), q.Queue.End())
 	if h != nil && q.Offset > max(h.done, was) {
 		h.from = q.Offset // nobody knows what it got of those before
 	}
-	stored := off >= 0 && !t.Pending(o.queue) && !c.void && p.accept(g, c, c.name, o, off, rereads && off == r.Commit)
+	off := min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, f.at), f.end)
+	back := off >= 0 && off == r.Commit && !p.poppedBeyond(o, c, f, off)
+	stored := p.apply(g, &c.member, o, f, off, g.commitWithPull(c, f, q.Offset, off, back))
 	if h != nil {
-		p.follow(g, o)
+		p.follow(g, o, q.Queue)
 		if stored || was != q.Offset {
 			g.release(q.Queue)
 		}
 	}
 }
 
-// heardOfReset says whether a member knows of the reset that is pending, and ends it if the member has asked anew (r is not nil). Else it is to be told.
-// REQUIRES: the lock of q.reading.
-func (p *Pass) heardOfReset(q *pull, t *offset.Table, r *Request) bool {
-	g, c, o := q.reading, q.cursor, q.key()
-	at, told := t.At(o.queue), false
-	for _, other := range g.cursors {
-		told = told || other.name == c.name && other.told == t.Reset()
-	}
-	if !told {
-		for _, other := range g.cursors {
-			if other.name == c.name {
-				other.void, other.misplaced, other.committed = true, true, offset.None
-			}
-		}
-		for _, h := range g.shares {
-			if own := p.table(h.Name, o); own.Pending(o.queue) {
-				h.restart(own.At(o.queue))
-			}
+// restartShares has the subgroups with a pending reset forget what they have consumed. REQUIRES: the lock of g.
+func (p *Pass) restartShares(g *reading, o committed) {
+	for _, h := range g.shares {
+		if own := p.table(h.Name, o); own.Pending(o.queue) {
+			h.restart(own.At(o.queue))
 		}
 	}
-	heard := c.told == t.Reset() || told && q.Offset == at
-	c.told, c.misplaced = t.Reset(), false
-	if heard && r != nil {
-		p.settle(c.name, o, t, r)
-	}
-	return heard
 }
 
 // redirect is the result of a pull that has to go on elsewhere.

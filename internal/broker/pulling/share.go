@@ -34,9 +34,10 @@ func (p *Pass) arrange(r *reading, o committed, s *clients.Split) {
 	if r.split == s {
 		return
 	}
+	resetting := p.table(o.group, o).Pending(o.queue)
 	for _, c := range slices.Clone(r.cursors) {
 		if role := p.clients.Role(c.client, o.group); role.Consumer != nil || s == nil {
-			r.rename(c, role.Name)
+			r.regroup(c, role.Name, r.split != nil, resetting)
 		}
 	}
 	var shares []*share
@@ -100,7 +101,7 @@ func (r *reading) rename(c *pullCursor, name string) {
 		return
 	}
 	if store.IsMember(c.name) && r.split.Has(name) {
-		c.void, c.misplaced = true, true
+		c.void = true
 		r.cursors = append(slices.DeleteFunc(r.cursors, func(o *pullCursor) bool { return o == c }), c)
 	}
 	c.name = name
@@ -154,8 +155,8 @@ func (q *pull) claim(off message.QueueOffset, props []byte) match.Verdict {
 }
 
 // follow has the offset of a split group follow its slowest subgroup, and gives those an offset of their own that have none. REQUIRES: the lock of r.
-func (p *Pass) follow(r *reading, o committed) {
-	p.carry(r, o)
+func (p *Pass) follow(r *reading, o committed, q *queue.Queue) {
+	p.carry(r, o, q)
 	whole := p.table(o.group, o)
 	const unknown message.QueueOffset = math.MaxInt64
 	slowest, resetting := unknown, false
@@ -175,6 +176,7 @@ func (p *Pass) follow(r *reading, o committed) {
 		return
 	}
 	if whole.Pending(o.queue) {
+		r.set(o.group, q.End(), nil)
 		p.settle(o.group, o, whole, nil)
 	} else if slowest > whole.At(o.queue) {
 		p.tx.Forward(o.group, o.topic, o.queue, slowest)
@@ -195,7 +197,7 @@ func (r *reading) begun(own *share) message.QueueOffset {
 }
 
 // carry takes subgroups along with the one that has the lock of a queue, where that consumes all they want: they cannot pull to pass over it themselves.
-func (p *Pass) carry(r *reading, o committed) {
+func (p *Pass) carry(r *reading, o committed, q *queue.Queue) {
 	if len(r.cursors) == 0 || !p.locks.Holds(o.group, o.topic, o.queue, r.cursors[0].client) || message.IsRetryTopic(o.topic) {
 		return
 	}
@@ -210,6 +212,7 @@ func (p *Pass) carry(r *reading, o committed) {
 			continue
 		}
 		if t := p.table(h.Name, o); t.Pending(o.queue) {
+			r.set(h.Name, q.End(), nil)
 			p.settle(h.Name, o, t, nil)
 		}
 		h.commit(holder.done)
