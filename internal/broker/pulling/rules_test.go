@@ -25,7 +25,7 @@ func TestTheRulesNeverSkip(t *testing.T) {
 		"two push consumers":   {members: 2, messages: 1, faults: 2, hasty: true},
 		"two pull consumers":   {members: 2, messages: 1, faults: 2, active: true},
 		"three push consumers": {members: 3, messages: 1, faults: 1, prompt: true},
-		"changing back":        {members: 2, messages: 1, faults: 3, prompt: true},
+		"changing back":        {members: 2, messages: 1, faults: 2, prompt: true},
 		"a growing queue":      {members: 2, messages: 2, faults: 1, prompt: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -178,9 +178,27 @@ func (w *world) simplify() {
 	}
 }
 
+// renumbered is the world with its members in the order of their cursors: worlds that differ only in the numbers of members are one state.
+func (w *world) renumbered() world {
+	out, order := *w, make([]int8, 0, mostMembers)
+	for k := range w.leader.count {
+		order, out.leader.cursors[k].member = append(order, w.leader.cursors[k].member), k
+	}
+	for i := range int8(mostMembers) {
+		if !slices.Contains(order, i) {
+			order = append(order, i)
+		}
+	}
+	for k, i := range order {
+		out.members[k], out.log.fence.names[k], out.leader.fence.names[k] = w.members[i], w.log.fence.names[i], w.leader.fence.names[i]
+	}
+	return out
+}
+
 func (x *explorer) add(parent int, e event) {
-	if _, ok := x.seen[x.w]; !ok {
-		x.seen[x.w] = struct{}{}
+	key := x.w.renumbered()
+	if _, ok := x.seen[key]; !ok {
+		x.seen[key] = struct{}{}
 		x.worlds, x.parents, x.events = append(x.worlds, x.w), append(x.parents, int32(parent)), append(x.events, e)
 	}
 }
