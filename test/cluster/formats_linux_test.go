@@ -61,6 +61,9 @@ func requireWhole(t *testing.T, name string, format int, first map[string]any) g
 	} else {
 		g.start()
 	}
+	if format >= 13 {
+		g[0].releaseCopy(name)
+	}
 	for _, n := range g {
 		if len(g) > 1 {
 			n.lead()
@@ -79,13 +82,26 @@ func requireWhole(t *testing.T, name string, format int, first map[string]any) g
 	return g
 }
 
+// loginTo signs in with the password of the folders with a name.
+func (n *node) loginTo(name string) {
+	password, err := os.ReadFile("testdata/" + name + ".password")
+	require.NoError(n.t, err)
+	n.login(string(password))
+}
+
+// releaseCopy looks at what a restored cluster holds, and releases it.
+func (n *node) releaseCopy(name string) {
+	n.loginTo(name)
+	n.awaitAnswer("the import of sealed is held", "cluster", "status")
+	n.awaitAnswer(`"id": "`, "topic", "show", "spread", "--output=json", "--token-file", n.path("session"))
+	n.runOwn("", "backup", "release", "--yes", "--token-file", n.path("session"))
+}
+
 // requireRecords looks at the further shards, and signs in to see the records.
 func (n *node) requireRecords(name string, format int) {
 	t := n.t
 	require.Equal(t, onEachShard("spread", "spread"), n.read("spread"))
-	password, err := os.ReadFile("testdata/" + name + ".password")
-	require.NoError(t, err)
-	n.login(string(password))
+	n.loginTo(name)
 	for line, text := range map[string]string{
 		"access user list":                "ada@example.com",
 		"access token list":               "deploy",

@@ -3,6 +3,7 @@
 
 import json
 import os
+import shutil
 import socket
 import struct
 import subprocess
@@ -149,6 +150,18 @@ def fill_spool(host: str, session: str, others: list[subprocess.Popen]) -> None:
             assert json.load(answer)["spooled"]
 
 
+def restore(program: str, host: str, session: str, servers: list[subprocess.Popen], folder: Path) -> None:
+    """Ends the nodes, and leaves only the first one's folder, restored from a backup. It holds the imports, which needs format 13."""
+    place = folder / "backups"
+    subprocess.run([program, "backup", "create", "--to", place, "--server", f"{host}:{PORT}"], check=True, env=os.environ | {"METAQ_TOKEN": session})
+    for server in servers:
+        server.terminate()
+        server.wait()
+    for data in folder.glob("127.*"):
+        shutil.rmtree(data)
+    subprocess.run([program, "backup", "restore", "--from", place, "--data", folder / host], check=True)
+
+
 def write(program: str, number: int, commit: str, folder: Path) -> None:
     """Raises the folder of format 1, and packs what each node leaves."""
     name, network = (commit, 100 + number) if commit else (f"format{number}", number)
@@ -158,7 +171,8 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
     (folder / hosts[0]).mkdir()
     subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
-    servers = [subprocess.Popen([program, "server", "--data", folder / host, "--bind", host, f"--broker-port={PORT}", *FLAGS, *join, *sites[host]]) for host in hosts]
+    lines = [[program, "server", "--data", str(folder / host), "--bind", host, f"--broker-port={PORT}", *FLAGS, *join, *sites[host]] for host in hosts]
+    servers = [subprocess.Popen(line) for line in lines]
     try:
         time.sleep(15)  # until all nodes vote
         lock_queue(hosts[0])
@@ -167,6 +181,10 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
                 subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
         if number >= 5:
             session = add_records(program, hosts[0], number, name, spools, folder)
+        if number >= 13:
+            restore(program, hosts[0], session, servers, folder)
+            servers = [subprocess.Popen(line) for line in lines]
+            time.sleep(30)  # until all nodes have all shards
         if spools:
             fill_spool(hosts[0], session, servers[1:])
     finally:
