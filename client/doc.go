@@ -39,5 +39,6 @@
 // # Goroutines
 //
 // A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run. A producer has
-// one while callbacks are due, and more while these wait. A batch consumer has one more for each queue.
+// one while callbacks are due, more while these wait, and one for each topic and broker whose ordered messages are held.
+// A batch consumer has one more for each queue.
 package client
