@@ -75,5 +75,5 @@ func TestReadsAreRepeatedAtTheNextLeader(t *testing.T) {
 	} {
 		require.NotContains(t, r.do("GET "+target, ""), `"missing"`, target)
 	}
-	r.refused("503 unavailable", "DELETE /timers/broker-b/0", "")
+	r.refused("503 unavailable", "POST /transactions/broker-b/0/resume", "")
 }
