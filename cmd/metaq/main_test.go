@@ -38,7 +38,7 @@ func TestExitCodes(t *testing.T) {
 		{"", exitDone, "Serve:", ""},
 		{"help", exitDone, "metaq server --data ./data", ""},
 		{"version", exitDone, "data format 13", ""},
-		{"version --output json", exitDone, `"format": 12`, ""},
+		{"version --output json", exitDone, `"format": 13`, ""},
 		{"version --output xml", exitUsage, "", "it is table or json"},
 		{"version surplus", exitUsage, "", "metaq: "},
 		{"servr", exitUsage, "", `there is no command "servr"; did you mean server?`},

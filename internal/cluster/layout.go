@@ -161,7 +161,7 @@ func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
 	if running == all || certain > all/2 {
 		return ""
 	}
-	if leader, _ := v.namedLeader(n.control.name); leader == 0 { // the recovery of one shard needs that leader
+	if leader, _ := v.namedLeader(n.opts.Shard); leader == 0 { // the recovery of one shard needs that leader
 		remedy = "takeover"
 	}
 	return fmt.Sprintf("has no leader, and only %d of its %d voters have a replica that runs: start or repair the others; "+

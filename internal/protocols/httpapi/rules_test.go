@@ -85,7 +85,9 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 	o.Access = access.New(r.b, access.Options{})
 	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
 	o.Limits = &limiting.Service{Catalog: r.b, Manage: o.Manage, Access: o.Access, Samples: new(sample.Feed)}
-	o.Backups = backup.New(o.Router, backup.Options{Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }})
+	o.Backups = backup.New(o.Router, backup.Options{
+		Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }, Identity: func() (string, map[string]int) { return "", nil },
+	})
 	o.Spool = spooling.New(spooling.Options{Router: o.Router})
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {

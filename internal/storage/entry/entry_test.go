@@ -204,6 +204,11 @@ func everyField(t *testing.T, of reflect.Value, equal func(x, y any) bool) {
 			f.SetMapIndex(reflect.ValueOf("other"), reflect.Zero(f.Type().Elem()))
 		case reflect.Slice:
 			f.Set(reflect.ValueOf([]string{"other"}))
+		case reflect.Uint64: // the ID is no part of the configuration
+			f.SetUint(f.Uint() + 1)
+			require.Equal(t, "ID", of.Elem().Type().Field(i).Name)
+			require.True(t, equal(of.Interface(), other.Interface()))
+			continue
 		default:
 			f.SetInt(f.Int() + 1)
 		}

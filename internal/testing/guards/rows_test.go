@@ -113,6 +113,7 @@ var messageActions = []admission.Action{
 var noMessages = []string{
 	classicEntry(protocol.ReqNotification), classicEntry(protocol.ReqQueryAssignment), classicEntry(protocol.ReqLockBatchMq), classicEntry(protocol.ReqUnlockBatchMq),
 	"HTTP GET /traces/{id}", "HTTP DELETE /resends/{id}", "HTTP POST /branches/{shard}/{xid}/forget", "HTTP POST /backups/cut",
+	"HTTP POST /backups/release",
 	"gRPC QueryRoute", "gRPC QueryAssignment", "gRPC Heartbeat", "gRPC Telemetry", "gRPC NotifyClientTermination", "gRPC GetOffset", "gRPC QueryOffset",
 }
 

@@ -135,6 +135,8 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ReplicaBehind:       replica(sample.Replica{Behind: 1}),
 		ZoneAtRisk:          {Zones: []sample.Zone{{Name: "a", Stops: []string{"s"}, Planned: true}, {Name: "b", Stops: []string{"t"}}}},
 		StandbyLag:          {Standby: []sample.Standby{{Node: "n", Lag: time.Minute}, {Node: "m", Lag: time.Second}}},
+		Takeover:            {Takeover: sample.Takeover{Unsalvaged: []string{"s"}}},
+		SecondCluster:       {Takeover: sample.Takeover{Foreign: []string{"n"}}},
 		StandbyRetention:    {Standby: []sample.Standby{{Node: "n", RetentionUse: 0.3}, {Node: "m", RetentionUse: 0.2}}},
 		ReplicaFailed:       replica(sample.Replica{Failure: "input/output error", Behind: 1}),
 		Certificate:         {At: time.Unix(0, 0), Certificates: map[string]time.Time{"n": time.Unix(0, 0).AddDate(0, 0, 29), "m": time.Unix(0, 0).AddDate(0, 0, 31)}},

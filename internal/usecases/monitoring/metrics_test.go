@@ -92,7 +92,9 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	e.opts.Standby = func() []sample.Standby {
 		return []sample.Standby{{Shard: "broker-a", Node: "d:10911", Region: "west", Lag: 2 * time.Second}}
 	}
+	e.opts.Takeover = func() sample.Takeover { return sample.Takeover{Time: time.Now(), Unsalvaged: []string{"broker-b"}} }
 	text := ask(e).Body.String()
+	require.Contains(t, text, `metaq_takeover_unsalvaged_shards{cluster="DefaultCluster"} 1`)
 	require.Contains(t, text, `metaq_standby_lag_seconds{region="west",shard="broker-a",standby="d:10911"} 2`)
 	all := text + scrapeOfAFlood(t)
 	for _, f := range families {

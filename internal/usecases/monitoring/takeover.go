@@ -5,13 +5,13 @@ import "github.com/metaqio/metaq/internal/broker/sample"
 func takeoverFamilies() []family {
 	of := func(name, help string, value func(sample.Takeover) float64) family {
 		return family{
-			heading: "Standby regions", name: name, help: help, kind: gauge,
+			heading: "Standby regions", name: name, help: help, kind: gauge, labels: []string{"cluster"},
 			each: func(s *scrape, emit func(float64, ...string)) {
-				if s.opts.Takeover == nil {
+				if s.opts.Takeover == nil || s.opts.Control == nil {
 					return
 				}
 				if t := s.opts.Takeover(); !t.Time.IsZero() {
-					emit(value(t))
+					emit(value(t), s.opts.Control.Config().Cluster)
 				}
 			},
 		}
