@@ -1,7 +1,10 @@
 package backups
 
 import (
+	"time"
+
 	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
@@ -17,4 +20,15 @@ func Restored(control *records.Store) *health.Restore {
 		return &row.Value
 	}
 	return nil
+}
+
+// CheckReleased refuses a step of an import that a restored copy holds.
+func CheckReleased(control *records.Store, shard string, begun time.Time) error {
+	if !Restored(control).Holds(shard, begun) {
+		return nil
+	}
+	return &refusal.Error{
+		Reason: refusal.IllegalOperation, Text: "this cluster is a restored copy, and the import of " + shard + " belongs to the original",
+		Next: "name a node of the original; if this copy replaces that, run `metaq backup release`",
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -60,6 +61,9 @@ func (s *Service) Follow(ctx context.Context, c *broker.Caller, shard string, in
 	s.following.Lock()
 	defer s.following.Unlock()
 	state, begun := importing.Imports.Get(s.records, shard)
+	if err := backups.CheckReleased(s.records, shard, state.Value.Begun); err != nil {
+		return nil, err
+	}
 	f := &follower{Service: s, caller: c, shard: shard, begun: state.Value.Begun, dryRun: in.DryRun}
 	switch serves := state.Value.Phase.Serves(); {
 	case !begun && !in.DryRun:

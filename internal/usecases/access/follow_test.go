@@ -8,8 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
 // importAt begins an import of a shard anew, in a phase.
@@ -115,4 +117,20 @@ func TestUsersOfSeveralBrokers(t *testing.T) {
 	require.Equal(t, "audit", r.copyOf("audit").Name)
 	require.Empty(t, r.copyOf("billing").Name)
 	require.Zero(t, origins.Len(r.records))
+}
+
+func TestUsersOfARestoredCopyFollowOnlyAfterTheRelease(t *testing.T) {
+	r := newRig(t)
+	r.importAt("a", importing.Following)
+	state, _ := importing.Imports.Get(r.records, "a")
+	restore := health.Restore{Imports: []health.HeldImport{{Shard: "a", Begun: state.Value.Begun}}}
+	require.NoError(t, r.records.Write(t.Context(), backups.Restores.Put(backups.Key, restore)))
+	shop := publisher("shop", "first", "orders")
+	r.refused(refusal.IllegalOperation)(r.Follow(t.Context(), r.root, "a", SourceUsers{Users: []SourceUser{shop}}))
+	require.Empty(t, r.copyOf("shop").Name)
+
+	restore.Released = r.records.Now()
+	require.NoError(t, r.records.Write(t.Context(), backups.Restores.Put(backups.Key, restore)))
+	r.sourceHas("a", shop)
+	require.NotEmpty(t, r.copyOf("shop").Name)
 }

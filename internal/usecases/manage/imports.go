@@ -49,19 +49,9 @@ func (m *Service) admitImport(c *broker.Caller, shard string) (row records.Row[i
 func (m *Service) admitImporter(c *broker.Caller, shard string) (records.Row[importing.Import], error) {
 	row, err := m.admitImport(c, shard)
 	if err == nil {
-		err = m.checkReleased(&row.Value)
+		err = backups.CheckReleased(m.catalog.Records, row.Value.Shard, row.Value.Begun)
 	}
 	return row, err
-}
-
-func (m *Service) checkReleased(i *importing.Import) error {
-	if !backups.Restored(m.catalog.Records).Holds(i.Shard, i.Begun) {
-		return nil
-	}
-	return &refusal.Error{
-		Reason: refusal.IllegalOperation, Text: "this cluster is a restored copy, and the import of " + i.Shard + " belongs to the original",
-		Next: "name a node of the original; if this copy replaces that, run `metaq backup release`",
-	}
 }
 
 // NewImport asks for an import to begin.
@@ -85,7 +75,7 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 	defer m.importing.Unlock()
 	row, begun := importing.Imports.Get(m.catalog.Records, r.Shard)
 	next := row.Value
-	switch err := cmp.Or(checkSource(&r.Source), m.checkReleased(&next)); {
+	switch err := cmp.Or(checkSource(&r.Source), backups.CheckReleased(m.catalog.Records, next.Shard, next.Begun)); {
 	case err != nil:
 		return next, err
 	case begun && next.Cluster != r.Cluster:
