@@ -69,5 +69,7 @@ func TestTheManualHasTheInventory(t *testing.T) {
 	}
 	manual, err := os.ReadFile("../../../docs/disasters.md")
 	require.NoError(t, err)
-	require.True(t, strings.Contains(string(manual), want), "docs/disasters.md lacks this table:\n%s", want)
+	if !strings.Contains(string(manual), want) { // require.Contains would print the whole page
+		t.Errorf("docs/disasters.md lacks this table:\n%s", want)
+	}
 }

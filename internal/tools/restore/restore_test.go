@@ -269,7 +269,6 @@ func TestACopyIsMarkedAndLeavesThePlaceOfALivingOriginalAlone(t *testing.T) {
 	require.True(t, status.Restored.Held())
 	require.Equal(t, made.Time, status.Restored.At)
 
-	moment()
 	r.backUp(p)
 	_, err := back.tryBackup(p)
 	require.ErrorContains(t, err, "the server is a restored copy")
