@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -332,7 +333,11 @@ func (n *node) list() map[string]any {
 			return string(text)
 		}
 		for _, topic := range []string{"orders", "closed", "single"} {
-			found["topic "+topic] = note(a.Topic(ctx, topic))
+			config, err := a.Topic(ctx, topic)
+			for i, b := range config.Brokers { // the previous release does not tell this number; no queue was removed
+				config.Brokers[i].StoredQueues = cmp.Or(b.StoredQueues, max(b.ReadQueues, b.WriteQueues))
+			}
+			found["topic "+topic] = note(config, err)
 			route, err := a.Route(ctx, topic)
 			found["route "+topic] = note([][]admin.Queue{route.ReadQueues(), route.WriteQueues()}, err)
 		}
