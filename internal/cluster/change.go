@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
@@ -24,6 +25,12 @@ func (n *Node) admit(ctx context.Context, address string) error {
 	standby, err := n.joinsStandby(s.Self)
 	if err != nil && !s.Admitted {
 		return err
+	}
+	if !slices.Contains(n.state().members(), s.Self.ID) {
+		// The log gets only its id. After a restart, a member without a record would lose its replicas and block new data formats while it is down.
+		if err := n.commit(func(*noderecord.Record) {}); err != nil {
+			return fmt.Errorf("the leader cannot save the address %s: %w", address, err)
+		}
 	}
 	n.changing.Lock()
 	defer n.changing.Unlock()

@@ -54,7 +54,10 @@ func (s *site) start(o Options, join ...*site) *site {
 		o.Record.Self.ID = uint64(s.ln.Addr().(*net.TCPAddr).Port)
 	}
 	o.Format = cmp.Or(o.Format, previousFormat)
-	o.Log, o.Throttled, o.Save = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler), func(noderecord.Record) error { return nil }
+	o.Log, o.Throttled = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler)
+	if o.Save == nil {
+		o.Save = func(noderecord.Record) error { return nil }
+	}
 	s.Node = New(o)
 	go func() {
 		for c, err := s.ln.Accept(); err == nil; c, err = s.ln.Accept() {
