@@ -23,8 +23,22 @@ func (q *scan) onlyState() letters.State {
 	return letters.State(q.State)
 }
 
+// check refuses a malformed scan, which only another node can send. q may be nil.
+func (q *scan) check() error {
+	switch {
+	case q == nil:
+		return invalid("the request has no scan")
+	case q.State != "" && !message.IsDLQTopic(q.Topic):
+		return invalid("topic %.255s has no dead letters", q.Topic)
+	}
+	return nil
+}
+
 // read calls visit with each message of a shard that the scan wants, until visit returns false. The state is empty unless the scan is for dead letters.
 func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
+	if err := q.check(); err != nil {
+		return admin.Scanned{}, err
+	}
 	a, err := q.at(s)
 	if err == nil && q.State != "" {
 		a.State = q.onlyState()

@@ -32,6 +32,9 @@ type resendStep struct {
 
 // resendStepOp may run any number of times: it continues from the progress in the shard's own log.
 var resendStepOp = Define("resend-step", func(ctx context.Context, s Shard, in resendStep) (letters.Progress, error) {
+	if err := in.Scan.check(); err != nil {
+		return in.Known, err
+	}
 	step := retries.Step{After: s.admin().Letters().Progress(in.Group, in.Known), State: in.Scan.onlyState()}
 	if step.After.Done {
 		return step.After, nil
