@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/testing/doctest"
+	"github.com/metaqio/metaq/internal/testing/fuzzinput"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -170,4 +171,31 @@ func TestDefinitionsOfOtherShardsAreRenamed(t *testing.T) {
 
 	both := l.saved("topics:\n- name: orders\n  shards:\n    east: {queues: 3}\n    broker-a: {queues: 1}\n")
 	l.says(exitUsage, "topic orders would have two entries for shard broker-a", "definitions import --rename-shard east=broker-a "+both)
+}
+
+// A file is refused and changes nothing, or it is imported whole: a second import then changes nothing, and neither does one of the export.
+func FuzzDefinitions(f *testing.F) {
+	for _, name := range []string{"topics.json", "subscriptionGroup.json"} {
+		content, err := os.ReadFile("testdata/definitions/" + name)
+		require.NoError(f, err)
+		f.Add(string(content))
+	}
+	f.Add(`topics: [{name: T, read_queues: 2, write_queues: 1, attributes: {retention.time: 24h}}, {name: U, shards: {broker-a: {queues: 1}}}]
+groups: [{name: G, retry_max: 3, retry_queues: 1, timeout_minutes: 9, attributes: {team: shop}, forbidden: [U], pop: {T: 2}}]`)
+	f.Add(`access: [{service: shop, owner: ada, rules: [{resource: "Topic:T*", actions: [Pub, Sub], sources: [192.0.2.0/24]}]}]
+applications: [{kind: topic, name: T, owner: ada, purpose: Orders, rate: 10, message_bytes: 512}]
+alarm_rules: [{kind: lag, subject: G*, threshold: 50, for_seconds: 1, severity: critical}]`)
+	f.Fuzz(func(t *testing.T, text string) {
+		l := &live{t: t, server: metaqtest.Start(t, metaqtest.Logger(fuzzinput.Logger(t))).Addr()}
+		root := l.asAdministrator()
+		before := l.ok("definitions export" + root)
+		code, _, stderr := metaq(strings.Fields("definitions import " + l.saved(text) + root + " --server " + l.server)...)
+		after := l.ok("definitions export" + root)
+		if code != exitDone {
+			require.Equal(t, before, after, stderr)
+			return
+		}
+		require.Empty(t, l.imports(text, root))
+		require.Empty(t, l.imports(after, root))
+	})
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -21,10 +22,13 @@ type Parts struct {
 	Access    *access.Service
 	Approval  *approval.Service
 	Alarms    *alarm.Service
+	Router    *leader.Router
 }
 
 func (n *Server) Parts() Parts {
-	return Parts{Listeners: n.listeners, Remote: n.remote, Cluster: n.cluster, Host: n.host, API: n.api, Access: n.access, Approval: n.approval, Alarms: n.alarms}
+	return Parts{
+		Listeners: n.listeners, Remote: n.remote, Cluster: n.cluster, Host: n.host, API: n.api, Access: n.access, Approval: n.approval, Alarms: n.alarms, Router: n.router,
+	}
 }
 
 // HasCertificate reports whether a server with these settings offers TLS.

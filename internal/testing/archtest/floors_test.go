@@ -53,7 +53,8 @@ var floors = []room{
 	{path: "client/internal/balance", floor: 0},
 	{path: "client/internal/stacktag", floor: 0},
 	{path: "internal/tools/localcluster", floor: 0, onlyBy: "cmd test"},
-	{path: "internal/testing/testenv", floor: 0, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/testenv", floor: 0, onlyBy: "nobody"},   // tests only
+	{path: "internal/testing/fuzzinput", floor: 0, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/archtest", floor: 0, onlyBy: "nobody"},
 	{path: "internal/testing/doctest", floor: 0, onlyBy: "nobody"},   // tests only
 	{path: "internal/testing/inventory", floor: 7, onlyBy: "nobody"}, // tests only

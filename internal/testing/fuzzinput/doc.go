@@ -1,0 +1,3 @@
+// Package fuzzinput turns the bytes of a fuzzer into requests that are almost valid. Random bytes end at the first check; a request with one wrong
+// field among many right ones reaches the code behind the checks.
+package fuzzinput

@@ -1,0 +1,107 @@
+package fuzzinput
+
+import (
+	"bytes"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// AddSeeds adds inputs of random bytes, which are the same in each run.
+func AddSeeds(f *testing.F, count, size int) {
+	random := rand.NewChaCha8([32]byte{})
+	for range count {
+		input := make([]byte, size)
+		_, _ = random.Read(input) // never fails
+		f.Add(input)
+	}
+}
+
+// Source makes choices by the bytes of an input. After the last byte it always makes the first, usual choice.
+type Source struct {
+	input []byte
+	texts map[string][]string // the valid values, by the name of a field
+}
+
+// New returns a source that knows no valid value yet.
+func New(input []byte) *Source { return &Source{input: input, texts: map[string][]string{}} }
+
+// More reports whether bytes are left.
+func (s *Source) More() bool { return len(s.input) > 0 }
+
+func (s *Source) take(n int) []byte {
+	taken := s.input[:min(n, len(s.input))]
+	s.input = s.input[len(taken):]
+	return taken
+}
+
+// Below returns a number from 0 to n-1. n is at most 256.
+func (s *Source) Below(n int) int {
+	for _, b := range s.take(1) {
+		return int(b) % n
+	}
+	return 0
+}
+
+// OneIn reports true for one of n inputs.
+func (s *Source) OneIn(n int) bool { return s.Below(n) == n-1 }
+
+// Pick returns one of the values.
+func Pick[T any](s *Source, values ...T) T { return values[s.Below(len(values))] }
+
+// Unusual reports whether a field is to get a value that is probably wrong.
+func (s *Source) Unusual() bool { return s.OneIn(12) }
+
+// Number is small, or lies at a limit of a type of so many bits.
+func (s *Source) Number(bits int) int64 {
+	if !s.Unusual() {
+		return Pick[int64](s, 0, 1, 1, 2, 32)
+	}
+	largest := int64(math.MaxInt64) >> (64 - bits)
+	return Pick(s, -1, -2, largest, largest-1, -largest-1, largest/1000, largest>>(bits/2))
+}
+
+// maxTexts bounds the values that are kept for a field, so that recent ones are chosen often.
+const maxTexts = 8
+
+// Learn adds valid values of a field, such as the receipt handles in an answer.
+func (s *Source) Learn(field string, texts ...string) {
+	for _, text := range texts {
+		if known := s.texts[field]; !slices.Contains(known, text) {
+			s.texts[field] = append(known[max(0, len(known)+1-maxTexts):], text)
+		}
+	}
+}
+
+// Text is a valid value of a field, or an unusual text. It is empty for a field without valid values.
+func (s *Source) Text(field string) string {
+	valid := ""
+	if known := s.texts[field]; len(known) > 0 {
+		valid = Pick(s, known...)
+	}
+	switch {
+	case !s.Unusual():
+		return valid
+	case s.OneIn(4):
+		return string(s.take(s.Below(16)))
+	}
+	return Pick(s, "", "x", " ", "\x00", "a\x01b\x02", "订单", "../x", "-1", "%RETRY%"+valid, "%DLQ%"+valid, "%LMQ%"+valid, "SCHEDULE_TOPIC_XXXX",
+		valid+"0", valid[:len(valid)/2], strings.ReplaceAll(valid, "1", "-1"), strings.ReplaceAll(valid, "0", "99999999999"), strings.Repeat("a", 70_000))
+}
+
+// Logger fails the test when a server logs that it has recovered from a panic.
+func Logger(t testing.TB) *slog.Logger {
+	return slog.New(slog.NewTextHandler(panicWatch{t}, &slog.HandlerOptions{Level: slog.LevelError}))
+}
+
+type panicWatch struct{ t testing.TB }
+
+func (w panicWatch) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("panic")) {
+		w.t.Errorf("%s", bytes.ReplaceAll(line, []byte(`\n`), []byte("\n")))
+	}
+	return len(line), nil
+}
