@@ -33,7 +33,8 @@ func TestADayOfAGroup(t *testing.T) {
 	var adding sync.Mutex
 	total := map[string]int{}
 	t.Cleanup(func() { t.Log(total) })
-	run := []uint64{142, 404, 453, 677, 832} // a subscription changes behind its cursor; a restart comes before a reset
+	// A subscription changes behind its cursor (142); a restart comes before a reset (404 to 832), or after the seek of one subgroup.
+	run := []uint64{142, 404, 453, 677, 832, 3659, 4302}
 	first, _ := strconv.ParseUint(os.Getenv("METAQ_FIRST_DAY"), 10, 64)
 	for seed := range uint64(seeds) {
 		run = append(run, first+seed)

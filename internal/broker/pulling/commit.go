@@ -206,6 +206,9 @@ func (p *Pass) apply(g *reading, m *member, o committed, f *facts, off message.Q
 		return false
 	}
 	if h := g.share(m.name); h != nil {
+		if c := g.cursor(m.client); off > h.done && (c == nil || off > c.at()) {
+			h.from = off // it has not pulled those before from this leader, and may only have passed over them
+		}
 		h.commit(off)
 	}
 	return true
