@@ -97,6 +97,8 @@ func TestAnotherProgramFillsTheDisk(t *testing.T) {
 	_, held := c.popSome("P", 1000)
 	require.NotEmpty(t, held)
 
+	c.read("P", 0) // creates the reader's group, for which the commits below may leave no room
+
 	other := occupy(t, disk)
 	n := fill(t, c, 0)
 	require.Positive(t, n)
@@ -128,6 +130,7 @@ func TestStartWithoutAnyRoom(t *testing.T) {
 	c.mustSend("P", 0, []byte("popped"))
 	_, held := c.popSome("P", 3_600_000)
 	require.Len(t, held, 1, "its segment is the first that would go")
+	c.read("P", 0) // creates the reader's group, for which the commits below may leave no room
 	n := fill(t, c, 0)
 	occupy(t, disk)
 	n = fill(t, c, n)
