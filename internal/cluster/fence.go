@@ -22,7 +22,10 @@ func (n *Node) fence(s *sighting) error {
 		return nil
 	}
 	defer n.leave()
-	if p := s.Pending; p != nil && p.Includes(n.Self().ID) && n.state().canTakeOver() {
+	if p, own := s.Pending, n.state(); p != nil && p.Includes(n.Self().ID) && own.canTakeOver() {
+		if own.Pending == nil && own.opensAny() { // only open replicas take part, so the next survey enters the takeover
+			return nil
+		}
 		return errors.Join(ErrTakeover, n.enterTakeover(s.Cluster, s.Former, p.Takeover))
 	}
 	return errors.Join(ErrFenced, n.noteFenced(cluster))
@@ -70,7 +73,7 @@ func (n *Node) hearFenced(ctx context.Context, r wire.Request) error {
 	case r.Cluster == "" || r.Node == own.Self.Address:
 	case own.Cluster == r.Cluster && slices.Contains(own.Voters, own.Self.ID):
 		for _, s := range n.survey(ctx, n.everywhere()...) { // this node may be a survivor that has not noticed yet
-			if errors.Is(n.fence(&s), ErrTakeover) {
+			if err := n.fence(&s); errors.Is(err, ErrTakeover) || err == nil && slices.Contains(s.Former, r.Cluster) {
 				return nil
 			}
 		}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,6 +88,9 @@ func viewOf(found map[uint64]sighting) *view {
 func chooseSource(r wire.Request, found map[uint64]sighting) (source uint64, err error) {
 	var best replicaState
 	for id, s := range found {
+		if (s.err == nil || errors.Is(s.err, errStarting)) && s.opening(r.Shard) && (r.Node == "" || r.Node == s.address) {
+			return 0, errOpening(s.address)
+		}
 		replica := s.replica(r.Shard)
 		if s.err != nil || len(replica.Voters) == 0 || r.Node != "" && r.Node != s.address {
 			continue

@@ -118,6 +118,25 @@ func (r *Replica) state() (s replicaState) {
 // replica is zero for a shard that is not open on the node.
 func (s *state) replica(shard string) replicaState { return s.Replicas[shard] }
 
+// opening reports whether the node has data of a shard that it has not opened yet. The control shard is opened first.
+func (s *state) opening(shard string) bool {
+	if len(s.Voters) == 0 {
+		return s.HasData
+	}
+	_, open := s.Replicas[shard]
+	return s.Shards[shard].Held && !open && s.Failed[shard] == ""
+}
+
+// opensAny is opening for all shards.
+func (s *state) opensAny() bool {
+	return s.opening("") || slices.ContainsFunc(slices.Collect(maps.Keys(s.Shards)), s.opening)
+}
+
+// errOpening refuses a recovery that would give up the log of a node that has just been started.
+func errOpening(address string) error {
+	return fmt.Errorf("%s is starting and has not opened its logs yet, so nothing was changed. Repeat the command in a moment, or stop that node to go on without it", address)
+}
+
 // of is the state with another shard in the place of the control shard.
 func (s *state) of(shard string) *state {
 	other := *s

@@ -94,6 +94,8 @@ func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err err
 		switch {
 		case errors.Is(s.err, handshake.ErrSecret), errors.Is(s.err, handshake.ErrNoSecret):
 			return t, fmt.Errorf("%s runs, and may be a node of this cluster: %w", s.address, s.err)
+		case s.err == nil && s.Cluster == own.Cluster && s.Pending == nil && s.opensAny():
+			return t, errOpening(s.address)
 		case s.err != nil || s.Cluster != own.Cluster || !s.canTakeOver():
 			continue
 		case s.Term > known.Term || s.Term == known.Term && s.Applied > known.Applied:

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
@@ -50,6 +51,22 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 	require.ErrorIs(t, err, handshake.ErrSecret)
 
 	all = nodes(4, 5)
+	all[4].Shards = map[string]noderecord.Holding{"broker-b": {Held: true}}
+	_, err = choose(all)
+	require.ErrorContains(t, err, "n5 is starting", "its replica may be the only one that is left")
+	all[4].Failed = map[string]string{"broker-b": "log is damaged"}
+	_, err = choose(all)
+	require.NoError(t, err, "a failed replica is not waited for")
+	all[4].Failed, all[4].Replicas = nil, map[string]replicaState{"broker-b": {}}
+	_, err = choose(all)
+	require.NoError(t, err)
+
+	all = nodes(1, 4, 5)
+	all[0].replicaState, all[0].HasData = replicaState{}, true
+	_, err = choose(all)
+	require.ErrorContains(t, err, "n1 is starting", "it would be given up")
+
+	all = nodes(4, 5)
 	for i := 3; i < 5; i++ {
 		all[i].Cluster, all[i].replicaState = "new", replicaState{}
 		all[i].Pending = &takeover.Pending{Takeover: takeover.Takeover{From: "old", Nodes: []takeover.Node{{ID: 4, Address: "n4"}, {ID: 5, Address: "n5"}}}}
@@ -60,4 +77,16 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 	over, err = choose(all)
 	require.NoError(t, err)
 	require.Equal(t, takeover.Takeover{From: "old", Nodes: []takeover.Node{{ID: 4, Address: "n4"}}, GivenUp: []string{"n5"}}, over)
+}
+
+func TestAShardIsNotRecoveredWithoutAReplicaThatIsBeingOpened(t *testing.T) {
+	s := sighting{address: "n1", state: state{replicaState: replicaState{Voters: []uint64{1, 2, 3}}}}
+	s.Shards = map[string]noderecord.Holding{"broker-b": {Held: true}}
+	_, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]sighting{1: s})
+	require.ErrorContains(t, err, "n1 is starting")
+
+	s.Replicas = map[string]replicaState{"broker-b": s.replicaState}
+	source, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]sighting{1: s})
+	require.NoError(t, err)
+	require.Equal(t, uint64(1), source)
 }
