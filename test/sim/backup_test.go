@@ -1,10 +1,7 @@
 package sim
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"net/http"
 	"path"
 	"sync"
 	"time"
@@ -12,11 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	folders "github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/tools/archive"
 	"github.com/metaqio/metaq/internal/tools/restore"
-	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -24,25 +19,7 @@ import (
 type anyNode struct{ w *world }
 
 func (a anyNode) Do(ctx context.Context, method, route string, in, out any) error {
-	r := must(http.NewRequestWithContext(ctx, method, "http://"+pick(a.w, a.w.nodes...).String()+"/api/v1"+route, bytes.NewReader(must(json.Marshal(in)))))
-	r.SetBasicAuth("root", "secret")
-	answer, err := (&http.Transport{DialContext: a.w.outside.dial, DisableKeepAlives: true}).RoundTrip(r)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode/100 != 2 {
-		p := &problem.Problem{Status: answer.StatusCode}
-		_ = json.NewDecoder(answer.Body).Decode(p) // the status is enough
-		return p
-	}
-	if read, ok := out.(apiclient.Reading); ok {
-		return read(answer.Body)
-	}
-	if out == nil {
-		return nil
-	}
-	return json.NewDecoder(answer.Body).Decode(out)
+	return a.w.apiAt(pick(a.w, a.w.nodes...)).Do(ctx, method, route, in, out)
 }
 
 // playBackup makes backups in one place, while a leader crashes during each.

@@ -7,23 +7,20 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/test/torture"
 )
 
 // fault is something that happens to a cluster. inject returns when it is over.
 type fault struct {
 	name   string
-	traits int
+	traits torture.Trait
 	inject func(w *world, m *machine)
 }
 
 // The traits of faults say which may overlap without exceeding what a cluster promises to survive.
 const (
-	kills      = 1 << iota // a process may end without a last sync
-	forgets                // with async durability, a node loses what it has confirmed
-	operation              // the operator does one thing at a time
-	retires                // a voter is gone for good
-	places                 // shards may move to other nodes
-	survivable             // if nothing else is wrong, the cluster goes on serving
+	kills, forgets, operation   = torture.Kills, torture.Forgets, torture.Exclusive
+	retires, places, survivable = torture.Retires, torture.MovesShards, torture.Survivable
 )
 
 var faults = []fault{
@@ -36,18 +33,18 @@ var faults = []fault{
 	{"duplication", survivable, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.echoing }) }},
 	{"delay", 0, func(w *world, m *machine) { w.disturb(m, func(l *link) *int { return &l.slow }) }},
 	{"crash", kills | survivable, func(w *world, m *machine) { w.outage(m, m.crash) }},
-	{"power cut", kills | forgets | survivable, func(w *world, m *machine) { w.outage(m, m.cutPower) }},
-	{"outage of all nodes", kills, (*world).blackout},
-	{"clock step", survivable, (*world).stepClock},
+	{"power cut", kills | forgets | survivable | torture.CutsPower, func(w *world, m *machine) { w.outage(m, m.cutPower) }},
+	{"outage of all nodes", kills | torture.CutsPower, (*world).blackout},
+	{"clock step", survivable | torture.ShiftsClock, (*world).stepClock},
 	{"slow disk", 0, func(w *world, m *machine) { w.hold(&m.slow) }},
 	{"stalled disk", survivable, func(w *world, m *machine) { w.hold(&m.stalled) }},
 	{"full disk", kills | survivable, func(w *world, m *machine) { w.hold(&m.full) }},
-	{"failing disk", kills | forgets, func(w *world, m *machine) { w.hold(&m.failing) }},
+	{"failing disk", kills | forgets | torture.CutsPower, func(w *world, m *machine) { w.hold(&m.failing) }},
 	{"moved lead", 0, (*world).moveLead},
 	{"rebalancing", operation | places, (*world).rebalance},
 	{"added shard", operation | places, (*world).addShard},
 	{"rolling restart", operation, (*world).roll},
-	{"replaced disk", operation | retires, func(w *world, m *machine) { w.outage(m, m.replaceDisk) }},
+	{"replaced disk", operation | retires | torture.LosesDisk, func(w *world, m *machine) { w.outage(m, m.replaceDisk) }},
 	{"absence beyond retention", operation | kills | forgets, (*world).strand},
 	{"added node", operation | retires | places, (*world).add},
 	{"removed node", operation | retires | places, (*world).shrink},
@@ -57,10 +54,8 @@ var faults = []fault{
 func (w *world) episode(first fault) {
 	chosen, traits := []fault{first}, first.traits
 	for range w.rng.IntN(4) {
-		f := pick(w, faults...)
-		both, either := traits&f.traits, traits|f.traits
-		if both&operation == 0 && !(w.async() && (both&forgets != 0 || either&(kills|retires) == kills|retires)) {
-			chosen, traits = append(chosen, f), either
+		if f := pick(w, faults...); traits.MayOverlap(f.traits, w.async()) {
+			chosen, traits = append(chosen, f), traits|f.traits
 		}
 	}
 	w.mustServe = len(chosen) == 1 && traits&survivable != 0

@@ -1,12 +1,8 @@
 package sim
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"time"
@@ -103,7 +99,7 @@ func (w *world) forgetOffsets(horizon time.Duration) (read []int) {
 func (w *world) takeOver() {
 	began := time.Now()
 	if m := pick(w, w.nodes...); w.oneIn(2) {
-		check(apiAt{w, m}.Do(context.Background(), http.MethodPost, "/cluster/takeover", struct{}{}, nil))
+		check(w.apiAt(m).Do(context.Background(), http.MethodPost, "/cluster/takeover", struct{}{}, nil))
 	} else {
 		must(w.operator(m).Takeover(context.Background(), "", false))
 	}
@@ -132,7 +128,7 @@ func (w *world) salvage(old []*machine) {
 			}()
 		}
 		w.await(patience, func() error {
-			plan, err := salvage.Prepare(context.Background(), apiAt{w, pick(w, w.nodes...)}, must(salvage.OpenFolder(m.files, folder)))
+			plan, err := salvage.Prepare(context.Background(), w.apiAt(pick(w, w.nodes...)), must(salvage.OpenFolder(m.files, folder)))
 			if err != nil {
 				return err
 			}
@@ -165,33 +161,7 @@ func (w *world) checkRewind(q *queue, offset int) {
 	w.Checked["rewind"]++
 }
 
-// apiAt calls the HTTP API of a node.
-type apiAt struct {
-	w *world
-	m *machine
-}
-
-// Do implements apiclient.Doer.
-func (a apiAt) Do(ctx context.Context, method, path string, in, out any) error {
-	body, raw := in.(apiclient.Bytes)
-	if in != nil && !raw {
-		body = must(json.Marshal(in))
-	}
-	r := must(http.NewRequestWithContext(ctx, method, "http://"+a.m.String()+"/api/v1"+path, bytes.NewReader(body)))
-	r.Header.Set("Content-Type", "application/json")
-	r.SetBasicAuth("root", "secret") // see withUsers
-	client := http.Client{Timeout: time.Minute, Transport: &http.Transport{DialContext: a.w.outside.dial, DisableKeepAlives: true}}
-	answer, err := client.Do(r)
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	text, err := io.ReadAll(answer.Body)
-	if err != nil || answer.StatusCode >= http.StatusMultipleChoices {
-		return cmp.Or(err, fmt.Errorf("%s %s: %s", method, path, text))
-	}
-	if out == nil {
-		return nil
-	}
-	return json.Unmarshal(text, out)
+// apiAt calls the HTTP API of a node as the first user of [withUsers].
+func (w *world) apiAt(m *machine) *apiclient.Client {
+	return &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: "secret", Timeout: time.Minute, Dial: w.outside.dial}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/test/torture"
 )
 
 // patience is how long a cluster may take to recover.
@@ -33,6 +34,7 @@ type result struct {
 	Effects    map[string]int // that they had
 	Checked    map[string]int // acknowledgements
 	Violations []string
+	Torture    *torture.Report
 }
 
 func newResult() result {
@@ -42,6 +44,7 @@ func newResult() result {
 // world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
 type world struct {
 	sites []string // REGION/ZONE of each node; nil: none
+	idle  bool     // the story brings its own load
 
 	result
 	rng      *rand.Rand
@@ -105,8 +108,10 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 		time.AfterFunc(w.between(0, time.Second), m.start)
 	}
 	w.await(patience, w.healthy)
-	w.startLoad()
-	w.recover()
+	if !w.idle {
+		w.startLoad()
+		w.recover()
+	}
 	return w
 }
 

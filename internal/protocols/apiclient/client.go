@@ -32,6 +32,8 @@ type Client struct {
 	AccessKey, SecretKey string
 	// Classic sends requests inside the classic protocol. Without a credential they then have the rights of its administration.
 	Classic bool
+	// Dial, if it is set, makes the connections of plain HTTP.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // DropCredential makes further requests anonymous. A route that needs no credential still refuses one that has expired.
@@ -109,7 +111,11 @@ func (c *Client) do(ctx context.Context, method, target string, body []byte, out
 	r.Header.Set("Content-Type", "application/json")
 	dialer := net.Dialer{Timeout: cmp.Or(c.DialTimeout, c.Timeout/2)} // so that it fails as a dial, and the next address is tried
 	secure := tlsDialer{tls.Dialer{NetDialer: &dialer, Config: c.TLS}}
-	client := http.Client{Timeout: c.Timeout, Transport: &http.Transport{DialContext: dialer.DialContext, DialTLSContext: secure.dial, DisableKeepAlives: true}}
+	transport := &http.Transport{DialContext: dialer.DialContext, DialTLSContext: secure.dial, DisableKeepAlives: true}
+	if c.Dial != nil {
+		transport.DialContext = c.Dial
+	}
+	client := http.Client{Timeout: c.Timeout, Transport: transport}
 	switch {
 	case c.Classic:
 		client.Transport = classicTransport{dialer.Timeout, c.TLS, c.credentials()}

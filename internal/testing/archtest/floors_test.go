@@ -270,7 +270,7 @@ var owners = []owner{
 	{module: "go.yaml.in/yaml", by: []string{"internal/daemon", "test/deploy"}, why: "configuration is read in one place"},
 	{module: "github.com/KimMachineGun/automemlimit", by: []string{"internal/daemon"}, why: "the process shell sets the memory limit"},
 	{
-		module: "google.golang.org/grpc", by: []string{"internal/protocols/grpcapi", "internal/tools/bench"}, tests: true,
+		module: "google.golang.org/grpc", by: []string{"internal/protocols/grpcapi", "internal/tools/bench", "test/torture"}, tests: true,
 		why: "programs that import only client must not compile gRPC",
 	},
 }

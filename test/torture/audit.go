@@ -1,0 +1,159 @@
+package torture
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+const (
+	auditorName = "auditor"
+	auditPause  = 5 * time.Second
+)
+
+// drain audits the topic until each promise is kept and the server reports nothing left. It returns false after a violation.
+func (a *actor) drain() bool {
+	open := []violation{{rule: "liveness", text: "the topic was never audited"}}
+	for period.Sleep(a.ctx, auditPause) {
+		idle := a.checkIdle()
+		if err := a.audit(); err != nil {
+			if a.ctx.Err() == nil {
+				open = []violation{{rule: "liveness", text: fmt.Sprintf("cannot read %s: %v", a.topic, err)}}
+			}
+			continue
+		}
+		a.locked(func() { open = check(a.history, a.topic) })
+		if final := slices.DeleteFunc(slices.Clone(open), func(v violation) bool { return v.pending }); len(final) > 0 {
+			open = final
+			break
+		}
+		if len(open) == 0 && idle == nil {
+			a.log("topic %s is drained", a.topic)
+			return true
+		}
+		if len(open) == 0 {
+			open = []violation{{rule: "drain", text: idle.Error()}}
+		}
+	}
+	a.abort(open...)
+	return false
+}
+
+// checkIdle fails while the server reports lag or an undecided message for the topic.
+func (a *actor) checkIdle() error {
+	for _, g := range a.topic.groups {
+		var status manage.Group
+		if err := a.administer(http.MethodGet, g.path(), nil, &status); err != nil {
+			return err
+		}
+		if status.Lag > 0 || status.Missing != nil {
+			return fmt.Errorf("%s has handled all messages, but its lag is %d: %+v %s", g.name, status.Lag, status.Queues, status.Missing)
+		}
+	}
+	for _, list := range []string{"/timers", "/transactions"} {
+		ctx, cancel := a.call()
+		items, err := apiclient.All[map[string]any](ctx, a.api(), list, 0)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(items, func(item map[string]any) bool { return item["topic"] == a.topic.name }); i >= 0 {
+			return fmt.Errorf("%s still lists %v", list, items[i])
+		}
+	}
+	return nil
+}
+
+// audit reads the whole topic, and then the dead letters of its groups.
+func (a *actor) audit() error {
+	copies, err := a.readTopic()
+	if err != nil {
+		return err
+	}
+	for _, m := range a.snapshot() {
+		var known []*event
+		a.locked(func() { m.copies, known = copies[m.number], m.find(read, nil) })
+		for _, at := range copies[m.number] {
+			if !slices.ContainsFunc(known, func(e *event) bool { return e.place == at }) {
+				e := a.event(read, m, "")
+				e.place = at
+				a.observe(e)
+			}
+		}
+	}
+	for _, g := range a.topic.groups {
+		if err := a.readDeadLetters(g); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *actor) snapshot() (messages []*message) {
+	a.locked(func() { messages = a.topic.messages })
+	return messages
+}
+
+// readTopic returns the places of all messages, by number.
+func (a *actor) readTopic() (map[int][]place, error) {
+	reader, err := admin.Connect(a.ctx, a.anyNode(), admin.Options{Dial: a.dial, AccessKey: a.user, SecretKey: userSecret})
+	if err != nil {
+		return nil, err
+	}
+	defer reader.Close()
+	route, err := reader.Route(a.ctx, a.topic.name)
+	if err != nil {
+		return nil, err
+	}
+	copies := map[int][]place{}
+	for _, q := range route.ReadQueues() {
+		for page := (admin.Pulled{Max: 1}); page.Next < page.Max; {
+			next := page.Next
+			if page, err = reader.Pull(a.ctx, q, next, 1000, "*", 0); err != nil {
+				return nil, err
+			}
+			for i, stored := range page.Messages {
+				at := place{q.Broker, int(q.ID), stored.Offset}
+				if stored.Offset != next+int64(i) {
+					a.fail("offsets", nil, "%s has a gap before %s", a.topic, at)
+				}
+				if m := a.identify(stored.Body); m != nil && a.belongs(m, at) {
+					copies[m.number] = append(copies[m.number], at)
+				}
+			}
+		}
+	}
+	return copies, nil
+}
+
+func (a *actor) readDeadLetters(g *group) error {
+	ctx, cancel := a.call()
+	defer cancel()
+	letters, err := apiclient.All[manage.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
+	if err != nil {
+		return err
+	}
+	dead := map[int]bool{}
+	for _, letter := range letters {
+		m := a.identify([]byte(letter.Body))
+		if m == nil || m.topic != a.topic {
+			continue
+		}
+		dead[m.number] = dead[m.number] || letter.State == "new"
+		e := a.event(deadLetter, m, fmt.Sprint(letter.Reason, " ", letter.Ref))
+		e.group = g
+		var known []*event
+		a.locked(func() { known = m.find(deadLetter, g) })
+		if !slices.ContainsFunc(known, func(old *event) bool { return old.note == e.note }) {
+			a.observe(e)
+		}
+	}
+	a.locked(func() { g.dead = dead })
+	return nil
+}

@@ -1,0 +1,102 @@
+package torture
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The rules about what a group gets.
+
+func (c *checker) checkDelivery(g *group, m *message) {
+	deliveries := m.find(delivered, g)
+	for _, d := range deliveries {
+		if d.end+timeResolution < m.due && !c.disturbed(m.events[0].start-Patience, d.end, having(ShiftsClock)) {
+			c.violate("not early", g, []*message{m}, "%s has got %s before %.3f", g, m, m.due.Seconds())
+		}
+	}
+	least, most := c.bounds(m)
+	// The removal of a shard waits for groups, but not for broadcast members that are away.
+	owed := len(m.copies) > 0 || least > 0 && !g.broadcast
+	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil {
+		c.await("delivered", g, m, "%s has not handled %s, and has no dead letter of it", g, m)
+	}
+	switch {
+	case most != 1:
+	case g.leased:
+		c.checkLeases(g, m, deliveries)
+	default:
+		c.checkRepeats(g, m)
+	}
+}
+
+// replayed reports whether an operator has had the group consume again before a time.
+func (c *checker) replayed(g *group, m *message, before time.Duration) bool {
+	return c.disturbed(m.events[0].start, before, func(e *event) bool { return e.traits&Replays != 0 && e.group.name == g.name })
+}
+
+// checkLeases requires that a message does not come again after its acknowledgement, or while a member has it.
+func (c *checker) checkLeases(g *group, m *message, deliveries []*event) {
+	for _, d := range deliveries {
+		if c.replayed(g, m, d.end) || c.disturbed(m.events[0].start, d.end, having(CutsPower)) {
+			return
+		}
+		for _, ack := range m.find(acked, g, succeeded) {
+			if ack.end < d.start {
+				c.violate("acknowledged", g, []*message{m}, "%s has got %s again after acknowledging it", g, m)
+			}
+		}
+		for _, earlier := range deliveries {
+			early := earlier.end < d.start && d.end+timeResolution < earlier.start+earlier.lease
+			released := slices.ContainsFunc(m.find(released, g), func(e *event) bool { return e.start <= d.end })
+			if early && !released && !c.disturbed(earlier.start-Patience, d.end, having(ShiftsClock)) {
+				c.violate("lease", g, []*message{m}, "%s has got %s again within its invisible time", g, m)
+			}
+		}
+	}
+}
+
+// checkRepeats requires a cause for each message that a group which pulls handles again.
+func (c *checker) checkRepeats(g *group, m *message) {
+	handlings := m.find(handled, g, succeeded)
+	if len(handlings) < 2 {
+		return
+	}
+	last := handlings[len(handlings)-1].start
+	cause := func(e *event) bool {
+		return affectsNodes(e) || e.traits&MovesKeys != 0 || e.kind == membership && e.group.name == g.name
+	}
+	if !c.disturbed(m.find(delivered, g)[0].start-routeAge, last, cause) && !c.replayed(g, m, last) {
+		c.violate("duplicate", g, []*message{m}, "%s has handled %s again, without a fault or a change of members", g, m)
+	}
+}
+
+// checkHandlingOrder requires that an ordered group begins a message only after it has handled the earlier ones with that key in the queue.
+func (c *checker) checkHandlingOrder(g *group) {
+	if !g.ordered {
+		return
+	}
+	type located struct {
+		*message
+		place
+	}
+	var list []located
+	for _, m := range c.topic.messages {
+		if at := firstPlace(m); m.sequence() != "" && at.known() && g.subscribes(m) && m.find(deadLetter, g) == nil && slices.Contains(m.copies, at) {
+			list = append(list, located{m, at})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b located) int {
+		return cmp.Or(cmp.Compare(a.sequence(), b.sequence()), cmp.Compare(a.shard, b.shard), cmp.Compare(a.queue, b.queue), cmp.Compare(a.offset, b.offset))
+	})
+	for i := 1; i < len(list); i++ {
+		before, after := list[i-1], list[i]
+		begun := after.find(handled, g)
+		if before.sequence() != after.sequence() || !before.sameQueue(after.place) || begun == nil {
+			continue
+		}
+		if !slices.ContainsFunc(before.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) {
+			c.violate("handled in order", g, []*message{before.message, after.message}, "%s has begun %s before it had handled %s", g, after.message, before.message)
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package torture
+
+import (
+	"slices"
+	"time"
+)
+
+// The rules about what a topic stores.
+
+// clientRetries is how often the Go client repeats a send by default.
+const clientRetries = 2
+
+// bounds returns how many copies of a message may be stored. Each attempt with an unknown outcome explains one duplicate.
+func (c *checker) bounds(m *message) (least, most int) {
+	for _, e := range m.find(sent, nil, succeeded, unknown) {
+		most++
+		if m.repeated && c.disturbed(e.start-aftermath, e.end, affectsNodes) {
+			most += clientRetries
+		}
+		// A spool has one copy, which leaves the node as soon as that reaches a leader.
+		if e.outcome == succeeded && !(e.spooled && c.disturbed(e.start, e.end+Patience, having(LosesDisk))) {
+			least++
+		}
+	}
+	if m.topic.deduplicates() {
+		least, most = min(least, 1), min(most, 1)
+	}
+	switch {
+	case m.find(recalled, nil, succeeded) != nil:
+		return 0, 0
+	case m.find(recalled, nil, unknown) != nil:
+		return 0, most
+	}
+	return least, most
+}
+
+// removed reports whether the operator may have removed a shard with a copy of the message; "" stands for any shard.
+func (c *checker) removed(m *message, shard string) bool {
+	return len(m.events) > 0 && c.disturbed(m.events[0].start, forever, func(e *event) bool {
+		return e.kind == operation && e.place.known() && (shard == "" || e.place.shard == shard)
+	})
+}
+
+// checkCopies requires that an acknowledged message is stored where it was seen, and that no message is stored more often than it was sent.
+func (c *checker) checkCopies(m *message) {
+	least, most := c.bounds(m)
+	places := m.places()
+	seen := len(places) > 0 || slices.ContainsFunc(m.events, func(e *event) bool { return e.kind == delivered })
+	switch {
+	case most == 0 && seen:
+		c.violate("never visible", nil, []*message{m}, "%s was refused, rolled back or recalled, but is visible", m)
+	case len(places) > most:
+		c.violate("stored once", nil, []*message{m}, "%s is at %v, and its sends explain only %d copies", m, places, most)
+	case len(places) < least && !c.removed(m, ""):
+		c.await("stored", nil, m, "%s was acknowledged %d times, and is at %v", m, least, places)
+	}
+	for _, at := range places {
+		if !slices.Contains(m.copies, at) && !c.removed(m, at.shard) {
+			c.await("stored", nil, m, "%s is no longer at %s", m, at)
+		}
+	}
+}
+
+// checkOffsets requires that no offset has two messages.
+func (c *checker) checkOffsets() {
+	owners := map[place]*message{}
+	for _, m := range c.topic.messages {
+		for _, at := range m.places() {
+			if other := owners[at]; other != nil && !c.removed(other, at.shard) {
+				c.violate("offsets", nil, []*message{other, m}, "%s has both %s and %s", at, other, m)
+			}
+			owners[at] = m
+		}
+	}
+}
+
+// checkBatch requires all messages of a batch or an XA branch, if one is stored.
+func (c *checker) checkBatch(m *message) {
+	if len(m.copies) == 0 && !c.removed(m, "") && slices.ContainsFunc(m.batch, func(other *message) bool { return len(other.copies) > 0 }) {
+		c.await("all or nothing", nil, m, "%s is missing, and other messages of its batch are stored", m)
+	}
+}
+
+// firstPlace returns the lowest offset of a message whose copies are all in one queue.
+func firstPlace(m *message) (first place) {
+	for i, at := range m.places() {
+		if i > 0 && !at.sameQueue(first) {
+			return place{}
+		}
+		if i == 0 || at.offset < first.offset {
+			first = at
+		}
+	}
+	return first
+}
+
+// checkKeyOrder requires that an acknowledged message is stored before the next one with its key, and in the same queue.
+func (c *checker) checkKeyOrder(m *message) {
+	if m.follows == nil || m.follows.find(sent, nil, succeeded) == nil {
+		return
+	}
+	before, after := firstPlace(m.follows), firstPlace(m)
+	if !before.known() || !after.known() {
+		return
+	}
+	var end time.Duration
+	for _, e := range m.find(sent, nil) {
+		end = max(end, e.end)
+	}
+	start := m.follows.events[0].start
+	switch {
+	case c.disturbed(start-routeAge, end, having(MovesKeys)):
+	case !before.sameQueue(after):
+		c.violate("key order", nil, []*message{m.follows, m}, "%s is in another queue than %s", m, m.follows)
+	case before.offset > after.offset && !(m.repeated && c.disturbed(start, end, having(Throttles))):
+		c.violate("key order", nil, []*message{m.follows, m}, "%s has overtaken %s", m, m.follows)
+	}
+}

@@ -1,0 +1,71 @@
+package torture
+
+import (
+	"context"
+	"net"
+)
+
+// Cluster is the environment of a run. Its methods may be called concurrently.
+type Cluster interface {
+	// Nodes returns the broker addresses of the members.
+	Nodes() []string
+	// Dial connects a client to an address of a node.
+	Dial(ctx context.Context, network, address string) (net.Conn, error)
+	// Faults returns the faults that the environment can inject.
+	Faults() []Fault
+	// AddNode starts a node with an empty folder, and returns its address.
+	AddNode() string
+	// RemoveNode calls remove, during which the node may exit, and then discards the node.
+	RemoveNode(address string, remove func())
+	// Restart stops a node with SIGTERM, and starts it again.
+	Restart(address string)
+}
+
+// Fault is something that happens to a node. Inject returns when the fault is over.
+type Fault struct {
+	Name   string
+	Traits Trait
+	Inject func(address string)
+}
+
+// Trait is a property of a fault or an operation. Traits decide which of them may overlap, and which promises are suspended meanwhile.
+type Trait int
+
+// The traits.
+const (
+	Kills       Trait = 1 << iota // a process may end without a last sync
+	Forgets                       // with async durability, a node loses what it has confirmed
+	Exclusive                     // the operator does one such thing at a time
+	Retires                       // a voter is gone for good
+	MovesShards                   // shards may move to other nodes
+	Survivable                    // if nothing else is wrong, the cluster goes on serving
+	CutsPower                     // unsynced leases and acknowledgements may be lost, with either durability
+	LosesDisk                     // a spool may be lost
+	ShiftsClock                   // delays and leases may end early
+	MovesKeys                     // order keys may get other queues
+	Replays                       // a group gets messages again
+	Throttles                     // sends may be refused while later ones pass
+)
+
+// MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.
+func (t Trait) MayOverlap(further Trait, async bool) bool {
+	both, either := t&further, t|further
+	return both&Exclusive == 0 && !(async && (both&Forgets != 0 || either&(Kills|Retires) == Kills|Retires))
+}
+
+// The users of a run. The administrator is the cluster's initial user.
+const (
+	administrator = "root"
+	application   = "shop"
+	userSecret    = "the key of a test"
+)
+
+// Settings returns the server settings that the workload relies on.
+func Settings() map[string]string {
+	return map[string]string{
+		"initial-user": `{"username":"` + administrator + `","password":"` + userSecret + `"}`, "require-authentication": "true",
+		"auto-create-topics": "false", "auto-create-groups": "false",
+		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
+		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s",
+	}
+}

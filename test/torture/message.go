@@ -1,0 +1,118 @@
+package torture
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// numberBytes is the length of the text that a body repeats.
+const numberBytes = 8
+
+var tags = []string{"a", "b", "c"}
+
+// message is what a producer wants to send. Its body has its number, so every copy can be identified.
+type message struct {
+	number, size int
+	topic        *topic
+	tag, key     string
+	lite         string // the name of a lite topic
+	delay        time.Duration
+
+	batch    []*message // all or none of them are stored
+	follows  *message   // the previous message with the key
+	outputs  []*message // that were sent together with an acknowledgement of the message
+	repeated bool       // the client may repeat a send by itself
+
+	due    time.Duration // no consumer may get the message earlier
+	events []*event
+	copies []place // that the latest audit has found
+}
+
+// newMessage records a message after shape has set its fields.
+func (a *actor) newMessage(shape func(*message)) *message {
+	m := &message{topic: a.topic, size: numberBytes << a.below(8), tag: pick(a.random, tags...)}
+	if shape != nil {
+		shape(m)
+	}
+	a.locked(func() {
+		if m.delay > 0 {
+			m.due = a.now() + m.delay
+		}
+		m.number = len(a.messages)
+		a.messages, a.topic.messages = append(a.messages, m), append(a.topic.messages, m)
+	})
+	return m
+}
+
+// newBatch returns two or more messages that are stored together.
+func (a *actor) newBatch() []*message {
+	batch := make([]*message, 2+a.below(3))
+	for i := range batch {
+		batch[i] = a.newMessage(nil)
+	}
+	a.locked(func() {
+		for _, m := range batch {
+			m.batch = batch
+		}
+	})
+	return batch
+}
+
+func (m *message) id() string { return fmt.Sprintf("%032X", m.number) }
+
+func (m *message) body() []byte {
+	return bytes.Repeat(fmt.Appendf(nil, "%0*d ", numberBytes-1, m.number), m.size/numberBytes)
+}
+
+// sequence names the messages that an ordered consumer gets in order.
+func (m *message) sequence() string { return cmp.Or(m.key, m.lite) }
+
+func (m *message) String() string {
+	text := fmt.Sprintf("message %d of %s (tag %s", m.number, m.topic, m.tag)
+	if m.sequence() != "" {
+		text += ", key " + m.sequence()
+	}
+	if m.delay > 0 {
+		text += fmt.Sprint(", delay ", m.delay)
+	}
+	return text + ")"
+}
+
+// identify returns the message with a body, or fails the run and returns nil.
+func (a *actor) identify(body []byte) (m *message) {
+	number, err := strconv.Atoi(string(body[:min(len(body), numberBytes-1)]))
+	a.locked(func() {
+		if err == nil && number >= 0 && number < len(a.messages) {
+			m = a.messages[number]
+		}
+	})
+	if m == nil || !bytes.Equal(body, m.body()) {
+		a.fail("body", nil, "%s has got %d bytes that nobody has sent: %.40q", a.name, len(body), body)
+		return nil
+	}
+	return m
+}
+
+// find returns the message's events of a kind, of a group or of none. The caller holds the history's lock.
+func (m *message) find(kind eventKind, g *group, outcomes ...outcome) (found []*event) {
+	for _, e := range m.events {
+		if e.kind == kind && e.group == g && (outcomes == nil || slices.Contains(outcomes, e.outcome)) {
+			found = append(found, e)
+		}
+	}
+	return found
+}
+
+// places returns all places at which any client has seen the message.
+func (m *message) places() (all []place) {
+	for _, e := range m.events {
+		if e.place.known() && !slices.Contains(all, e.place) {
+			all = append(all, e.place)
+		}
+	}
+	return all
+}

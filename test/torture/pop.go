@@ -1,0 +1,97 @@
+package torture
+
+import (
+	"context"
+	"time"
+
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+
+	"github.com/metaqio/metaq/internal/base/period"
+)
+
+const (
+	popBatch    = 8
+	pollTime    = 4 * time.Second
+	releaseTime = time.Second // after which a failed message comes again
+)
+
+func init() {
+	consume := func(ctx context.Context, a *actor) error { return a.pop(ctx, "*", (*actor).acknowledge) }
+	register(feature{name: "pop", protocols: allProtocols, group: groupKind{leased: true, retries: true, resets: true}, consume: consume})
+	register(feature{name: "ordered pop", protocols: []protocol{overClassic, overHTTP}, group: groupKind{leased: true, ordered: true, resets: true}, consume: consume})
+	register(feature{name: "FIFO", protocols: []protocol{overGRPC}, group: groupKind{leased: true, ordered: true, resets: true, fifo: true}, consume: consume})
+}
+
+// leased is a message with the requests that its receipt allows.
+type leased struct {
+	arrival
+	ack, release func(context.Context) error
+	ackAndSend   func(ctx context.Context, output *message) result // nil with gRPC
+}
+
+// receiver waits for the next messages.
+type receiver func(context.Context) ([]leased, error)
+
+// pop is a member on one of the feature's protocols, so the members of a group may differ in that. complete is called for each handled message.
+func (a *actor) pop(ctx context.Context, filter string, complete func(*actor, *message, leased)) (err error) {
+	var next receiver
+	switch a.protocol() {
+	case overClassic:
+		next, err = a.classicReceiver(filter)
+	case overGRPC:
+		next = a.grpcReceiver(filter, v2.ClientType_SIMPLE_CONSUMER, nil)
+	case overHTTP:
+		next = a.httpReceiver(filter)
+	}
+	if err != nil {
+		return err
+	}
+	return a.receiveAll(ctx, next, complete)
+}
+
+// receiveAll handles messages until ctx ends, and returns the last error of a receive.
+func (a *actor) receiveAll(ctx context.Context, next receiver, complete func(*actor, *message, leased)) (last error) {
+	for ctx.Err() == nil {
+		list, err := next(ctx)
+		if err != nil && period.Sleep(ctx, time.Second) {
+			a.log("%s cannot receive: %v", a.name, err)
+			last = err
+		}
+		messages := make([]*message, len(list))
+		for i, l := range list {
+			messages[i] = a.receive(l.arrival)
+		}
+		blocked := false // an ordered consumer gives back what follows a failure
+		for i, m := range messages {
+			switch {
+			case m == nil:
+				_ = a.withReceipt(list[i].ack) // otherwise the message comes again
+			case blocked || a.handle(ctx, m, true) != nil:
+				if blocked = a.group.ordered; !a.oneIn(5) {
+					a.settle(released, m, list[i].release)
+				}
+			default:
+				complete(a, m, list[i])
+			}
+		}
+	}
+	return last
+}
+
+func (a *actor) withReceipt(request func(context.Context) error) error {
+	ctx, cancel := a.call()
+	defer cancel()
+	return request(ctx)
+}
+
+func (a *actor) acknowledge(m *message, l leased) { a.settle(acked, m, l.ack) }
+
+// settle records a request with a receipt.
+func (a *actor) settle(kind eventKind, m *message, request func(context.Context) error) {
+	e := a.begin(a.event(kind, m, ""))
+	if err := a.withReceipt(request); err != nil {
+		a.finish(e, result{outcome: unknown, err: err})
+	} else {
+		a.finish(e, result{outcome: succeeded})
+	}
+}

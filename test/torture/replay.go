@@ -1,0 +1,64 @@
+package torture
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+const resetName = "reset offsets"
+
+func init() {
+	register(feature{name: resetName, traits: Replays, manage: resetOffsets, check: checkReplay})
+	register(feature{name: "resend dead letters", traits: Replays, manage: resendDeadLetters})
+}
+
+// operateOnGroup makes one request about a random group that matches.
+func (a *actor) operateOnGroup(matches func(*group) bool, request func(*group) error) {
+	groups := slices.DeleteFunc(slices.Clone(a.topic.groups), func(g *group) bool { return !matches(g) })
+	if len(groups) == 0 {
+		return
+	}
+	g := pick(a.random, groups...)
+	e := a.operation(g.name)
+	e.group = g
+	_ = a.record(e, func() error { return request(g) }) // a fault may prevent it
+}
+
+// maxReplay is the most messages that a reset replays, so that the groups of a long run can catch up.
+const maxReplay = 2000
+
+func resetOffsets(a *actor) {
+	if len(a.snapshot()) > maxReplay {
+		return
+	}
+	a.operateOnGroup(func(g *group) bool { return g.resets }, func(g *group) error {
+		return a.administer(http.MethodPost, g.path()+"/reset", manage.Reset{Topic: a.topic.name, To: "earliest"}, nil)
+	})
+}
+
+// checkReplay requires that a group gets a message again after the last successful reset, or makes it a dead letter.
+func checkReplay(c *checker, m *message) {
+	for _, g := range c.topic.groups {
+		deliveries := m.find(delivered, g)
+		if len(deliveries) == 0 || len(m.copies) == 0 || g.dead[m.number] {
+			continue
+		}
+		last := deliveries[len(deliveries)-1].end
+		if c.disturbed(last, forever, func(e *event) bool {
+			return e.feature == resetName && e.outcome == succeeded && e.start > last && e.group.name == g.name && e.group.topic == c.topic
+		}) {
+			c.await("reset", g, m, "%s has not got %s again after a reset", g, m)
+		}
+	}
+}
+
+// resendDeadLetters needs no rule of its own: a letter that was resent no longer excuses its group.
+func resendDeadLetters(a *actor) {
+	a.operateOnGroup(func(g *group) bool { return g.retries }, func(g *group) error {
+		var all manage.ResendRequest
+		all.From = "earliest"
+		return a.administer(http.MethodPost, "/dead-letters/"+g.name+"/resend", all, nil)
+	})
+}

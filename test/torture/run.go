@@ -1,0 +1,199 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/usecases/access"
+)
+
+// Patience is how long a cluster may take to become healthy after a fault, and how long its groups may take to drain after the last one.
+const Patience = 4 * time.Minute
+
+// Options describe a run.
+type Options struct {
+	Seed     uint64
+	Cluster  Cluster       // whose nodes run with [Settings]
+	Secret   string        // of the cluster
+	Async    bool          // the cluster's durability
+	Duration time.Duration // for which faults begin
+	// Log gets each event of the history. It may be nil.
+	Log func(format string, args ...any)
+}
+
+// run is the state of one seed.
+type run struct {
+	*history
+	*random
+	options   Options
+	cluster   Cluster
+	enabled   []*feature
+	protocols []protocol
+
+	ctx        context.Context //nolint:containedctx // ends with the first violation, or when the cluster has had its time to drain
+	cancel     context.CancelFunc
+	violations []string // guarded by the history's lock
+}
+
+// Run plays a seed, and returns when everything is drained and checked, or at the first violation.
+func Run(ctx context.Context, o Options) Report {
+	if o.Log == nil {
+		o.Log = func(string, ...any) {}
+	}
+	r := &run{history: &history{began: time.Now(), log: o.Log}, random: &random{source: rand.New(rand.NewPCG(o.Seed, 1))}, options: o, cluster: o.Cluster}
+	r.ctx, r.cancel = context.WithCancel(ctx)
+	defer r.cancel()
+	faults := r.choose()
+	if r.awaitHealth() && r.newActor("set-up", nil, nil).addService(application, "*") {
+		r.play(faults)
+	}
+	return r.report()
+}
+
+// choose switches on a random subset of protocols, features and faults, because rare pairs hide behind common ones.
+func (r *run) choose() []Fault {
+	r.protocols = subset(r.random, allProtocols)
+	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {
+		r.enabled = slices.DeleteFunc(subset(r.random, features), func(f *feature) bool { return f.protocols != nil && r.protocolsOf(f) == nil })
+	}
+	faults := subset(r.random, r.cluster.Faults())
+	var names []string
+	for _, f := range r.enabled {
+		names = append(names, f.name)
+	}
+	for _, f := range faults {
+		names = append(names, f.Name)
+	}
+	r.log("seed %d has %s and %q", r.options.Seed, r.protocols, names)
+	return faults
+}
+
+// usable returns the enabled features that match.
+func (r *run) usable(matches func(*feature) bool) []*feature {
+	return slices.DeleteFunc(slices.Clone(r.enabled), func(f *feature) bool { return !matches(f) })
+}
+
+func (r *run) protocolsOf(f *feature) (list []protocol) {
+	for _, p := range f.protocols {
+		if slices.Contains(r.protocols, p) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+func (r *run) play(faults []Fault) {
+	load, stop := context.WithCancel(r.ctx)
+	defer stop()
+	var actors sync.WaitGroup
+	for _, name := range []string{"orders", "events"} {
+		t := r.newTopic(name)
+		actors.Go(func() { t.play(load) })
+	}
+	for _, f := range r.usable(func(f *feature) bool { return f.operate != nil }) {
+		a := r.newActor(f.name, f, nil)
+		actors.Go(func() { a.repeat(load, operationPause, f.operate) })
+	}
+	for end := r.now() + r.options.Duration; r.now() < end && period.Sleep(r.ctx, r.upTo(8*time.Second)); {
+		r.episode(faults)
+	}
+	stop()
+	r.log("the faults are over")
+	defer time.AfterFunc(Patience, r.cancel).Stop()
+	actors.Wait()
+	r.awaitHealth()
+}
+
+// episode has up to three faults and changes overlap, and waits until the cluster has recovered.
+func (r *run) episode(faults []Fault) {
+	changes := r.usable(func(f *feature) bool { return f.change != nil })
+	var traits Trait
+	var acting sync.WaitGroup
+	if len(changes) > 0 && r.oneIn(2) {
+		f := pick(r.random, changes...)
+		traits = f.traits
+		acting.Go(func() {
+			period.Sleep(r.ctx, r.upTo(3*time.Second))
+			f.change(r.newActor(f.name, f, nil))
+		})
+	}
+	for range 1 + r.below(3) {
+		f := pick(r.random, faults...)
+		if !traits.MayOverlap(f.Traits, r.options.Async) {
+			continue
+		}
+		traits |= f.Traits
+		acting.Go(func() {
+			period.Sleep(r.ctx, r.upTo(3*time.Second))
+			node := r.anyNode()
+			e := r.begin(&event{kind: fault, actor: f.Name, feature: f.Name, traits: f.Traits, note: node})
+			f.Inject(node)
+			r.finish(e, result{outcome: succeeded})
+		})
+	}
+	acting.Wait()
+	r.awaitHealth()
+}
+
+func (r *run) anyNode() string { return pick(r.random, r.cluster.Nodes()...) }
+
+// until repeats a step until it succeeds. If that takes longer than [Patience], the run fails.
+func (r *run) until(goal string, step func() error) bool {
+	for end := r.now() + Patience; ; {
+		err := step()
+		if err == nil {
+			return true
+		}
+		if r.now() > end || !period.Sleep(r.ctx, time.Second) {
+			r.fail("liveness", nil, "cannot %s: %v", goal, err)
+			return false
+		}
+	}
+}
+
+func (r *run) status() (health.Status, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, callTime)
+	defer cancel()
+	return r.operator().Status(ctx)
+}
+
+func (r *run) awaitHealth() bool {
+	return r.until("reach a healthy cluster", func() error {
+		status, err := r.status()
+		if err != nil {
+			return err
+		}
+		return checkHealth(status, len(r.cluster.Nodes()))
+	})
+}
+
+func checkHealth(status health.Status, nodes int) error {
+	if len(status.Nodes) != nodes || len(status.Shards) == 0 {
+		return fmt.Errorf("the cluster has %d nodes, and not %d: %+v", len(status.Nodes), nodes, status)
+	}
+	for _, s := range status.Shards {
+		if s.Leader == "" || s.Waiting != "" || len(s.Nodes) < 3 || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.InSync() }) {
+			return fmt.Errorf("a shard has not recovered: %+v", s)
+		}
+	}
+	return nil
+}
+
+// addService creates a user who may send to and consume a resource.
+func (a *actor) addService(name, resource string) bool {
+	service := access.NewService{Name: name, Secret: userSecret, Rules: []access.Rule{{Resource: resource, Actions: []string{"Pub", "Sub"}}}}
+	return a.until("add the user "+name, func() error {
+		return ignoreStatus(a.administer(http.MethodPost, "/services", service, nil), http.StatusConflict)
+	})
+}
+
+// errPending is the error of a step that has to wait.
+var errPending = errors.New("not yet")

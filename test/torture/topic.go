@@ -1,0 +1,102 @@
+package torture
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+// Limits of a topic's load.
+const maxProducers, maxGroups, membersOfGroup, initialQueues = 4, 3, 2, 2
+
+// topic is one incarnation of a topic, with its producers and groups.
+type topic struct {
+	run        *run
+	name       string
+	created    string // tells incarnations apart
+	attributes map[string]string
+	features   []*feature
+	groups     []*group
+	messages   []*message // guarded by the history's lock
+
+	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
+}
+
+func (t *topic) String() string { return t.name + t.created }
+
+func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
+
+func (t *topic) path() string { return "/topics/" + t.name }
+
+// newTopic chooses the attributes and the features of a topic.
+func (r *run) newTopic(name string) *topic {
+	t := &topic{run: r, name: name, attributes: pick(r.random, nil, nil, map[string]string{"dedup": "unique-key"}, map[string]string{"consistency": "available"})}
+	consumers := sample(r.random, r.usable(func(f *feature) bool { return f.consume != nil }), maxGroups)
+	t.features = slices.Concat(
+		sample(r.random, r.usable(func(f *feature) bool { return f.produce != nil }), maxProducers), consumers,
+		r.usable(func(f *feature) bool { return f.manage != nil }),
+	)
+	for _, f := range consumers {
+		t.groups = append(t.groups, newGroups(t, f)...)
+	}
+	return t
+}
+
+// play creates the topic, loads it until load ends, and returns whether its groups have drained it without a violation.
+func (t *topic) play(load context.Context) bool {
+	r := t.run
+	auditor := r.newActor(auditorName, nil, t)
+	auditor.user = administrator
+	defer auditor.close()
+	if !auditor.createTopic() {
+		return false
+	}
+	t.load = load
+	life, end := context.WithCancel(r.ctx)
+	var members, senders sync.WaitGroup
+	defer members.Wait()
+	defer end()
+	for _, g := range t.groups {
+		for _, member := range g.members {
+			members.Go(func() { g.playMember(life, member) })
+		}
+	}
+	for _, f := range t.features {
+		a := r.newActor(f.name+" in "+t.name, f, t)
+		defer a.close() // after the drain, because a producer has to answer the checks of its transactions
+		if f.produce != nil {
+			senders.Go(func() { a.repeat(load, sendPause, f.produce) })
+		} else if f.manage != nil {
+			senders.Go(func() { a.repeat(load, operationPause, f.manage) })
+		}
+	}
+	senders.Wait()
+	return auditor.drain()
+}
+
+func (a *actor) createTopic() bool {
+	t := a.topic
+	t.created = fmt.Sprintf("@%.0f", a.now().Seconds())
+	a.log("topic %s has %v", t, slices.Sorted(maps.Values(t.attributes)))
+	created := a.create("/topics", t.name, manage.NewTopic{Name: t.name, TopicChange: manage.TopicChange{Queues: new(int32(initialQueues)), Attributes: t.attributes}})
+	for _, g := range t.groups {
+		created = created && a.create("/groups", g.name, g.definition())
+	}
+	return created
+}
+
+// create repeats a request until the object exists. A conflict is no proof of that, because a name stays taken until all shards have deleted it.
+func (a *actor) create(collection, name string, definition any) bool {
+	return a.until("create "+name, func() error {
+		err := a.administer(http.MethodPost, collection, definition, nil)
+		if hasStatus(err, http.StatusConflict) && a.administer(http.MethodGet, collection+"/"+name, nil, nil) == nil {
+			return nil
+		}
+		return err
+	})
+}

@@ -1,0 +1,38 @@
+package torture
+
+import (
+	"context"
+	"slices"
+)
+
+// Acknowledge-and-send turns each message with the tag a into one with the tag output, in the same topic.
+
+const transformName = "transform"
+
+func init() {
+	register(feature{
+		name: transformName, protocols: []protocol{overClassic, overHTTP}, check: checkOutputs,
+		group:   groupKind{leased: true, retries: true, wants: func(m *message) bool { return m.tag == "a" }},
+		consume: func(ctx context.Context, a *actor) error { return a.pop(ctx, "a", transform) },
+	})
+}
+
+func transform(a *actor, input *message, l leased) {
+	output := a.newMessage(func(m *message) { m.tag = "output" })
+	a.locked(func() { input.outputs = append(input.outputs, output) })
+	a.attempt([]*message{output}, "with the acknowledgement of "+input.String(), func(ctx context.Context) []result { return []result{l.ackAndSend(ctx, output)} })
+}
+
+// checkOutputs requires one output for each stored copy of an input.
+func checkOutputs(c *checker, input *message) {
+	g := c.topic.groups[slices.IndexFunc(c.topic.groups, func(g *group) bool { return g.feature.name == transformName })]
+	if !g.subscribes(input) {
+		return
+	}
+	stored := slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return len(m.places()) == 0 })
+	if _, most := c.bounds(input); len(stored) > most {
+		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
+	} else if len(stored) < len(input.copies) && !g.dead[input.number] {
+		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
+	}
+}
