@@ -17,7 +17,10 @@ func init() {
 }
 
 // decisions is the application's database: the outcome of each local transaction, by message ID.
-type decisions struct{ sync.Map }
+type decisions struct {
+	sync.Map
+	registered bool // the classic producer has sent a half message, so servers can ask it
+}
 
 // transact sends a half message, decides, and tells the server or waits to be asked. The classic producer answers the checks of both protocols.
 func transact(a *actor) {
@@ -27,7 +30,10 @@ func transact(a *actor) {
 		return decision.(client.Decision)
 	}))
 	m := a.newMessage(func(m *message) { m.due = forever })
-	over := a.protocol()
+	over := overClassic
+	if decided.registered {
+		over = a.protocol()
+	}
 	e := a.begin(a.event(sent, m, "in a transaction by "+string(over)))
 	decision := client.Rollback
 	runLocally := func() {
@@ -40,10 +46,11 @@ func transact(a *actor) {
 	ctx, cancel := a.call()
 	defer cancel()
 	var err error
-	if over == overGRPC && a.ctx.Err() == nil {
+	if over == overGRPC {
 		err = a.transactGRPC(ctx, m, func() bool { runLocally(); return decision == client.Commit })
 	} else {
 		_, err = producer.SendInTransaction(ctx, m.forClassic(), func(context.Context, string) error {
+			decided.registered = true
 			switch runLocally(); {
 			case a.oneIn(4):
 				return client.ErrUndecided
