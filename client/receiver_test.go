@@ -332,6 +332,49 @@ func TestReceiveInOrder(t *testing.T) {
 	require.Equal(t, []string{"2", "3"}, bodies(receive(t, r, 2)))
 }
 
+func TestAnOrderedReceiverGetsNothingPastAMessageThatIsNotAcknowledged(t *testing.T) {
+	srv := metaqtest.Start(t)
+	c := connect(t, srv.Addr())
+	srv.CreateTopic("steps", 1)
+	send(t, producer(t, c), "steps", "0", "1", "2")
+	r := receiver(t, c, "walkers", "steps", client.Ordered(), client.Invisible(time.Hour))
+	require.Len(t, receive(t, r, 3), 3)
+	srv.Advance(2 * time.Hour) // the server repeats all three, also to a call that wants one
+	first := receive(t, r, 1)
+	nothing(t, r, 100*time.Millisecond)
+	require.NoError(t, r.Ack(within(t), first...))
+	second := receive(t, r, 1)
+	require.Equal(t, []string{"0", "1"}, bodies(append(first, second...)))
+	require.NoError(t, r.Later(within(t), second[0], time.Hour))
+	nothing(t, r, 100*time.Millisecond)
+	srv.Advance(2 * time.Hour)
+	require.Equal(t, []string{"1", "2"}, bodies(receive(t, r, 2)))
+}
+
+func TestAnOrderedPopOfSeveralQueuesKeepsItsLimitAndTheAttemptsOfEach(t *testing.T) {
+	srv := metaqtest.Start(t)
+	c := connect(t, srv.Addr())
+	srv.CreateTopic("steps", 2)
+	p := producer(t, c, client.Pick(func(m *client.Message, _ []client.Queue) int { return int(m.Body[0] - 'a') }))
+	r := receiver(t, c, "walkers", "steps", client.Ordered(), client.Invisible(time.Hour))
+	pop := func(n int) map[string]int {
+		srv.Advance(2 * time.Hour)
+		deliveries, err := r.Receive(within(t), n)
+		require.NoError(t, err)
+		attempts := map[string]int{}
+		for _, d := range deliveries {
+			attempts[string(d.Body)] = d.Attempt
+		}
+		return attempts
+	}
+	send(t, p, "steps", "a1", "a2")
+	require.Equal(t, map[string]int{"a1": 1, "a2": 1}, pop(4))
+	send(t, p, "steps", "b1", "b2")
+	require.Equal(t, map[string]int{"a1": 2, "a2": 2, "b1": 1, "b2": 1}, pop(4))
+	require.Equal(t, map[string]int{"a1": 3, "a2": 3, "b1": 2, "b2": 2}, pop(4))
+	require.Len(t, pop(3), 2, "the batch of the second queue does not fit")
+}
+
 func receivingOne(r *client.Receiver) func(context.Context) error {
 	return func(ctx context.Context) error {
 		_, err := r.Receive(ctx, 1)

@@ -1,6 +1,7 @@
 package pop
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -22,6 +23,8 @@ type Lease struct {
 
 	// The following are guarded by the receiver's mu.
 	receipt receipt.Receipt
+	ended   bool
+	failed  bool          // it has ended without an acknowledgement
 	got     time.Time     // when it came
 	until   time.Time     // when somebody else may get it, or a little later
 	held    int           // calls that are about it: it is not renewed meanwhile
@@ -85,4 +88,8 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Lease, error) 
 		got = append(got, l)
 	}
 	return got, nil
+}
+
+func (l *Lease) sameQueue(other *Lease) bool {
+	return l.Record.QueueID == other.Record.QueueID && bytes.Equal(l.Record.Topic, other.Record.Topic)
 }

@@ -17,6 +17,18 @@ type poll struct {
 	got  []*Lease
 	err  error
 	at   time.Time
+
+	// before are the messages of an ordered queue that an earlier call has taken from the answer. The rest of the queue waits for their acknowledgement.
+	before []*Lease
+}
+
+// ready reports whether a call may take the poll. If an earlier message has failed, the later ones of its queue are dropped: the server repeats them
+// behind that one. The receiver's mu is held.
+func (p *poll) ready() bool {
+	if i := slices.IndexFunc(p.before, func(l *Lease) bool { return l.failed }); i >= 0 {
+		p.got, p.before = slices.DeleteFunc(p.got, p.before[i].sameQueue), nil
+	}
+	return !slices.ContainsFunc(p.before, func(l *Lease) bool { return !l.ended })
 }
 
 // begin sends a pop that the server may hold.
@@ -67,10 +79,10 @@ func (s *source) tell(p *poll) {
 func (s *source) takeUp(waiting bool) (p *poll, news <-chan struct{}) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
-	s.left = slices.DeleteFunc(s.left, func(p *poll) bool { return p.answered() && len(p.got) == 0 })
-	at := slices.IndexFunc(s.left, func(p *poll) bool { return p.answered() })
-	if at < 0 && waiting && len(s.left) > 0 {
-		at = 0
+	s.left = slices.DeleteFunc(s.left, func(p *poll) bool { return p.answered() && p.ready() && len(p.got) == 0 })
+	at := slices.IndexFunc(s.left, func(p *poll) bool { return p.answered() && p.ready() })
+	if at < 0 && waiting {
+		at = slices.IndexFunc(s.left, (*poll).ready)
 	}
 	if at >= 0 {
 		p = s.left[at]

@@ -3,6 +3,7 @@ package pop
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -125,7 +126,10 @@ func (r *Receiver) End(l *Lease, err error) {
 	r.mu.Lock()
 	_, out := r.out[l]
 	delete(r.out, l)
-	if len(r.out) == r.o.Buffer-1 {
+	if out {
+		l.ended, l.failed = true, err != nil
+	}
+	if len(r.out) == r.o.Buffer-1 || r.o.Ordered && r.holdsBack(l) {
 		r.wake()
 	}
 	r.mu.Unlock()
@@ -133,6 +137,11 @@ func (r *Receiver) End(l *Lease, err error) {
 		r.o.Ended(err)
 		l.Done(err)
 	}
+}
+
+// holdsBack reports whether messages wait for the end of a lease. mu is held.
+func (r *Receiver) holdsBack(l *Lease) bool {
+	return slices.ContainsFunc(l.from.left, func(p *poll) bool { return slices.Contains(p.before, l) })
 }
 
 // Abandon ends all leases with an error. Their messages come again when their time is over.

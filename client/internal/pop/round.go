@@ -163,8 +163,11 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 	}
 	s.Works()
 	got := p.got
-	if len(got) > n { // who was cancelled wanted more
-		got, p.got = got[:n], got[n:]
+	if len(got) > n { // a cancelled call wanted more, or an ordered queue repeats the larger batch of another call
+		got, p.got = got[:n:n], got[n:]
+		if r.o.Ordered {
+			p.before = slices.DeleteFunc(slices.Clone(got), func(l *Lease) bool { return !l.sameQueue(p.got[0]) })
+		}
 		s.leave(p)
 	}
 	return got, p.err

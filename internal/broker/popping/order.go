@@ -20,6 +20,10 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		q.got.Rest++
 		return
 	}
+	if !again && q.got.count > 0 && q.got.count+bits.OnesCount64(o.Left) > q.max { // they cannot be split, so the next pop gets them
+		q.got.Rest++
+		return
+	}
 	spent := !again && p.spendsAttempt(q.by.cursor(kind, id), &q.group.Group, o)
 	if !again && (!p.passes(q) || q.noRetries) {
 		return
@@ -46,6 +50,20 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.places[start:]})
 	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets)})
 	q.by.cursor(kind, id).flying++
+}
+
+// commandInOrder adds the pending command to the batch. A command has one count of attempts, so queues that differ in that get separate commands.
+func (p *Pass) commandInOrder(q *attempt, parts []Part) {
+	c, all := &p.command, p.command.Items
+	c.Attempt = string(q.Attempt)
+	for from, to := 0, 1; to <= len(parts); to++ {
+		if to == len(parts) || parts[to].Count != parts[from].Count {
+			c.Items, c.Count = all[from:to], parts[from].Count
+			p.tx.Batch.Command(c)
+			from = to
+		}
+	}
+	c.Items = all
 }
 
 // spendsAttempt reports whether an ordered pop whose time is over counts as an attempt. Such pops have no timer, so this also tells the breaker

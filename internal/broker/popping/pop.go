@@ -247,9 +247,10 @@ func (p *Pass) popTopic(q *attempt, kind Kind) {
 	c.Group, c.Topic, c.Time, c.Invisible = q.group.Name, d.Config.Name, q.got.Time, q.Invisible
 	c.Order, c.Attempt, c.Count = q.Order, "", 0
 	if q.Order {
-		c.Attempt, c.Count = string(q.Attempt), q.got.Parts[before].Count
+		p.commandInOrder(q, q.got.Parts[before:])
+	} else {
+		p.tx.Batch.Command(c)
 	}
-	p.tx.Batch.Command(c)
 }
 
 // popQueue takes messages of one queue.
