@@ -73,7 +73,7 @@ func (a *actor) call() (context.Context, context.CancelFunc) {
 
 // event returns an event of the actor about a message, which may be nil.
 func (a *actor) event(kind eventKind, m *message, note string) *event {
-	e := &event{kind: kind, actor: a.name, message: m, note: note}
+	e := &event{kind: kind, actor: a.name, message: m, topic: a.topic, note: note}
 	if a.feature != nil {
 		e.feature = a.feature.name
 	}

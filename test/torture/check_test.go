@@ -30,7 +30,7 @@ func newScript(kind groupKind, featureName string) *script {
 func (s *script) record(kind eventKind, m *message, o outcome) *event {
 	s.clock += 2 * time.Second
 	e := &event{kind: kind, message: m, outcome: o, start: s.clock, end: s.clock + time.Second}
-	if kind != sent && kind != read && kind != recalled {
+	if kind != sent && kind != read && kind != recalled && kind != fault {
 		e.group = s.group
 	}
 	return s.add(e)

@@ -52,6 +52,7 @@ type groupKind struct {
 	broadcast bool // each member gets each message
 	retries   bool // members read the retry topic, so dead letters can be resent
 	resets    bool // members follow a reset
+	endless   bool // a failing message never becomes a dead letter
 	fifo      bool // the group has the flag orderly
 
 	wants func(*message) bool // the messages that the group has to get; nil: all

@@ -124,7 +124,7 @@ func (a *actor) handle(ctx context.Context, m *message, mayFail bool) error {
 	if troubled && a.oneIn(hanging) {
 		period.Sleep(ctx, a.upTo(leaseTime*3/2))
 	}
-	if troubled && mayFail && (m.number%poisoned == 0 && !a.group.broadcast || a.oneIn(failing)) {
+	if troubled && mayFail && (m.number%poisoned == 0 && !a.group.broadcast && !a.group.endless || a.oneIn(failing)) {
 		a.finish(e, result{outcome: refused})
 		return errHandler
 	}

@@ -59,12 +59,21 @@ type event struct {
 	actor      string
 	feature    string // or the name of a fault
 	message    *message
+	topic      *topic // of the actor
 	group      *group
 	place      place         // of an operation, the shard that it removes
 	lease      time.Duration // of a delivery; 0 if the client cannot know when it ends
 	traits     Trait
 	spooled    bool // of a send
 	note       string
+}
+
+// time is when the actor has acted; for a delivery, that is the arrival.
+func (e *event) time() time.Duration {
+	if e.kind == delivered {
+		return e.end
+	}
+	return e.start
 }
 
 func (e *event) overlaps(from, to time.Duration) bool { return e.start <= to && e.end >= from }

@@ -18,7 +18,7 @@ const (
 func init() {
 	consume := func(ctx context.Context, a *actor) error { return a.pop(ctx, "*", (*actor).acknowledge) }
 	register(feature{name: "pop", protocols: allProtocols, group: groupKind{leased: true, retries: true, resets: true}, consume: consume})
-	register(feature{name: "ordered pop", protocols: []protocol{overClassic, overHTTP}, group: groupKind{leased: true, ordered: true, resets: true}, consume: consume})
+	register(feature{name: "ordered pop", protocols: []protocol{overClassic, overHTTP}, group: groupKind{leased: true, ordered: true, resets: true, endless: true}, consume: consume})
 	register(feature{name: "FIFO", protocols: []protocol{overGRPC}, group: groupKind{leased: true, ordered: true, resets: true, fifo: true}, consume: consume})
 }
 

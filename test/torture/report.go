@@ -93,11 +93,11 @@ func (h *history) explain(v violation) string {
 			}
 		}
 	}
-	byStart := func(a, b *event) int { return cmp.Compare(a.start, b.start) }
+	byTime := func(a, b *event) int { return cmp.Compare(a.time(), b.time()) }
 	if len(events) > 0 {
-		slices.SortStableFunc(events, byStart)
+		slices.SortStableFunc(events, byTime)
 		events = events[:min(len(events), maxExplainedEvents)]
-		from = events[0].start - explainedLead
+		from = events[0].time() - explainedLead
 		to = events[0].end
 		for _, e := range events {
 			if e.actor != auditorName {
@@ -108,13 +108,19 @@ func (h *history) explain(v violation) string {
 			to += explainedLead
 		}
 	}
+	matters := func(e *event) bool {
+		if e.group != nil {
+			return v.group != nil && e.group.name == v.group.name
+		}
+		return e.topic == nil || v.messages == nil || e.topic == v.messages[0].topic
+	}
 	limit := len(events) + maxExplainedEvents
 	for _, e := range h.disturbances {
-		if len(events) < limit && e.overlaps(from, to) && (e.group == nil || v.group != nil && e.group.name == v.group.name) {
+		if len(events) < limit && e.overlaps(from, to) && matters(e) {
 			events = append(events, e)
 		}
 	}
-	slices.SortStableFunc(events, byStart)
+	slices.SortStableFunc(events, byTime)
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s: %s", v.rule, v.text)
 	for _, e := range events {
