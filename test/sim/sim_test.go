@@ -94,9 +94,14 @@ func enter(t *testing.T, prepare, story func(*world)) {
 
 // spawn plays the test's story in a new process, so that no run depends on an earlier one.
 func spawn(t *testing.T, seed uint64) (wait func() result) {
+	return spawnProgram(t, os.Args[0], t.Name(), seed)
+}
+
+// spawnProgram is spawn for any test of any build, with further variables.
+func spawnProgram(t *testing.T, program, test string, seed uint64, variables ...string) (wait func() result) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	cmd := exec.CommandContext(ctx, os.Args[0], "-test.run=^"+t.Name()+"$", "-child", fmt.Sprint("-seed=", seed))
-	cmd.Env = []string{"METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC"}
+	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed))
+	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
 	log := must(os.CreateTemp(t.TempDir(), "log"))
 	defer log.Close()

@@ -239,7 +239,7 @@ var owners = []owner{
 	{module: "go.etcd.io/raft/v3", by: []string{"internal/storage/raftlog"}, why: "raft stays behind the door of raftlog"},
 	{
 		module: "github.com/cockroachdb/pebble/v2/vfs", tests: true,
-		by:  []string{"internal/base/disk", "internal/base/pagecache", "internal/base/place", "internal/tools/salvage", "internal/tools/restore", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/usecases/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
+		by:  []string{"test/torture", "internal/base/disk", "internal/base/pagecache", "internal/base/place", "internal/tools/salvage", "internal/tools/restore", "internal/storage/commitlog", "internal/storage/kv", "internal/storage/raftlog", "internal/storage/shard", "internal/storage/spool", "internal/usecases/history", "internal/protocols/nameserver", "internal/server", "internal/daemon", "internal/testing/storetest", "internal/testing/conformance", "metaqtest"},
 		why: "vfs is the seam to the disk for those who write files",
 	},
 	{module: "github.com/cockroachdb/pebble/v2", by: []string{"internal/storage/kv"}, why: "the key-value store stays behind the door of kv"},

@@ -1,0 +1,97 @@
+package sim
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var plantedSeeds = flag.Int("planted", 0, "the most seeds in which each planted fault has to be found; 0: only check that they can be planted")
+
+// A plantedFault replaces text in a file below internal. In the new text, PLANTED is true if that fault is switched on.
+type plantedFault struct{ name, file, old, new string }
+
+var plantedFaults = []plantedFault{
+	{"an acknowledgement before the sync", "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
+	{"a skipped term check", "storage/raftlog/exchange.go", "if m.raft.GetTerm() < n.rn.BasicStatus().GetTerm() {",
+		"if term := n.rn.BasicStatus().GetTerm(); PLANTED && m.raft.GetTerm() < term { m.raft.Term = &term } else if m.raft.GetTerm() < term {"},
+	{"a held send is repeated without a search", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
+	{"a lost lease", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
+	{"a lease ends early", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
+	{"an ordered pop blocks no queue", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
+	{"a FIFO group ignores message groups", "protocols/grpcapi/receive.go", "ByMessageGroup = group.Orderly", "ByMessageGroup = group.Orderly && !PLANTED"},
+	{"an acknowledgement is not stored", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
+	{"a commit passes an unhandled message", "broker/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
+	{"a retry is dropped", "broker/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
+	{"a reset is ignored", "broker/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
+	{"a timer fires early", "broker/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
+	{"a recall is not stored", "broker/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
+	{"a rollback commits", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},
+	{"an XA commit publishes a part", "broker/branches/end.go", "for _, m := range b.Messages {", "for i, m := range b.Messages { if PLANTED && i == 3 { break }"},
+	{"deduplication is off", "broker/sending/dedup.go", "if !traits.Counts() {", "if !traits.Counts() || PLANTED {"},
+	{"an order key is ignored", "gateway/route.go", `case orderKey != "":`, `case orderKey != "" && !PLANTED:`},
+	{"a rule does not deny", "broker/admission/ruleindex.go", "denies: rule.Decision != Allow", "denies: rule.Decision != Allow && !PLANTED"},
+	{"a spooled message is dropped", "broker/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
+}
+
+// TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.
+func TestPlantedFaultsAreFound(t *testing.T) {
+	overlay := writeOverlay(t)
+	if *plantedSeeds == 0 {
+		return
+	}
+	program := filepath.Join(t.TempDir(), "planted.test")
+	out, err := exec.CommandContext(t.Context(), "./run", "-overlay", overlay, "-c", "-o", program).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	needed := make([]int, len(plantedFaults))
+	t.Run("each", func(t *testing.T) {
+		for i, f := range plantedFaults {
+			t.Run(f.name, func(t *testing.T) {
+				t.Parallel()
+				for needed[i] = 1; needed[i] <= *plantedSeeds; needed[i]++ {
+					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), "METAQ_PLANTED="+f.name)()
+					if len(r.Violations) > 0 {
+						summary, _, _ := strings.Cut(r.Violations[0], "\n")
+						t.Logf("found with %d seeds: %.200s", needed[i], summary)
+						return
+					}
+				}
+				t.Errorf("not found with %d seeds", *plantedSeeds)
+			})
+		}
+	})
+	slices.Sort(needed)
+	t.Logf("%d faults; the median is %d seeds, and the maximum %d", len(needed), needed[len(needed)/2], needed[len(needed)-1])
+}
+
+// writeOverlay returns a file for the flag -overlay of the go command.
+func writeOverlay(t *testing.T) string {
+	root, sources := must(filepath.Abs("../../internal")), map[string]string{}
+	for _, f := range plantedFaults {
+		file := filepath.Join(root, f.file)
+		if sources[file] == "" {
+			sources[file] = string(must(os.ReadFile(file)))
+		}
+		require.Equal(t, 1, strings.Count(sources[file], f.old), "adapt the planted fault %q to %s", f.name, f.file)
+		sources[file] = strings.Replace(sources[file], f.old, strings.ReplaceAll(f.new, "PLANTED", fmt.Sprintf("(planted == %q)", f.name)), 1)
+		clause := regexp.MustCompile(`(?m)^package \w+`).FindString(sources[file])
+		sources[filepath.Join(filepath.Dir(file), "planted.go")] = clause + `; import "os"; var planted = os.Getenv("METAQ_PLANTED")`
+	}
+	folder, replacements := t.TempDir(), map[string]string{}
+	for file, text := range sources {
+		replacements[file] = filepath.Join(folder, fmt.Sprint(len(replacements), ".go"))
+		require.NoError(t, os.WriteFile(replacements[file], []byte(text), 0o600))
+	}
+	overlay := filepath.Join(folder, "overlay.json")
+	require.NoError(t, os.WriteFile(overlay, must(json.Marshal(map[string]any{"Replace": replacements})), 0o600))
+	return overlay
+}
