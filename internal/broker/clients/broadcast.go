@@ -167,3 +167,14 @@ func (p *PullPositions) topics(group string) (list []string) {
 	}
 	return list
 }
+
+// UnknownMember reports whether a group has retries for each member, and the client has not joined it on this connection. That happens for a moment
+// after a change of leader. A retry would then name no member, and no broadcast member would get it.
+func (t *Table) UnknownMember(g *entry.Group, c *Client) bool {
+	if g.Attributes[AttributeRetry] != "member" {
+		return false
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return c == nil || c.consumers[g.Name] == nil
+}

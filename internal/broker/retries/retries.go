@@ -71,6 +71,9 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if conf.Permission&config.PermWrite == 0 && !conf.Hold.Removes() { // consumers must be able to finish a shard that is removed
 		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)
 	}
+	if s.clients.UnknownMember(&g, r.Client) {
+		return refusal.New(refusal.NotSubscribed, "group %s has retries for each member, and this connection has not joined it: send a heartbeat first", r.Group)
+	}
 	if g.RetryQueues <= 0 {
 		return nil
 	}

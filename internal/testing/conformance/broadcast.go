@@ -121,6 +121,8 @@ func (s suite) TestRetriesOfOneBroadcastMember(t *testing.T) {
 	third := c.pullBroadcast("G", "%RETRY%G", 2).records
 	require.Len(t, third, 1)
 	require.Equal(t, int32(2), third[0].ReconsumeTimes)
+
+	require.ErrorContains(t, r.client().sendBack("G", m.Position, 1), "has not joined it", "no member would get that retry")
 }
 
 // Without broadcast.progress, a reset still reaches every connected member once, and leaves the group no offsets that would count as lag.
