@@ -108,8 +108,12 @@ func (c *checker) checkKeyOrder(m *message) {
 		end = max(end, e.end)
 	}
 	start := m.follows.events[0].start
+	age := routeAge
+	if c.disturbed(start-routeAge, end, affectsNodes) { // a client keeps its route while no name server answers
+		age = Patience
+	}
 	switch {
-	case c.disturbed(start-routeAge, end, having(MovesKeys)):
+	case c.disturbed(start-age, end, having(MovesKeys)):
 	case !before.sameQueue(after):
 		c.violate("key order", nil, []*message{m.follows, m}, "%s is in another queue than %s", m, m.follows)
 	case before.offset > after.offset && !(m.repeated && c.disturbed(start, end, having(Throttles))):
