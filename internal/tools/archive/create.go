@@ -32,6 +32,9 @@ type Created struct {
 type creation struct {
 	*Archive
 	server *Server
+	// earliest is just after the newest backup in the place. IDs are times, and they have to rise even if a clock was ahead at that backup.
+	earliest time.Time
+	cutTime  time.Time // by the leaders' clocks
 
 	mu      sync.Mutex // guards the following, and changes of the shards
 	Created            // only its own goroutine changes a shard
@@ -79,7 +82,9 @@ func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 		return fmt.Errorf("the server is a restored copy, and its original has made a backup in %s since, on %s: give the copy a place of its own. "+
 			"If it replaces the original, run `metaq backup release`", c.Place, last.Time.Format(time.RFC3339))
 	}
-	c.Manifest = new(Manifest)
+	if c.Manifest = new(Manifest); last != nil {
+		c.earliest = last.Time.Add(time.Millisecond)
+	}
 	if begun := c.Unfinished(ctx); begun != nil && begun.Series == cut.Series && (last == nil || begun.Time.After(last.Time)) {
 		c.Shards = begun.Shards
 	} else if last != nil {
@@ -109,6 +114,9 @@ func (c *creation) newest(ctx context.Context) (*Manifest, error) {
 // adopt makes the manifest that of a cut.
 func (c *creation) adopt(cut backup.Cut) {
 	m := &Manifest{Series: cut.Series, Time: cut.Time, Cluster: cut.Cluster, Format: cut.Format, Names: cut.Names, ClusterID: cut.ClusterID, Copy: cut.Copy}
+	if c.cutTime = cut.Time; m.Time.Before(c.earliest) {
+		m.Time = c.earliest
+	}
 	for _, at := range cut.Shards {
 		s := c.shard(at.Name)
 		if s == nil || s.SegmentBytes != at.SegmentBytes {
@@ -281,7 +289,7 @@ func (c *creation) finish(ctx context.Context) error {
 	}
 	_ = c.Place.Delete(ctx, unfinishedName) // the keys may not delete, and a file older than a manifest is ignored
 	bytes, _ := c.Size()
-	if err := c.server.report(ctx, backups.Backup{ID: c.ID(), Time: c.Time, Place: c.Place.String(), Bytes: bytes}); err != nil {
+	if err := c.server.report(ctx, backups.Backup{ID: c.ID(), Time: c.cutTime, Place: c.Place.String(), Bytes: bytes}); err != nil {
 		return fmt.Errorf("backup %s is complete, but the server has not noted it: %w", c.ID(), err)
 	}
 	return nil

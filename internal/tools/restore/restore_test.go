@@ -20,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/archive"
+	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
 func TestADeletedTopicComesBackAfterRetentionHasTakenTheStartOfTheLog(t *testing.T) {
@@ -93,6 +94,28 @@ func TestALaterBackupCopiesOnlyWhatIsNewAndOldOnesCanGo(t *testing.T) {
 	}
 	require.Zero(t, stored)
 	require.Equal(t, []string{"three"}, restored(t, p, time.Time{}).bodies("orders"))
+}
+
+// clockAhead dates the cuts of a server a day ahead.
+type clockAhead struct{ apiclient.Doer }
+
+func (c clockAhead) Do(ctx context.Context, method, path string, in, out any) error {
+	err := c.Doer.Do(ctx, method, path, in, out)
+	if cut, ok := out.(*backup.Cut); ok {
+		cut.Time = cut.Time.Add(24 * time.Hour)
+	}
+	return err
+}
+
+func TestTheLastBackupIsTheNewestAlsoAfterAClockWasAhead(t *testing.T) {
+	t.Parallel()
+	r, p := start(t, vfs.NewMem()), newPlace()
+	r.send("orders", "one")
+	_, err := (&archive.Archive{Place: p}).Create(t.Context(), archive.NewServer(clockAhead{r.api}, 0, time.Minute))
+	require.ErrorContains(t, err, "is complete, but the server has not noted it")
+	r.send("orders", "two")
+	r.backUp(p)
+	require.Equal(t, []string{"one", "two"}, restored(t, p, time.Time{}).bodies("orders"))
 }
 
 // hooked is a place that calls a function before each Put.
