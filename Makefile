@@ -23,7 +23,7 @@ TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop bench compare fuzz lint tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture bench compare fuzz lint tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -81,6 +81,10 @@ race: ## the Go tests with the race detector (needs a C compiler)
 
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
+
+torture: build ## all features together under faults: 300 simulated seeds, and 30 minutes on real processes (needs Linux, iproute2 and nftables)
+	test/sim/run -v -run AllFeatures -torture 300 -repeat 5
+	METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seeds 6 -time 5m
 
 bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/costs.md
 	@scripts/figures $(BENCH_ARGS)

@@ -18,29 +18,33 @@ import (
 var plantedSeeds = flag.Int("planted", 0, "the most seeds in which each planted fault has to be found; 0: only check that they can be planted")
 
 // A plantedFault replaces text in a file below internal. In the new text, PLANTED is true if that fault is switched on.
-type plantedFault struct{ name, file, old, new string }
+// rules is a pattern for those that the fault may break.
+type plantedFault struct{ name, rules, file, old, new string }
+
+// anyRule is for faults of the log, which can break any promise.
+const anyRule = ".*"
 
 var plantedFaults = []plantedFault{
-	{"an acknowledgement before the sync", "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
-	{"a skipped term check", "storage/raftlog/exchange.go", "if m.raft.GetTerm() < n.rn.BasicStatus().GetTerm() {",
+	{"an acknowledgement before the sync", anyRule, "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
+	{"a skipped term check", anyRule, "storage/raftlog/exchange.go", "if m.raft.GetTerm() < n.rn.BasicStatus().GetTerm() {",
 		"if term := n.rn.BasicStatus().GetTerm(); PLANTED && m.raft.GetTerm() < term { m.raft.Term = &term } else if m.raft.GetTerm() < term {"},
-	{"a held send is repeated without a search", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
-	{"a lost lease", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
-	{"a lease ends early", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
-	{"an ordered pop blocks no queue", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
-	{"a FIFO group ignores message groups", "protocols/grpcapi/receive.go", "ByMessageGroup = group.Orderly", "ByMessageGroup = group.Orderly && !PLANTED"},
-	{"an acknowledgement is not stored", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
-	{"a commit passes an unhandled message", "broker/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
-	{"a retry is dropped", "broker/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
-	{"a reset is ignored", "broker/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
-	{"a timer fires early", "broker/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
-	{"a recall is not stored", "broker/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
-	{"a rollback commits", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},
-	{"an XA commit publishes a part", "broker/branches/end.go", "for _, m := range b.Messages {", "for i, m := range b.Messages { if PLANTED && i == 3 { break }"},
-	{"deduplication is off", "broker/sending/dedup.go", "if !traits.Counts() {", "if !traits.Counts() || PLANTED {"},
-	{"an order key is ignored", "gateway/route.go", `case orderKey != "":`, `case orderKey != "" && !PLANTED:`},
-	{"a rule does not deny", "broker/admission/ruleindex.go", "denies: rule.Decision != Allow", "denies: rule.Decision != Allow && !PLANTED"},
-	{"a spooled message is dropped", "broker/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
+	{"a held send is repeated without a search", "stored once", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
+	{"a lost lease", "delivered|all or nothing", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
+	{"a lease ends early", "lease", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
+	{"an ordered pop blocks no queue", "handled in order", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
+	{"a FIFO group ignores message groups", "handled in order", "protocols/grpcapi/receive.go", "ByMessageGroup = group.Orderly", "ByMessageGroup = group.Orderly && !PLANTED"},
+	{"an acknowledgement is not stored", "acknowledged", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
+	{"a commit passes an unhandled message", "delivered|handled in order", "broker/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
+	{"a retry is dropped", "delivered", "broker/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
+	{"a reset is ignored", "reset", "broker/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
+	{"a timer fires early", "not early", "broker/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
+	{"a recall is not stored", "never visible", "broker/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
+	{"a rollback commits", "never visible", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},
+	{"an XA commit publishes a part", "stored", "broker/branches/end.go", "for _, m := range b.Messages {", "for i, m := range b.Messages { if PLANTED && i == 3 { break }"},
+	{"deduplication is off", "stored once", "broker/sending/dedup.go", "if !traits.Counts() {", "if !traits.Counts() || PLANTED {"},
+	{"an order key is ignored", "key order", "gateway/route.go", `case orderKey != "":`, `case orderKey != "" && !PLANTED:`},
+	{"a rule does not deny", "rules", "broker/admission/ruleindex.go", "denies: rule.Decision != Allow", "denies: rule.Decision != Allow && !PLANTED"},
+	{"a spooled message is dropped", "stored", "broker/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.
@@ -61,6 +65,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), "METAQ_PLANTED="+f.name)()
 					if len(r.Violations) > 0 {
 						summary, _, _ := strings.Cut(r.Violations[0], "\n")
+						require.Regexp(t, "^("+f.rules+"):", summary, "another fault has shown:\n%s", r.Violations[0])
 						t.Logf("found with %d seeds: %.200s", needed[i], summary)
 						return
 					}

@@ -187,7 +187,7 @@ var floors = []room{
 	{path: "internal/usecases/manage", floor: 6, step: 12},
 	{path: "internal/usecases/alarm/notify", floor: 6, step: 11},
 	{path: "internal/usecases/backup", floor: 6, step: 12},
-	{path: "internal/tools/archive", floor: 6, step: 13, onlyBy: "cmd internal/tools/restore"},
+	{path: "internal/tools/archive", floor: 6, step: 13, onlyBy: "cmd internal/tools/restore test/torture"},
 	{path: "internal/usecases/messaging", floor: 6, step: 14},
 	{path: "internal/usecases/alarm", floor: 6, step: 14},
 	{path: "internal/usecases/limiting", floor: 6, step: 14},
