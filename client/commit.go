@@ -68,11 +68,14 @@ func (l *lane) save(ctx context.Context, last bool) error {
 			return nil
 		}
 	}
-	if err := l.m.progress.Set(ctx, l.place, at); err != nil {
+	stored, err := l.m.progress.Commit(ctx, l.place, at)
+	if err != nil {
 		l.saved = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
-	l.committed.Store(at)
-	l.saved = s.Epoch
+	if stored { // otherwise the next commit repeats the offset, also if no further message comes
+		l.committed.Store(at)
+		l.saved = s.Epoch
+	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/metaqtest"
 )
 
 func seekBack(t *testing.T, addr string) {
@@ -39,6 +40,17 @@ func TestASeekIsCommittedAtOnce(t *testing.T) {
 	for _, to := range []int64{-1, 4} {
 		require.ErrorIs(t, k.Seek(q, to), client.ErrInvalid)
 	}
+}
+
+func TestACommitThatTheServerHasIgnoredIsRepeated(t *testing.T) {
+	srv := serverWith(t, 1, "a", "b")
+	l := puller(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.FromFirst(), client.ManualCommit())
+	polled(t, l, 2)
+	srv.Inject(metaqtest.Fault{Request: protocol.ReqUpdateConsumerOffset, Times: 1, Remark: "the offset was not stored"})
+	require.NoError(t, l.Commit(within(t)))
+	srv.WaitLag("G", "T", 2)
+	require.NoError(t, l.Commit(within(t)))
+	srv.WaitLag("G", "T", 0)
 }
 
 func TestCommitsDoNotOvertakeEachOther(t *testing.T) {

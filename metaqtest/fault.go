@@ -38,7 +38,7 @@ type Fault struct {
 	Request Request
 	Times   int // so many requests; 0 = until the fault is taken away
 
-	// Code, when not zero, is the answer: the request is not carried out. Remark goes with it. 2, for example, is SYSTEM_BUSY.
+	// Code and Remark, if either is set, are the answer: the request is not carried out. 2, for example, is SYSTEM_BUSY.
 	Code   int
 	Remark string
 	// Delay holds the answer back. The request is carried out at once.
@@ -48,6 +48,8 @@ type Fault struct {
 	// Reset is Lose with an end of the connection in place of the answer.
 	Reset bool
 }
+
+func (f Fault) answers() bool { return f.Code != 0 || f.Remark != "" }
 
 // activeFault is a Fault with what is left of it.
 type activeFault struct {

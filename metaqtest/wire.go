@@ -99,12 +99,12 @@ func (w *wire) admit(frame []byte) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case f.Code != 0 && !c.IsOneway():
+	case f.answers() && !c.IsOneway():
 		w.answer(f, c.Reply(int32(f.Code), f.Remark).Append(nil))
 	case !c.IsOneway():
 		w.held[c.Opaque] = f
 	}
-	return f.Code == 0
+	return !f.answers()
 }
 
 // answer sends an answer, or does not. REQUIRES: mu is held.

@@ -43,17 +43,23 @@ func (s *Store) Get(ctx context.Context, q group.Queue, young bool) (int64, erro
 
 // Set commits an offset. A file has it only after Flush.
 func (s *Store) Set(ctx context.Context, q group.Queue, at int64) error {
+	_, err := s.Commit(ctx, q, at)
+	return err
+}
+
+// Commit is Set that also reports whether the server has accepted the offset.
+func (s *Store) Commit(ctx context.Context, q group.Queue, at int64) (stored bool, _ error) {
 	if s.File != nil {
 		s.File.Set(q.Key, at)
 	}
 	if !s.OnServer {
-		return nil
+		return true, nil
 	}
-	_, err := q.Broker.Ask(ctx, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
+	answer, err := q.Broker.Ask(ctx, protocol.ReqUpdateConsumerOffset, &protocol.UpdateConsumerOffsetRequest{
 		ConsumerGroup: []byte(s.Member.Group), Topic: []byte(q.Key.Topic), QueueId: q.Key.QueueId, HasQueueId: true,
 		CommitOffset: at, HasCommitOffset: true, Bname: []byte(q.Broker.Name), Lo: true,
 	})
-	return err
+	return err == nil && answer.Remark == "", err // MetaQ answers a commit that it ignores with success and a remark
 }
 
 // Flush writes the file, if there is one.
