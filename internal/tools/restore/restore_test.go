@@ -114,7 +114,8 @@ func TestTheLastBackupIsTheNewestAlsoAfterAClockWasAhead(t *testing.T) {
 	_, err := (&archive.Archive{Place: p}).Create(t.Context(), archive.NewServer(clockAhead{r.api}, 0, time.Minute))
 	require.ErrorContains(t, err, "is complete, but the server has not noted it")
 	r.send("orders", "two")
-	r.backUp(p)
+	_, err = r.tryBackup(p)
+	require.NoError(t, err)
 	require.Equal(t, []string{"one", "two"}, restored(t, p, time.Time{}).bodies("orders"))
 }
 
