@@ -106,7 +106,7 @@ func (a *actor) readTopic() (map[int][]place, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer reader.Close()
+	defer func() { _ = reader.Close() }() // it has only read
 	route, err := reader.Route(a.ctx, a.topic.name)
 	if err != nil {
 		return nil, err

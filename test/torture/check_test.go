@@ -63,7 +63,9 @@ func (s *script) consume(messages ...*message) {
 }
 
 // stored returns a message that was acknowledged and is at the next offset.
-func (s *script) stored() *message { return s.store(s.send(succeeded), at(int64(len(s.topic.messages)))) }
+func (s *script) stored() *message {
+	return s.store(s.send(succeeded), at(int64(len(s.topic.messages))))
+}
 
 // disturb records a fault or an operation that lasts through the whole history.
 func (s *script) disturb(kind eventKind, traits Trait) *event {
@@ -86,7 +88,9 @@ type anomaly struct {
 	cause      func(*script)
 }
 
-func cause(kind eventKind, traits Trait) func(*script) { return func(s *script) { s.disturb(kind, traits) } }
+func cause(kind eventKind, traits Trait) func(*script) {
+	return func(s *script) { s.disturb(kind, traits) }
+}
 
 func first(s *script) *message { return s.topic.messages[0] }
 
