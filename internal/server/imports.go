@@ -159,7 +159,7 @@ func (n *Server) importedTopicsChanged(shard string) {
 // reachNameservers connects to name servers as a registrar would.
 func (n *Server) reachNameservers(ctx context.Context, addresses []string) error {
 	for _, address := range addresses {
-		c, err := remoting.Dial(ctx, address, remoting.ClientOptions{TLS: n.registrationTLS})
+		c, err := remoting.Dial(ctx, address, remoting.ClientOptions{TLS: n.registrationTLS, Dial: n.opts.Dial})
 		if err != nil {
 			return err
 		}

@@ -32,7 +32,8 @@ func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local n
 	s := n.opts.Settings
 	o := nameserver.RegistrarOptions{
 		Nameservers: s.Nameservers, Broker: shard, AddressOf: addressOf, Log: n.log,
-		TLS: n.registrationTLS, Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
+		TLS: n.registrationTLS, Dial: n.opts.Dial,
+		Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
 		Paused: func() bool {
 			i, imported := n.importOf(shard.Name)
 			return imported && (!i.Phase.Serves() || !n.holds(&i))

@@ -21,8 +21,13 @@ func Rejoin(folder string) (aside string, err error) {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, data.Close()) }()
+	return RejoinOn(vfs.Default, data.Path)
+}
+
+// RejoinOn is [Rejoin] for a folder on any disk. It takes no lock.
+func RejoinOn(disk vfs.FS, folder string) (aside string, err error) {
 	var record noderecord.Record
-	switch err := daemon.ReadCluster(vfs.Default, data.Path, &record); {
+	switch err := daemon.ReadCluster(disk, folder, &record); {
 	case errors.Is(err, daemon.ErrClusterDamaged):
 		record = noderecord.Record{}
 	case err != nil:
@@ -32,8 +37,8 @@ func Rejoin(folder string) (aside string, err error) {
 	case record.Cluster == "":
 		return "", fmt.Errorf("%s belongs to no cluster, so no other node has its data; nothing was changed", folder)
 	}
-	if aside, err = daemon.SetAside(vfs.Default, data.Path, record.Self.ID); err != nil {
+	if aside, err = daemon.SetAside(disk, folder, record.Self.ID); err != nil {
 		return "", err
 	}
-	return aside, daemon.WriteCluster(vfs.Default, data.Path, record.Rejoining())
+	return aside, daemon.WriteCluster(disk, folder, record.Rejoining())
 }

@@ -63,7 +63,7 @@ type Options struct {
 	NoLoop   bool // as in remoting.Options
 	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
 	Listen func(network, address string) (net.Listener, error)
-	Dial   wire.DialFunc // reaches other nodes: default a net.Dialer's
+	Dial   wire.DialFunc // reaches other nodes and name servers: default a net.Dialer's
 	// Boot is that of shard.Options, for a Disk that is not the machine's.
 	Boot string
 	// Now is the clock of all that the broker does later, as in broker.Options.

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"encoding/json"
+	"errors"
 	"io"
 	"io/fs"
 	"path"
@@ -9,15 +11,19 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/metaqio/metaq/internal/daemon"
 )
 
 const folder = "/data"
 
-// emptyDisk has nothing but an empty data folder.
+// emptyDisk has a data folder with nothing but the file node, which a server writes only on a real disk.
 func emptyDisk() *vfs.MemFS {
 	d := vfs.NewCrashableMem()
 	check(d.MkdirAll(folder, 0o755))
-	check(must(d.OpenDir("/")).Sync())
+	node := must(d.Create(path.Join(folder, "node"), vfs.WriteCategoryUnspecified))
+	check(json.NewEncoder(node).Encode(daemon.Node{ID: "simulated", Format: daemon.FormatVersion}))
+	check(errors.Join(node.Sync(), must(d.OpenDir(folder)).Sync(), must(d.OpenDir("/")).Sync()))
 	return d
 }
 

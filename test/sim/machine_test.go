@@ -30,16 +30,16 @@ type machine struct {
 	files   *vfs.MemFS
 	volume  *volume // of the newest process
 	skew    time.Duration
-	running *process   // nil: none
-	off     bool       // it has no power
-	leaving bool       // an operator has asked for its removal
-	learner bool       // it joins as one
-	peers   []*machine // what its --join names; nil: the members
-	fenced  bool       // its cluster has been given up, so it stays down when it says that
+	running *process // nil: none
+	off     bool     // it has no power
+	leaving bool     // an operator has asked for its removal
+	learner bool     // it joins as one
+	mayExit int      // how many operations allow that
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
 	zone, region string
+	settings     map[string]string // that replace those of the cluster
 
 	recovered  bool      // it has been ready since its last fault
 	firstReady time.Time // since it may have lost entries, by a power cut, a disk error or a new disk; zero: not yet
@@ -57,7 +57,7 @@ type process struct {
 }
 
 func (w *world) newMachine() *machine {
-	m := &machine{w: w, ip: netip.AddrFrom4([4]byte{192, 0, 2, byte(len(w.machines))}), files: emptyDisk()}
+	m := &machine{w: w, ip: netip.AddrFrom4([4]byte{192, 0, 2, byte(len(w.machines))}), files: emptyDisk(), region: w.settings["region"]}
 	w.machines[m.ip] = m
 	return m
 }
@@ -91,17 +91,14 @@ func (m *machine) start() {
 		return
 	}
 	var join []string
-	nodes := m.peers
-	if nodes == nil {
-		nodes = m.w.nodes
-	}
-	for _, n := range nodes {
+	for _, n := range m.w.nodes {
 		join = append(join, n.String())
 	}
 	values := maps.Clone(m.w.settings)
 	values["bind"], values["join"] = m.ip.String(), strings.Join(join, ",")
 	values["learner"] = strconv.FormatBool(m.learner)
 	values["zone"], values["region"] = m.zone, m.region
+	maps.Copy(values, m.settings)
 	ctx, stop := context.WithCancel(context.Background())
 	p := &process{machine: m, ports: map[uint16]*listener{}, stop: stop}
 	m.running, m.off, m.recovered = p, false, false
@@ -119,9 +116,7 @@ func (p *process) exit(err error) {
 		return
 	}
 	p.w.logf("%s exits: %v", p.ip, err)
-	if p.fenced && errors.Is(err, cluster.ErrFenced) {
-		p.held++
-	} else if err != nil && !p.excused && !(p.leaving && errors.Is(err, cluster.ErrRemoved)) {
+	if err != nil && !p.excused && p.mayExit == 0 && !(p.leaving && errors.Is(err, cluster.ErrRemoved)) {
 		p.w.violate("node", "%s has failed on a sound disk: %v", p.ip, err)
 	}
 	p.crash()

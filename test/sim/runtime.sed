@@ -17,6 +17,10 @@ s/t.rand = cheaprand()/t.rand = rand32()/
 /^func internal_sync_nanotime/,/^}/s/return nanotime()/return 1/
 s/^var isIdleInSynctest = .*{/& waitReasonSyncMutexLock: true, waitReasonSyncRWMutexLock: true, waitReasonSyncRWMutexRLock: true,/
 
+# Stacks start large enough for most goroutines, which saves a twelfth of the time.
+s/^var startingStackSize uint32 = fixedStack/& * 8/
+s/startingStackSize = uint32(round2(int32(avg)))/&; startingStackSize = fixedStack * 8/
+
 # Outside the bubble the date is fixed: packages note it when they are initialized.
 /^func time_runtimeNow/,/^}/s/return time_now()/return 946684799, 0, nanotime()/
 

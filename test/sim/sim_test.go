@@ -100,7 +100,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 // spawnProgram is spawn for any test of any build, with further variables.
 func spawnProgram(t *testing.T, program, test string, seed uint64, variables ...string) (wait func() result) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed))
+	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed), "-with="+*with)
 	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
 	log := must(os.CreateTemp(t.TempDir(), "log"))

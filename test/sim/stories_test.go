@@ -24,11 +24,6 @@ var stories = []struct {
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
 	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
-	{"Takeover", withUsers, (*world).playTakeover},
-	{"ChangingKeys", withUsers, (*world).playChangingKeys},
-	{"AvailableTopic", withoutRetention, (*world).playAvailableTopic},
-	{"XABranches", withoutRetention, (*world).playBranches},
-	{"BackupDuringCrashes", withUsers, (*world).playBackup},
 	{"LostZones", threeZones, (*world).playLostZones},
 	{"Switchover", twoRegions, (*world).playSwitchover},
 }

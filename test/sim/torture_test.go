@@ -7,13 +7,20 @@ import (
 	"net"
 	"runtime"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/metaqio/metaq/test/torture"
 )
 
-var tortureSeeds = flag.Int("torture", 1, "how many seeds the workload of test/torture is played with")
+var (
+	tortureSeeds = flag.Int("torture", 1, "how many seeds the workload of test/torture is played with")
+	with         = flag.String("with", "", "features that each of those seeds has, by the beginnings of their names, separated by commas")
+)
 
 // tortureTime is for how long faults begin in a seed.
 const tortureTime = 100 * time.Second
@@ -44,7 +51,7 @@ func TestAllFeaturesTogether(t *testing.T) {
 			}
 		}
 	}
-	missed := total.Missed(tortured{}.Faults())
+	missed := total.Missed(tortured{new(world)}.Faults())
 	t.Logf("%s\nnever reached: %q", total, missed)
 	if *tortureSeeds >= torture.SeedsToReachAll && len(missed) > 0 {
 		t.Errorf("%d features, faults or pairs of a fault and an operation were never reached", len(missed))
@@ -53,12 +60,13 @@ func TestAllFeaturesTogether(t *testing.T) {
 
 func forTorture(w *world) {
 	w.idle, w.retention = true, 0
-	maps.Copy(w.settings, torture.Settings())
+	maps.Copy(w.settings, torture.Settings(*firstSeed))
 }
 
 func (w *world) playTorture() {
 	report := torture.Run(context.Background(), torture.Options{
 		Seed: *firstSeed, Cluster: tortured{w}, Secret: secret, Async: w.async(), Duration: tortureTime, Log: w.logf,
+		SegmentBytes: segmentBytes, With: strings.FieldsFunc(*with, func(r rune) bool { return r == ',' }),
 	})
 	w.Torture, w.Violations = &report, append(w.Violations, report.Violations...)
 }
@@ -79,7 +87,11 @@ func (c tortured) Dial(ctx context.Context, network, address string) (net.Conn, 
 
 // Faults leaves out the operations, which the workload has itself.
 func (c tortured) Faults() (list []torture.Fault) {
-	for _, f := range faults {
+	blackout := fault{"power cut of a majority", kills | forgets | torture.CutsPower, (*world).cutPowerOfMajority}
+	if c.w.async() {
+		blackout.traits |= torture.LosesData
+	}
+	for _, f := range append([]fault{blackout, {"clock drift", torture.ShiftsClock, (*world).driftClock}}, faults...) {
 		if f.name != "moved lead" && (f.traits&operation == 0 || f.traits&torture.LosesDisk != 0) {
 			list = append(list, torture.Fault{Name: f.name, Traits: f.traits, Inject: func(address string) { f.inject(c.w, c.w.node(address)) }})
 		}
@@ -87,17 +99,42 @@ func (c tortured) Faults() (list []torture.Fault) {
 	return list
 }
 
-func (c tortured) AddNode() string {
+// cutPowerOfMajority spares at most one node.
+func (w *world) cutPowerOfMajority(first *machine) {
+	var returning sync.WaitGroup
+	first.midWrite(func() {
+		spared := pick(w, nil, pick(w, w.nodes...))
+		for _, m := range w.nodes {
+			if m != spared {
+				up := m.down(m.cutPower)
+				returning.Go(func() { w.hold(); up() })
+			}
+		}
+	})
+	returning.Wait()
+}
+
+// driftClock lets a clock run up to a fifth too fast or too slow, and then sets it right.
+func (w *world) driftClock(m *machine) {
+	const tick = 100 * time.Millisecond
+	step, ticks := w.between(-tick/5, tick/5), w.between(0, 40*time.Second)/tick
+	for range ticks {
+		sleep(tick)
+		m.skew += step
+	}
+	m.skew -= step * ticks
+}
+
+func (c tortured) AddNode(region string) string {
 	m := c.w.newMachine()
+	m.region = region
 	c.w.nodes = append(c.w.nodes, m)
 	m.start()
 	return m.String()
 }
 
-func (c tortured) RemoveNode(address string, remove func()) {
+func (c tortured) RemoveNode(address string) {
 	m := c.w.node(address)
-	m.leaving = true
-	remove()
 	m.down(m.cutPower)
 	c.w.nodes = slices.DeleteFunc(slices.Clone(c.w.nodes), func(o *machine) bool { return o == m })
 }
@@ -105,4 +142,36 @@ func (c tortured) RemoveNode(address string, remove func()) {
 func (c tortured) Restart(address string) {
 	m := c.w.node(address)
 	m.down(m.terminate)()
+}
+
+func (c tortured) Kill(address string) (start func()) {
+	m := c.w.node(address)
+	return m.down(m.crash)
+}
+
+func (c tortured) AllowExit(address string) (end func()) {
+	m := c.w.node(address)
+	m.mayExit++
+	return func() { m.mayExit-- }
+}
+
+func (c tortured) Folder(address string) (vfs.FS, string) { return c.w.node(address).files, folder }
+
+func (c tortured) Isolate(addresses []string) (heal func()) {
+	links := c.w.across(func(m *machine) bool { return slices.Contains(addresses, m.String()) })
+	for _, l := range links {
+		l.cut++
+	}
+	return func() {
+		for _, l := range links {
+			l.cut--
+		}
+	}
+}
+
+func (c tortured) StartServer(shard string) (address string, stop func()) {
+	m := c.w.newMachine()
+	m.settings = map[string]string{"shard": shard, "join": "", "region": "", "shards": "0", "cluster-secret": ""}
+	m.start()
+	return m.String(), func() { m.down(m.crash) }
 }

@@ -26,25 +26,26 @@ const nodeAlias = "127.0.0.1:"
 // actor is one process of an application or an operator. Its clients connect on first use, which is not safe for concurrent use.
 type actor struct {
 	*run
-	name    string
-	user    string
-	feature *feature
-	topic   *topic
-	group   *group
-	member  int // the index in the group
+	name         string
+	user, secret string
+	feature      *feature
+	topic        *topic
+	group        *group
+	member       int // the index in the group
 
 	load context.Context //nolint:containedctx // ends when the actor's load does
 
-	client   *client.Client
-	producer *client.Producer
-	channel  *grpc.ClientConn
-	state    any // that a feature keeps between its calls
+	client     *client.Client
+	producer   *client.Producer
+	channel    *grpc.ClientConn
+	javaClient *javaClient
+	state      any // that a feature keeps between its calls
 
 	connections connections
 }
 
 func (r *run) newActor(name string, f *feature, t *topic) *actor {
-	return &actor{run: r, name: name, user: application, feature: f, topic: t, connections: connections{open: map[int]net.Conn{}}}
+	return &actor{run: r, name: name, user: application, secret: userSecret, feature: f, topic: t, connections: connections{open: map[int]net.Conn{}}}
 }
 
 // stateOf returns what the actor's feature keeps between its calls.
@@ -62,6 +63,16 @@ func (a *actor) repeat(load context.Context, pause time.Duration, step func(*act
 		step(a)
 	}
 }
+
+// servers returns the addresses that have the actor's topic.
+func (a *actor) servers() []string {
+	if a.topic != nil && a.topic.server != "" {
+		return []string{a.topic.server}
+	}
+	return a.cluster.Nodes()
+}
+
+func (a *actor) anyNode() string { return pick(a.random, a.servers()...) }
 
 // protocol chooses among those that the seed has and the feature can use.
 func (a *actor) protocol() protocol { return pick(a.random, a.protocolsOf(a.feature)...) }
@@ -97,7 +108,9 @@ func (a *actor) close() {
 		defer cancel()
 		_ = a.client.Shutdown(ctx) // whatever is not committed comes again
 	}
+	a.client, a.producer = nil, nil
 	a.closeChannel()
+	a.stopJava()
 }
 
 var errCrashed = errors.New("the client has crashed")
@@ -150,4 +163,10 @@ func (c *connections) crash() {
 	for _, conn := range c.open {
 		conn.Close()
 	}
+}
+
+func (c *connections) hasCrashed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.crashed
 }

@@ -21,8 +21,12 @@ const (
 func (a *actor) drain() bool {
 	open := []violation{{rule: "liveness", text: "the topic was never audited"}}
 	for period.Sleep(a.ctx, auditPause) {
-		idle := a.checkIdle()
-		if err := a.audit(); err != nil {
+		start := a.now()
+		idle, err := a.checkIdle(), a.audit()
+		if a.outlast(start) {
+			continue
+		}
+		if err != nil {
 			if a.ctx.Err() == nil {
 				open = []violation{{rule: "liveness", text: fmt.Sprintf("cannot read %s: %v", a.topic, err)}}
 			}
@@ -72,10 +76,11 @@ func (a *actor) checkIdle() error {
 
 // audit reads the whole topic, and then the dead letters of its groups.
 func (a *actor) audit() error {
-	copies, err := a.readTopic()
+	copies, starts, err := a.readTopic()
 	if err != nil {
 		return err
 	}
+	a.locked(func() { a.topic.starts = starts })
 	for _, m := range a.snapshot() {
 		var known []*event
 		a.locked(func() { m.copies, known = copies[m.number], m.find(read, nil) })
@@ -100,24 +105,26 @@ func (a *actor) snapshot() (messages []*message) {
 	return messages
 }
 
-// readTopic returns the places of all messages, by number.
-func (a *actor) readTopic() (map[int][]place, error) {
-	reader, err := admin.Connect(a.ctx, a.anyNode(), admin.Options{Dial: a.dial, AccessKey: a.user, SecretKey: userSecret})
+// readTopic returns the places of all messages by number, and the first offsets above 0.
+func (a *actor) readTopic() (copies map[int][]place, starts []place, err error) {
+	reader, err := a.connectReader()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer func() { _ = reader.Close() }() // it has only read
 	route, err := reader.Route(a.ctx, a.topic.name)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	copies := map[int][]place{}
+	copies = map[int][]place{}
 	for _, q := range route.ReadQueues() {
+		start := place{shard: q.Broker, queue: int(q.ID)}
 		for page := (admin.Pulled{Max: 1}); page.Next < page.Max; {
 			next := page.Next
 			if page, err = reader.Pull(a.ctx, q, next, 1000, "*", 0); err != nil {
-				return nil, err
+				return nil, nil, err
 			}
+			start.offset = page.Min
 			for i, stored := range page.Messages {
 				at := place{q.Broker, int(q.ID), stored.Offset}
 				if stored.Offset != next+int64(i) {
@@ -128,8 +135,15 @@ func (a *actor) readTopic() (map[int][]place, error) {
 				}
 			}
 		}
+		if start.offset > 0 {
+			starts = append(starts, start)
+		}
 	}
-	return copies, nil
+	return copies, starts, nil
+}
+
+func (a *actor) connectReader() (*admin.Client, error) {
+	return admin.Connect(a.ctx, a.anyNode(), admin.Options{Dial: a.dial, AccessKey: a.user, SecretKey: a.secret})
 }
 
 func (a *actor) readDeadLetters(g *group) error {

@@ -1,7 +1,6 @@
 package torture
 
 import (
-	"context"
 	"path"
 	"slices"
 	"time"
@@ -22,18 +21,11 @@ func init() {
 // backupPlace keeps an actor's backups, so that all but the first are incremental.
 type backupPlace struct{ *archive.Archive }
 
-// anyNodeAPI makes each request at another node.
-type anyNodeAPI struct{ *actor }
-
-func (a anyNodeAPI) Do(ctx context.Context, method, route string, in, out any) error {
-	return a.api().Do(ctx, method, route, in, out)
-}
-
 // backUpAndRestore requires that a restored log has each message at the place that was acknowledged before the backup began.
 func backUpAndRestore(a *actor) {
 	backups := stateOf[backupPlace](a)
 	if backups.Archive == nil {
-		backups.Archive, a.user = &archive.Archive{Place: folders.Folder(vfs.NewMem(), "backups")}, administrator
+		backups.Archive = &archive.Archive{Place: folders.Folder(vfs.NewMem(), "backups")}
 	}
 	e := a.operation("")
 	if !a.complete(e, func() error {
@@ -47,21 +39,22 @@ func backUpAndRestore(a *actor) {
 		a.fail("backup", nil, "the backup cannot be restored: %v", err)
 		return
 	}
-	var missing []violation
-	a.locked(func() {
-		c := &checker{history: a.history}
+	a.inspect(func(c *checker) {
 		for _, m := range a.messages {
-			for _, send := range m.find(sent, nil, succeeded) {
-				if send.end < e.start && send.place.known() && !slices.Contains(restored[m.number], send.place) && !c.removed(m, send.place.shard) {
-					c.violate("backup", nil, []*message{m}, "%s was acknowledged before the backup, and is not restored at %s", m, send.place)
+			for _, at := range c.acknowledgedPlaces(m, e.start) {
+				if !slices.Contains(restored[m.number], at) && m.topic.name != importedTopic && !c.expiredBefore(restored, m, at) {
+					c.violate("backup", nil, []*message{m}, "%s was acknowledged before the backup, and is not restored at %s", m, at)
 				}
 			}
 		}
-		missing = c.violations
 	})
-	if missing != nil {
-		a.abort(missing...)
-	}
+}
+
+// expiredBefore reports whether retention may have deleted a message: then no earlier one of its queue is restored.
+func (c *checker) expiredBefore(restored map[int][]place, m *message, at place) bool {
+	return c.disturbed(0, forever, having(Expires)) && !slices.ContainsFunc(m.topic.messages, func(other *message) bool {
+		return slices.ContainsFunc(restored[other.number], func(p place) bool { return p.sameQueue(at) && p.offset < at.offset })
+	})
 }
 
 // restoreNewest returns the places of the messages in the restored logs, by number.
@@ -84,10 +77,12 @@ func (a *actor) restoreNewest(backups *archive.Archive) (map[int][]place, error)
 				if err != nil {
 					return err
 				}
+				if rest = rest[size:]; string(r.Topic) == ballastTopic {
+					continue
+				}
 				if m := a.identify(r.Body); m != nil && m.topic.name == string(r.Topic) {
 					places[m.number] = append(places[m.number], place{shard.Name, int(r.QueueID), int64(r.QueueOffset)})
 				}
-				rest = rest[size:]
 			}
 			return nil
 		})

@@ -2,6 +2,7 @@ package torture
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -17,11 +18,18 @@ type checker struct {
 	*history
 	topic      *topic
 	violations []violation
+	losses     []*event
+	unclaimed  int // offsets that retention has deleted, and whose messages nobody knows
+}
+
+// newChecker needs the history's lock for as long as the checker is used.
+func newChecker(h *history, t *topic) *checker {
+	return &checker{history: h, topic: t, losses: slices.DeleteFunc(slices.Clone(h.disturbances), func(e *event) bool { return e.kind != loss })}
 }
 
 // check returns the violations in the history of a topic. The caller holds the history's lock.
 func check(h *history, t *topic) []violation {
-	c := &checker{history: h, topic: t}
+	c := newChecker(h, t)
 	c.checkOffsets()
 	for _, m := range t.messages {
 		c.checkCopies(m)
@@ -50,4 +58,16 @@ func (c *checker) violate(rule string, g *group, messages []*message, format str
 // await notes something that has to happen before the end of the run.
 func (c *checker) await(rule string, g *group, m *message, format string, args ...any) {
 	c.violations = append(c.violations, violation{rule: rule, text: fmt.Sprintf(format, args...), group: g, messages: []*message{m}, pending: true})
+}
+
+// inspect ends the run if a rule that an actor checks by itself is broken.
+func (a *actor) inspect(rule func(*checker)) {
+	var c *checker
+	a.locked(func() {
+		c = newChecker(a.history, a.topic)
+		rule(c)
+	})
+	if c.violations != nil {
+		a.abort(c.violations...)
+	}
 }

@@ -16,9 +16,9 @@ func (c *checker) checkDelivery(g *group, m *message) {
 		}
 	}
 	least, most := c.bounds(m)
-	// The removal of a shard waits for groups, but not for broadcast members that are away.
-	owed := len(m.copies) > 0 || least > 0 && !g.broadcast
-	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil {
+	// The removal of a shard waits for groups, but not for broadcast members that are away. Retention waits for nobody.
+	owed := len(m.copies) > 0 || least > 0 && !g.broadcast && !c.disturbed(0, forever, having(Expires))
+	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil && !c.lostRetry(g, m) {
 		c.await("delivered", g, m, "%s has not handled %s, and has no dead letter of it", g, m)
 	}
 	switch {
@@ -30,6 +30,11 @@ func (c *checker) checkDelivery(g *group, m *message) {
 	}
 }
 
+// lostRetry reports whether a loss may have taken the copy that a member has sent back.
+func (c *checker) lostRetry(g *group, m *message) bool {
+	return !g.leased && slices.ContainsFunc(m.find(handled, g, refused), func(e *event) bool { return c.undone(e.end, e.end+aftermath, place{}) })
+}
+
 // replayed reports whether an operator has had the group consume again before a time.
 func (c *checker) replayed(g *group, m *message, before time.Duration) bool {
 	return c.disturbed(m.events[0].start, before, func(e *event) bool { return e.traits&Replays != 0 && e.group.name == g.name })
@@ -38,7 +43,7 @@ func (c *checker) replayed(g *group, m *message, before time.Duration) bool {
 // checkLeases requires that a message does not come again after its acknowledgement, or while a member has it.
 func (c *checker) checkLeases(g *group, m *message, deliveries []*event) {
 	for _, d := range deliveries {
-		if c.replayed(g, m, d.end) || c.disturbed(m.events[0].start, d.end, having(CutsPower)) {
+		if c.replayed(g, m, d.end) || c.disturbed(m.events[0].start, d.end, having(CutsPower|LosesData)) {
 			return
 		}
 		for _, ack := range m.find(acked, g, succeeded) {
@@ -82,7 +87,7 @@ func (c *checker) checkHandlingOrder(g *group) {
 	}
 	var list []located
 	for _, m := range c.topic.messages {
-		if at := firstPlace(m); m.sequence() != "" && at.known() && g.subscribes(m) && m.find(deadLetter, g) == nil && slices.Contains(m.copies, at) {
+		if at := c.firstPlace(m); m.sequence() != "" && at.known() && g.subscribes(m) && m.find(deadLetter, g) == nil && slices.Contains(m.copies, at) {
 			list = append(list, located{m, at})
 		}
 	}

@@ -18,18 +18,20 @@ func (c *checker) bounds(m *message) (least, most int) {
 			most += clientRetries
 		}
 		// A spool has one copy, which leaves the node as soon as that reaches a leader.
-		if e.outcome == succeeded && !(e.spooled && c.disturbed(e.start, e.end+Patience, having(LosesDisk))) {
+		lost := e.spooled && c.disturbed(e.start, e.end+Patience, having(LosesDisk)) || !m.synced && c.undone(e.start, e.end, e.place)
+		if e.outcome == succeeded && !lost {
 			least++
 		}
 	}
 	if m.topic.deduplicates() {
-		least, most = min(least, 1), min(most, 1)
+		if least = min(least, 1); !c.displaced(m) {
+			most = min(most, 1)
+		}
 	}
-	switch {
-	case m.find(recalled, nil, succeeded) != nil:
-		return 0, 0
-	case m.find(recalled, nil, unknown) != nil:
-		return 0, most
+	for _, e := range m.find(recalled, nil, succeeded, unknown) {
+		if least = 0; e.outcome == succeeded && c.lossDuring(m.events[0].start, e.end, place{}) == nil {
+			most = 0
+		}
 	}
 	return least, most
 }
@@ -41,35 +43,58 @@ func (c *checker) removed(m *message, shard string) bool {
 	})
 }
 
+// acknowledgedPlaces returns those that the cluster has named before a time, and has not given up since.
+func (c *checker) acknowledgedPlaces(m *message, before time.Duration) (places []place) {
+	for _, send := range m.find(sent, nil, succeeded) {
+		if send.end < before && send.place.known() && !c.removed(m, send.place.shard) && !c.displaced(m) {
+			places = append(places, send.place)
+		}
+	}
+	return places
+}
+
 // checkCopies requires that an acknowledged message is stored where it was seen, and that no message is stored more often than it was sent.
 func (c *checker) checkCopies(m *message) {
 	least, most := c.bounds(m)
-	places := m.places()
+	places := c.placesOf(m)
 	seen := len(places) > 0 || slices.ContainsFunc(m.events, func(e *event) bool { return e.kind == delivered })
 	switch {
 	case most == 0 && seen:
 		c.violate("never visible", nil, []*message{m}, "%s was refused, rolled back or recalled, but is visible", m)
 	case len(places) > most:
 		c.violate("stored once", nil, []*message{m}, "%s is at %v, and its sends explain only %d copies", m, places, most)
-	case len(places) < least && !c.removed(m, ""):
+	case len(places) >= least || c.removed(m, ""):
+	case c.unclaimed >= least-len(places):
+		c.unclaimed -= least - len(places)
+	default:
 		c.await("stored", nil, m, "%s was acknowledged %d times, and is at %v", m, least, places)
 	}
 	for _, at := range places {
-		if !slices.Contains(m.copies, at) && !c.removed(m, at.shard) {
+		if !slices.Contains(m.copies, at) && !c.topic.expired(at) && !c.removed(m, at.shard) {
 			c.await("stored", nil, m, "%s is no longer at %s", m, at)
 		}
 	}
 }
 
-// checkOffsets requires that no offset has two messages.
+// checkOffsets requires that no offset has two messages, and counts the unclaimed ones.
 func (c *checker) checkOffsets() {
 	owners := map[place]*message{}
 	for _, m := range c.topic.messages {
-		for _, at := range m.places() {
+		for _, at := range c.placesOf(m) {
 			if other := owners[at]; other != nil && !c.removed(other, at.shard) {
 				c.violate("offsets", nil, []*message{other, m}, "%s has both %s and %s", at, other, m)
 			}
 			owners[at] = m
+		}
+	}
+	for _, start := range c.topic.starts {
+		if c.unclaimed += int(start.offset); !c.disturbed(0, forever, having(Expires)) {
+			c.violate("stored", nil, nil, "%s begins at %s without retention", c.topic, start)
+		}
+	}
+	for at, m := range owners {
+		if c.topic.expired(at) && !c.removed(m, at.shard) {
+			c.unclaimed--
 		}
 	}
 }
@@ -81,8 +106,11 @@ func (c *checker) checkBatch(m *message) {
 	}
 }
 
-// firstPlace returns the lowest offset of a message whose copies are all in one queue.
-func firstPlace(m *message) (first place) {
+// firstPlace returns the lowest offset of a message whose copies are all in one queue, unless it is displaced.
+func (c *checker) firstPlace(m *message) (first place) {
+	if c.displaced(m) {
+		return place{}
+	}
 	for i, at := range m.places() {
 		if i > 0 && !at.sameQueue(first) {
 			return place{}
@@ -99,7 +127,7 @@ func (c *checker) checkKeyOrder(m *message) {
 	if m.follows == nil || m.follows.find(sent, nil, succeeded) == nil {
 		return
 	}
-	before, after := firstPlace(m.follows), firstPlace(m)
+	before, after := c.firstPlace(m.follows), c.firstPlace(m)
 	if !before.known() || !after.known() {
 		return
 	}

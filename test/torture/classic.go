@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client"
+	classic "github.com/metaqio/metaq/internal/transport/protocol"
 	wire "github.com/metaqio/metaq/message"
 )
 
@@ -22,7 +23,7 @@ func must[T any](value T, err error) T {
 func (a *actor) classic() *client.Client {
 	if a.client == nil {
 		a.client = must(client.New(nodeAlias+"1;"+nodeAlias+"2;"+nodeAlias+"3",
-			client.WithDialer(a.dial), client.WithName(strings.ReplaceAll(a.name, " ", "-")), client.WithCredentials(a.user, userSecret), client.WithLogger(nil)))
+			client.WithDialer(a.dial), client.WithName(strings.ReplaceAll(a.name, " ", "-")), client.WithCredentials(a.user, a.secret), client.WithLogger(nil)))
 	}
 	return a.client
 }
@@ -104,6 +105,10 @@ func (a *actor) classicReceiver(filter string) (receiver, error) {
 				ack:     func(ctx context.Context) error { return r.Ack(ctx, d) },
 				release: func(ctx context.Context) error { return r.Later(ctx, d, releaseTime) },
 				ackAndSend: func(ctx context.Context, output *message) result {
+					if a.oneIn(3) {
+						receipt := classic.XAReceipt{Group: []byte(a.group.name), Topic: []byte(a.topic.name), Text: []byte(d.Property(wire.PropertyPopReceipt))}
+						return a.transactXA(d.Broker, []*message{output}, receipt)
+					}
 					return classicResult(r.AckAndSend(ctx, a.classicProducer(), []*client.Delivery{d}, output.forClassic()))
 				},
 			})

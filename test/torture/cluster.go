@@ -3,6 +3,8 @@ package torture
 import (
 	"context"
 	"net"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Cluster is the environment of a run. Its methods may be called concurrently.
@@ -13,12 +15,22 @@ type Cluster interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	// Faults returns the faults that the environment can inject.
 	Faults() []Fault
-	// AddNode starts a node with an empty folder, and returns its address.
-	AddNode() string
-	// RemoveNode calls remove, during which the node may exit, and then discards the node.
-	RemoveNode(address string, remove func())
+	// AddNode starts a node with an empty folder in a region, and returns its address.
+	AddNode(region string) string
+	// RemoveNode discards a node.
+	RemoveNode(address string)
 	// Restart stops a node with SIGTERM, and starts it again.
 	Restart(address string)
+	// Kill ends a node with SIGKILL, and keeps it down until start is called.
+	Kill(address string) (start func())
+	// AllowExit lets a node exit by itself until end is called. At any other time that is a violation.
+	AllowExit(address string) (end func())
+	// Folder returns the data folder of a node that is down. It is valid until the caller waits for anything.
+	Folder(address string) (disk vfs.FS, folder string)
+	// Isolate cuts the links between some nodes and the others until heal is called. Clients reach both sides.
+	Isolate(addresses []string) (heal func())
+	// StartServer starts a single server with a shard of the given name. No fault strikes it.
+	StartServer(shard string) (address string, stop func())
 }
 
 // Fault is something that happens to a node. Inject returns when the fault is over.
@@ -45,12 +57,17 @@ const (
 	MovesKeys                     // order keys may get other queues
 	Replays                       // a group gets messages again
 	Throttles                     // sends may be refused while later ones pass
+	LosesData                     // the end of a log may be lost, and the cluster then announces that
+	Forks                         // what is lost comes back by a salvage
+	NeedsData                     // an operation that is not repeated after such a loss
+	Expires                       // retention deletes messages
 )
 
 // MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.
 func (t Trait) MayOverlap(further Trait, async bool) bool {
 	both, either := t&further, t|further
-	return both&Exclusive == 0 && !(async && (both&Forgets != 0 || either&(Kills|Retires) == Kills|Retires))
+	return both&(Exclusive|LosesData) == 0 && either&(LosesData|NeedsData) != LosesData|NeedsData &&
+		!(async && (both&Forgets != 0 || either&(Kills|Retires) == Kills|Retires))
 }
 
 // The users of a run. The administrator is the cluster's initial user.
@@ -60,12 +77,16 @@ const (
 	userSecret    = "the key of a test"
 )
 
-// Settings returns the server settings that the workload relies on.
-func Settings() map[string]string {
-	return map[string]string{
+// Settings returns the server settings that the workload relies on. Most seeds have a region, so that they can have a standby.
+func Settings(seed uint64) map[string]string {
+	settings := map[string]string{
 		"initial-user": `{"username":"` + administrator + `","password":"` + userSecret + `"}`, "require-authentication": "true",
 		"auto-create-topics": "false", "auto-create-groups": "false",
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
-		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s",
+		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
 	}
+	if seed%7 != 0 {
+		settings["region"] = east
+	}
+	return settings
 }

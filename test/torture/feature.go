@@ -11,6 +11,10 @@ type feature struct {
 	name string
 	// protocols are those that the feature can use; nil means that it needs no choice.
 	protocols []protocol
+	// rare leaves a feature to fewer seeds, because it is slow or excuses much.
+	rare bool
+	// java says that the feature needs [Options.Java].
+	java bool
 
 	// produce sends a few messages. It is called repeatedly for each topic that has the feature.
 	produce func(*actor)
@@ -24,7 +28,10 @@ type feature struct {
 	operate func(*actor)
 	// change alters the cluster's nodes or shards. It is scheduled like a fault, and returns when the change is complete.
 	change func(*actor)
-	traits Trait // of change
+	// prepare and conclude, if set, run before and after the episode of a change, without faults. prepare returns whether the change is possible.
+	prepare  func(*actor) bool
+	conclude func(*actor)
+	traits   Trait // of the operations
 
 	// check is a rule that only this feature has. It is called for each message of a topic with the feature.
 	check func(*checker, *message)
@@ -36,6 +43,10 @@ var features []*feature
 func register(f feature) {
 	features = append(features, &f)
 	slices.SortFunc(features, func(a, b *feature) int { return strings.Compare(a.name, b.name) })
+}
+
+func featureNamed(name string) *feature {
+	return features[slices.IndexFunc(features, func(f *feature) bool { return f.name == name })]
 }
 
 // protocol is a way to reach the cluster.
@@ -54,6 +65,7 @@ type groupKind struct {
 	resets    bool // members follow a reset
 	endless   bool // a failing message never becomes a dead letter
 	fifo      bool // the group has the flag orderly
+	renewed   bool // the server renews a lease until the member ends it
 
 	wants func(*message) bool // the messages that the group has to get; nil: all
 }

@@ -41,7 +41,7 @@ func (a *actor) closeChannel() {
 // signed adds the headers of a call.
 func (a *actor) signed(ctx context.Context) context.Context {
 	const date = "20260101T000000Z"
-	mac := hmac.New(sha1.New, []byte(userSecret))
+	mac := hmac.New(sha1.New, []byte(a.secret))
 	mac.Write([]byte(date))
 	return metadata.AppendToOutgoingContext(ctx, "x-mq-client-id", a.name, "x-mq-language", "JAVA", "x-mq-date-time", date,
 		"authorization", fmt.Sprintf("MQv2-HMAC-SHA1 Credential=%s, SignedHeaders=x-mq-date-time, Signature=%X", a.user, mac.Sum(nil)))
@@ -60,9 +60,13 @@ func (a *actor) grpcResult(answer interface{ GetStatus() *v2.Status }, err error
 	r := result{outcome: refused, err: fmt.Errorf("%v: %s", status.GetCode(), status.GetMessage())}
 	if status.GetCode() == v2.Code_PROXY_TIMEOUT {
 		r.outcome = unknown
+	} else if status.GetCode() == v2.Code_INVALID_RECEIPT_HANDLE {
+		r.err = fmt.Errorf("%w: %s", errInvalidReceipt, status.GetMessage())
 	}
 	return r
 }
+
+var errInvalidReceipt = errors.New("the receipt is not valid")
 
 func (t *topic) resource() *v2.Resource { return &v2.Resource{Name: t.name} }
 
@@ -117,7 +121,7 @@ func (a *actor) receiveGRPC(ctx context.Context, filter string) (list []leased, 
 	stream, err := a.stub().ReceiveMessage(ctx, &v2.ReceiveMessageRequest{
 		Group: a.group.resource(), MessageQueue: &v2.MessageQueue{Topic: a.topic.resource()}, BatchSize: popBatch,
 		FilterExpression:  &v2.FilterExpression{Type: v2.FilterType_TAG, Expression: filter},
-		InvisibleDuration: durationpb.New(leaseTime), LongPollingTimeout: durationpb.New(pollTime),
+		InvisibleDuration: durationpb.New(leaseTime), LongPollingTimeout: durationpb.New(pollTime), AutoRenew: a.group.renewed,
 	})
 	for err == nil {
 		var answer *v2.ReceiveMessageResponse
@@ -138,8 +142,12 @@ func (a *actor) receiveGRPC(ctx context.Context, filter string) (list []leased, 
 
 func (a *actor) grpcLease(m *v2.Message, requested time.Duration) leased {
 	system, group, topic := m.GetSystemProperties(), a.group.resource(), a.topic.resource()
+	got := arrival{body: m.GetBody(), attempt: int(system.GetDeliveryAttempt()), requested: requested, lease: leaseTime}
+	if a.group.renewed {
+		got.lease = 0
+	}
 	return leased{
-		arrival: arrival{body: m.GetBody(), attempt: int(system.GetDeliveryAttempt()), requested: requested, lease: leaseTime},
+		arrival: got,
 		ack: func(ctx context.Context) error {
 			entries := []*v2.AckMessageEntry{{MessageId: system.GetMessageId(), ReceiptHandle: system.GetReceiptHandle()}}
 			return a.grpcResult(a.stub().AckMessage(a.signed(ctx), &v2.AckMessageRequest{Group: group, Topic: topic, Entries: entries})).err

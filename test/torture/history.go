@@ -32,6 +32,8 @@ const (
 	fault      eventKind = "fault"
 	operation  eventKind = "operation"
 	membership eventKind = "membership"
+	disaster   eventKind = "disaster" // an episode that may lose data
+	loss       eventKind = "loss"     // the time for which the cluster has announced that a shard lacks entries
 )
 
 type outcome string
@@ -61,7 +63,7 @@ type event struct {
 	message    *message
 	topic      *topic // of the actor
 	group      *group
-	place      place         // of an operation, the shard that it removes
+	place      place         // of an operation, the shard that it removes; of a loss, its shard
 	lease      time.Duration // of a delivery; 0 if the client cannot know when it ends
 	traits     Trait
 	spooled    bool // of a send
@@ -90,7 +92,7 @@ func (e *event) String() string {
 	if e.message != nil {
 		fmt.Fprintf(&text, " of %d", e.message.number)
 	}
-	if e.place.known() && e.kind != operation {
+	if e.place.known() && e.message != nil {
 		fmt.Fprintf(&text, " at %s", e.place)
 	}
 	if e.spooled {

@@ -16,16 +16,29 @@ import (
 // The HTTP API. Each request goes to a random node.
 
 func (a *actor) api() *apiclient.Client {
-	return &apiclient.Client{Address: a.anyNode(), AccessKey: a.user, SecretKey: userSecret, Dial: a.dial}
+	return &apiclient.Client{Address: a.anyNode(), AccessKey: a.user, SecretKey: a.secret, Dial: a.dial}
+}
+
+func (a *actor) administratorAPI() *apiclient.Client {
+	api := a.api()
+	api.AccessKey, api.SecretKey = administrator, userSecret
+	return api
 }
 
 // administer makes a request as the administrator.
 func (a *actor) administer(method, path string, in, out any) error {
 	ctx, cancel := a.call()
 	defer cancel()
-	api := a.api()
-	api.AccessKey = administrator
-	return api.Do(ctx, method, path, in, out)
+	return a.administratorAPI().Do(ctx, method, path, in, out)
+}
+
+// anyNodeAPI makes each request of a tool at another node, as the administrator.
+type anyNodeAPI struct{ *actor }
+
+func (a anyNodeAPI) Do(ctx context.Context, method, route string, in, out any) error {
+	api := a.administratorAPI()
+	api.Timeout = commandTime
+	return api.Do(ctx, method, route, in, out)
 }
 
 func hasStatus(err error, status int) bool {

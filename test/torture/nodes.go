@@ -10,10 +10,12 @@ import (
 
 const minNodes, maxNodes = 3, 5
 
+const resizeName, restartName = "add or remove node", "rolling restart"
+
 func init() {
 	register(feature{name: "move lead", traits: Survivable, operate: moveLead})
-	register(feature{name: "add or remove node", traits: Exclusive | Retires | MovesShards, change: resizeCluster})
-	register(feature{name: "rolling restart", traits: Exclusive, change: restartNodes})
+	register(feature{name: resizeName, traits: Exclusive | Retires | MovesShards, change: resizeCluster})
+	register(feature{name: restartName, traits: Exclusive, change: restartNodes})
 }
 
 func moveLead(a *actor) {
@@ -31,22 +33,25 @@ func moveLead(a *actor) {
 }
 
 func resizeCluster(a *actor) {
-	if nodes := len(a.cluster.Nodes()); nodes == minNodes || nodes < maxNodes && a.oneIn(3) {
-		node := a.cluster.AddNode()
+	if nodes := len(a.cluster.Nodes()); nodes > minNodes && (nodes == maxNodes || !a.oneIn(3)) {
+		a.removeNode(a.anyNode())
+	} else if status, known := a.awaitStatus(); known {
+		node := a.cluster.AddNode(status.ActiveRegion)
 		a.complete(a.operation("adds "+node), func() error {
 			return a.command(func(ctx context.Context, o operator.Client) (string, error) { return o.Add(ctx, node, false) })
 		})
-		return
 	}
-	node := a.anyNode()
-	a.cluster.RemoveNode(node, func() {
-		a.complete(a.operation("removes "+node), func() error {
-			status, _ := a.status() // it has no leader after an error
-			if status.Leader != "" && !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return n.Address == node }) {
-				return nil // an earlier attempt has succeeded
-			}
-			return a.command(func(ctx context.Context, o operator.Client) (string, error) { return o.Remove(ctx, node, false) })
-		})
+}
+
+func (a *actor) removeNode(node string) {
+	defer a.cluster.AllowExit(node)()
+	defer a.cluster.RemoveNode(node)
+	a.complete(a.operation("removes "+node), func() error {
+		status, _ := a.status() // it has no leader after an error
+		if status.Leader != "" && !slices.ContainsFunc(status.Nodes, func(n health.NodeStatus) bool { return n.Address == node }) {
+			return nil // an earlier attempt has succeeded
+		}
+		return a.command(func(ctx context.Context, o operator.Client) (string, error) { return o.Remove(ctx, node, false) })
 	})
 }
 

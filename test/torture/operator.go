@@ -10,16 +10,16 @@ import (
 // commandTime is how long an operator waits for a command of the cluster.
 const commandTime = time.Minute
 
-// operator is the client behind the commands "metaq cluster", at a random node.
-func (r *run) operator() operator.Client {
-	return operator.Client{Address: r.anyNode(), Secret: r.options.Secret, Dial: r.cluster.Dial}
+// operatorAt is the client behind the commands "metaq cluster".
+func (r *run) operatorAt(node string) operator.Client {
+	return operator.Client{Address: node, Secret: r.options.Secret, Dial: r.cluster.Dial}
 }
 
 // command runs one command of the cluster.
 func (a *actor) command(run func(context.Context, operator.Client) (string, error)) error {
 	ctx, cancel := context.WithTimeout(a.ctx, commandTime)
 	defer cancel()
-	statement, err := run(ctx, a.operator())
+	statement, err := run(ctx, a.operatorAt(a.run.anyNode()))
 	a.log("%s is told %q, %v", a.name, statement, err)
 	return err
 }

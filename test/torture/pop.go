@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -20,6 +21,7 @@ func init() {
 	register(feature{name: "pop", protocols: allProtocols, group: groupKind{leased: true, retries: true, resets: true}, consume: consume})
 	register(feature{name: "ordered pop", protocols: []protocol{overClassic, overHTTP}, group: groupKind{leased: true, ordered: true, resets: true, endless: true}, consume: consume})
 	register(feature{name: "FIFO", protocols: []protocol{overGRPC}, group: groupKind{leased: true, ordered: true, resets: true, fifo: true}, consume: consume})
+	register(feature{name: "gRPC push", protocols: []protocol{overGRPC}, group: groupKind{leased: true, retries: true, resets: true, renewed: true}, consume: consume})
 }
 
 // leased is a message with the requests that its receipt allows.
@@ -39,7 +41,11 @@ func (a *actor) pop(ctx context.Context, filter string, complete func(*actor, *m
 	case overClassic:
 		next, err = a.classicReceiver(filter)
 	case overGRPC:
-		next = a.grpcReceiver(filter, v2.ClientType_SIMPLE_CONSUMER, nil)
+		kind := v2.ClientType_SIMPLE_CONSUMER
+		if a.group.renewed {
+			kind = v2.ClientType_PUSH_CONSUMER
+		}
+		next = a.grpcReceiver(filter, kind, nil)
 	case overHTTP:
 		next = a.httpReceiver(filter)
 	}
@@ -67,7 +73,7 @@ func (a *actor) receiveAll(ctx context.Context, next receiver, complete func(*ac
 			case m == nil:
 				_ = a.withReceipt(list[i].ack) // otherwise the message comes again
 			case blocked || a.handle(ctx, m, true) != nil:
-				if blocked = a.group.ordered; !a.oneIn(5) {
+				if blocked = a.group.ordered; a.group.renewed || !a.oneIn(5) {
 					a.settle(released, m, list[i].release)
 				}
 			default:
@@ -78,10 +84,15 @@ func (a *actor) receiveAll(ctx context.Context, next receiver, complete func(*ac
 	return last
 }
 
+// withReceipt repeats a request about a renewed lease, as the official clients do: otherwise that would last for hours.
 func (a *actor) withReceipt(request func(context.Context) error) error {
-	ctx, cancel := a.call()
-	defer cancel()
-	return request(ctx)
+	for {
+		ctx, cancel := a.call()
+		err := request(ctx)
+		if cancel(); err == nil || !a.group.renewed || errors.Is(err, errInvalidReceipt) || a.connections.hasCrashed() || !period.Sleep(a.ctx, time.Second) {
+			return err
+		}
+	}
 }
 
 func (a *actor) acknowledge(m *message, l leased) { a.settle(acked, m, l.ack) }

@@ -6,57 +6,25 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"flag"
 	"fmt"
+	"io"
 	"maps"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/test/torture"
 )
-
-var (
-	firstSeed = flag.Uint64("seed", 1, "the first seed")
-	seeds     = flag.Int("seeds", 1, "how many seeds are played")
-	duration  = flag.Duration("time", 30*time.Second, "for how long faults begin in each seed")
-	logs      = flag.String("logs", "", "a folder for the history and the nodes' logs of each seed")
-)
-
-const secret = "the secret of a cluster under test"
-
-// TestOnProcesses needs a network namespace of its own: start it with test/torture/run.
-func TestOnProcesses(t *testing.T) {
-	network, err := localcluster.NewNetwork()
-	require.NoError(t, err)
-	t.Cleanup(network.Close)
-	hosts := &hosts{network: network}
-	total := torture.NewTotal()
-	for seed := *firstSeed; seed < *firstSeed+uint64(*seeds); seed++ {
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			began := time.Now()
-			c := startProcesses(t, hosts, seed)
-			report := torture.Run(t.Context(), torture.Options{
-				Seed: seed, Cluster: c, Secret: secret, Async: c.settings["durability"] == "async", Duration: *duration, Log: c.historyLog(),
-			})
-			total.Add(report, time.Since(began).Round(time.Second))
-			if report.Violations != nil {
-				t.Errorf("the same features and faults run with: test/torture/run -seed %d -time %s -logs /tmp\n%s", seed, *duration, strings.Join(report.Violations, "\n"))
-			}
-		})
-	}
-	t.Log(total)
-}
 
 // hosts lends the namespaces of a network, which has only a limited number.
 type hosts struct {
@@ -75,10 +43,11 @@ func (h *hosts) take() (*localcluster.Host, error) {
 
 // processes implements [torture.Cluster] with a process and a network namespace for each node.
 type processes struct {
-	t        *testing.T
-	hosts    *hosts
-	logs     string // the beginning of the names of log files
-	settings map[string]string
+	t          *testing.T
+	hosts      *hosts
+	logs       string // the beginning of the names of log files
+	settings   map[string]string
+	smallDisks bool // each node has a file system in memory, which a fault can fill
 
 	mu      sync.Mutex // guards the following, and the nodes
 	program string     // for the next start of any node that is restarted or new
@@ -89,9 +58,9 @@ type processes struct {
 
 type node struct {
 	localcluster.Node
-	host         *localcluster.Host
-	held, frozen int  // how many faults make it so
-	leaving      bool // it may exit
+	host               *localcluster.Host
+	held, frozen, slow int // how many faults make it so
+	mayExit            int // how many faults and operations allow that
 }
 
 type firewallRules struct {
@@ -101,17 +70,17 @@ type firewallRules struct {
 
 // startProcesses begins with the program in METAQ_PREVIOUS_BIN, if that is set and the seed is a multiple of three.
 func startProcesses(t *testing.T, hosts *hosts, seed uint64) *processes {
-	c := &processes{t: t, hosts: hosts, settings: torture.Settings(), program: os.Getenv("METAQ_BIN"), rules: map[int]firewallRules{}}
+	c := &processes{t: t, hosts: hosts, settings: torture.Settings(seed), program: os.Getenv("METAQ_BIN"), rules: map[int]firewallRules{}, smallDisks: seed%4 < 2}
 	c.logs = filepath.Join(cmp.Or(*logs, t.TempDir()), fmt.Sprint("torture-", seed))
 	if seed%3 == 0 {
 		c.program = cmp.Or(os.Getenv("METAQ_PREVIOUS_BIN"), c.program)
 	}
 	maps.Copy(c.settings, map[string]string{
 		"durability": []string{"async", "sync"}[seed%2], "shards": []string{"3", "3", "1", "2"}[seed%4],
-		"segment-bytes": "1MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "disk-max-use": "100", "disk-stop-use": "100",
+		"segment-bytes": fmt.Sprint(segmentBytes), "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "disk-max-use": "100", "disk-stop-use": "100",
 	})
 	for range 3 {
-		c.addNode()
+		c.nodes = append(c.nodes, c.newNode(nil))
 	}
 	t.Cleanup(func() {
 		for _, n := range c.nodes {
@@ -155,7 +124,8 @@ func (c *processes) locked(f func()) {
 	f()
 }
 
-func (c *processes) addNode() *node {
+// newNode has the cluster's settings, and then others.
+func (c *processes) newNode(others map[string]string) *node {
 	host, err := c.hosts.take()
 	if err != nil {
 		panic(err)
@@ -164,12 +134,18 @@ func (c *processes) addNode() *node {
 		Program: host.Inside(c.program), Dir: c.t.TempDir(), Address: host.Address, LogFile: c.logs + "-" + host.IP + ".log",
 		Env: []string{"METAQ_CLUSTER_SECRET=" + secret},
 	}}
-	for _, name := range slices.Sorted(maps.Keys(c.settings)) {
-		n.Args = append(n.Args, "--set="+name+"="+c.settings[name])
+	settings := maps.Clone(c.settings)
+	maps.Copy(settings, others)
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		n.Args = append(n.Args, "--set="+name+"="+settings[name])
 	}
-	c.nodes = append(c.nodes, n)
+	if c.check(os.Mkdir(n.folder(), 0o700)); c.smallDisks {
+		c.check(syscall.Mount("tmpfs", n.folder(), "tmpfs", 0, "size=256m"))
+	}
 	return n
 }
+
+func (n *node) folder() string { return filepath.Join(n.Dir, "data") }
 
 func (c *processes) addresses() (list []string) {
 	for _, n := range c.nodes {
@@ -190,7 +166,7 @@ func (c *processes) start(n *node) {
 // kill requires that the node has not ended by itself.
 func (c *processes) kill(n *node) {
 	if n.held++; n.held == 1 && n.Process != nil {
-		if !n.leaving {
+		if n.mayExit == 0 {
 			c.check(n.CheckRunning())
 		}
 		n.Kill()
@@ -198,7 +174,9 @@ func (c *processes) kill(n *node) {
 }
 
 func (c *processes) discard(n *node) {
-	c.kill(n)
+	if c.kill(n); c.smallDisks {
+		c.check(syscall.Unmount(n.folder(), syscall.MNT_DETACH))
+	}
 	c.hosts.free = append(c.hosts.free, n.host)
 }
 
@@ -221,23 +199,75 @@ func (*processes) Dial(ctx context.Context, network, address string) (net.Conn, 
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-func (c *processes) AddNode() (address string) {
+func (c *processes) AddNode(region string) (address string) {
 	c.locked(func() {
-		n := c.addNode()
+		n := c.newNode(map[string]string{"region": region})
+		c.nodes, address = append(c.nodes, n), n.Address
 		c.start(n)
-		address = n.Address
 	})
 	return address
 }
 
-func (c *processes) RemoveNode(address string, remove func()) {
+func (c *processes) RemoveNode(address string) {
 	n := c.find(address)
-	c.locked(func() { n.leaving = true })
-	remove()
 	c.locked(func() {
 		c.discard(n)
 		c.nodes = slices.DeleteFunc(c.nodes, func(other *node) bool { return other == n })
 	})
+}
+
+func (c *processes) Kill(address string) (start func()) {
+	n := c.find(address)
+	c.locked(func() { c.kill(n) })
+	return func() { c.release(n) }
+}
+
+func (c *processes) AllowExit(address string) (end func()) { return c.allowExit(c.find(address)) }
+
+// allowExit starts a node that has exited again at the end, as a service manager would.
+func (c *processes) allowExit(n *node) (end func()) {
+	c.locked(func() { n.mayExit++ })
+	return func() {
+		c.locked(func() {
+			if n.mayExit--; n.held == 0 && n.CheckRunning() != nil {
+				c.start(n)
+			}
+		})
+	}
+}
+
+func (c *processes) Folder(address string) (vfs.FS, string) {
+	return vfs.Default, c.find(address).folder()
+}
+
+func (c *processes) StartServer(shard string) (address string, stop func()) {
+	var n *node
+	c.locked(func() { n = c.newNode(map[string]string{"shard": shard, "region": "", "shards": "0"}) })
+	c.check(n.Start())
+	return n.Address, func() { c.locked(func() { c.discard(n) }) }
+}
+
+// startJava returns the input and output of java/Driver.java, or nil unless METAQ_TORTURE_JAVA has its class path.
+func (c *processes) startJava() io.ReadWriter {
+	classPath := os.Getenv("METAQ_TORTURE_JAVA")
+	if classPath == "" {
+		return nil
+	}
+	log, err := os.Create(c.logs + "-java.log")
+	require.NoError(c.t, err)
+	defer log.Close()
+	cmd := localcluster.Command(c.t.Context(), "java", "-Xmx500m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Duser.home="+c.logs+"-java", "-cp", classPath, "Driver")
+	cmd.Env, cmd.Stderr = append(cmd.Env, "NAMESRV_ADDR="+strings.Join(c.Nodes(), ";")), log
+	input, err := cmd.StdinPipe()
+	require.NoError(c.t, err)
+	output, err := cmd.StdoutPipe()
+	require.NoError(c.t, err)
+	require.NoError(c.t, cmd.Start())
+	c.t.Cleanup(func() { cmd.Wait() })
+	return struct {
+		io.Reader
+		io.Writer
+	}{output, input}
 }
 
 // Restart starts the current program, so a rolling restart upgrades a cluster of the previous release.
@@ -266,80 +296,5 @@ func (c *processes) release(n *node) {
 	c.locked(func() {
 		n.held--
 		c.start(n)
-	})
-}
-
-func (c *processes) Faults() []torture.Fault {
-	fault := func(name string, traits torture.Trait, inject func(*node)) torture.Fault {
-		return torture.Fault{Name: name, Traits: traits, Inject: func(address string) {
-			if n := c.find(address); n != nil {
-				inject(n)
-			}
-		}}
-	}
-	const peers = "192.0.2.1-192.0.2.99" // not the clients
-	const dropIn, dropOut = "input ip saddr " + peers + " iif != lo drop", "output ip daddr " + peers + " oif != lo drop"
-	return []torture.Fault{
-		fault("crash", torture.Kills, c.crash),
-		fault("outage of all nodes", torture.Kills, c.crashAll),
-		fault("frozen node", 0, c.freeze),
-		fault("partition", 0, func(n *node) { c.filter(n, dropIn, dropOut) }),
-		fault("one-way partition", 0, func(n *node) { c.filter(n, []string{dropIn, dropOut}[rand.N(2)]) }),
-		fault("vanished node", 0, func(n *node) { c.filter(n, "input iif != lo drop", "output oif != lo drop") }),
-		fault("loss", 0, func(n *node) { c.filter(n, "input iif != lo numgen random mod 8 == 0 drop") }),
-	}
-}
-
-// hold waits for as long as a fault lasts.
-func (c *processes) hold() {
-	period.Sleep(c.t.Context(), rand.N(min(*duration/3, []time.Duration{2, 10, 30}[rand.N(3)]*time.Second)))
-}
-
-func (c *processes) crash(n *node) {
-	c.locked(func() { c.kill(n) })
-	c.hold()
-	c.release(n)
-}
-
-func (c *processes) crashAll(*node) {
-	var crashes sync.WaitGroup
-	c.locked(func() {
-		for _, n := range c.nodes {
-			crashes.Go(func() { c.crash(n) })
-		}
-	})
-	crashes.Wait()
-}
-
-// freeze ignores errors, because another fault or an operation may end the process at any time.
-func (c *processes) freeze(n *node) {
-	c.locked(func() {
-		n.frozen++
-		n.Freeze(c.t.Context())
-	})
-	c.hold()
-	c.locked(func() {
-		if n.frozen--; n.frozen == 0 {
-			n.Thaw()
-		}
-	})
-}
-
-// filter gives a node firewall rules for a while.
-func (c *processes) filter(n *node, rules ...string) {
-	var id int
-	c.locked(func() {
-		c.faults++
-		id = c.faults
-		c.rules[id] = firewallRules{n.host, rules}
-		c.check(n.host.AddRules(rules...))
-	})
-	c.hold()
-	c.locked(func() {
-		delete(c.rules, id)
-		c.check(c.hosts.network.Heal())
-		for _, other := range c.rules {
-			c.check(other.host.AddRules(other.rules...))
-		}
 	})
 }

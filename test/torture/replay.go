@@ -47,7 +47,8 @@ func checkReplay(c *checker, m *message) {
 		}
 		last := deliveries[len(deliveries)-1].end
 		if c.disturbed(last, forever, func(e *event) bool {
-			return e.feature == resetName && e.outcome == succeeded && e.start > last && e.group.name == g.name && e.group.topic == c.topic
+			return e.feature == resetName && e.outcome == succeeded && e.start > last && e.group.name == g.name && e.group.topic == c.topic &&
+				c.lossDuring(e.start, e.end, place{}) == nil
 		}) {
 			c.await("reset", g, m, "%s has not got %s again after a reset", g, m)
 		}

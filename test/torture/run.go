@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +27,14 @@ type Options struct {
 	Secret   string        // of the cluster
 	Async    bool          // the cluster's durability
 	Duration time.Duration // for which faults begin
+	// SegmentBytes is the size of the segments of the nodes' logs.
+	SegmentBytes int
+	// With switches on the features whose names begin with one of these texts, and has each episode prefer their changes.
+	With []string
+	// Upgrade begins the run with a rolling restart.
+	Upgrade bool
+	// Java is the input and output of java/Driver.java. Without it, no official client takes part.
+	Java io.ReadWriter
 	// Log gets each event of the history. It may be nil.
 	Log func(format string, args ...any)
 }
@@ -37,6 +47,8 @@ type run struct {
 	cluster   Cluster
 	enabled   []*feature
 	protocols []protocol
+	java      *javaDriver
+	announced map[string]bool // the losses that the cluster has reported; only episodes use it
 
 	ctx        context.Context //nolint:containedctx // ends with the first violation, or when the cluster has had its time to drain
 	cancel     context.CancelFunc
@@ -49,6 +61,7 @@ func Run(ctx context.Context, o Options) Report {
 		o.Log = func(string, ...any) {}
 	}
 	r := &run{history: &history{began: time.Now(), log: o.Log}, random: &random{source: rand.New(rand.NewPCG(o.Seed, 1))}, options: o, cluster: o.Cluster}
+	r.announced, r.java = map[string]bool{}, newJavaDriver(o.Java)
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	defer r.cancel()
 	faults := r.choose()
@@ -60,9 +73,15 @@ func Run(ctx context.Context, o Options) Report {
 
 // choose switches on a random subset of protocols, features and faults, because rare pairs hide behind common ones.
 func (r *run) choose() []Fault {
-	r.protocols = subset(r.random, allProtocols)
+	if r.protocols = subset(r.random, allProtocols); len(r.options.With) > 0 {
+		r.protocols = allProtocols
+	}
 	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {
-		r.enabled = slices.DeleteFunc(subset(r.random, features), func(f *feature) bool { return f.protocols != nil && r.protocolsOf(f) == nil })
+		r.enabled = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool {
+			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil)
+			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3))
+			return !possible || !chosen && !r.demands(f)
+		})
 	}
 	faults := subset(r.random, r.cluster.Faults())
 	var names []string
@@ -74,6 +93,10 @@ func (r *run) choose() []Fault {
 	}
 	r.log("seed %d has %s and %q", r.options.Seed, r.protocols, names)
 	return faults
+}
+
+func (r *run) demands(f *feature) bool {
+	return slices.ContainsFunc(r.options.With, func(prefix string) bool { return strings.HasPrefix(f.name, prefix) })
 }
 
 // usable returns the enabled features that match.
@@ -102,44 +125,17 @@ func (r *run) play(faults []Fault) {
 		a := r.newActor(f.name, f, nil)
 		actors.Go(func() { a.repeat(load, operationPause, f.operate) })
 	}
-	for end := r.now() + r.options.Duration; r.now() < end && period.Sleep(r.ctx, r.upTo(8*time.Second)); {
-		r.episode(faults)
+	end := r.now() + r.options.Duration
+	if r.options.Upgrade {
+		r.episode(featureNamed(restartName), faults)
+	}
+	for r.now() < end && period.Sleep(r.ctx, r.upTo(8*time.Second)) {
+		r.episode(r.chooseChange(), faults)
 	}
 	stop()
 	r.log("the faults are over")
 	defer time.AfterFunc(Patience, r.cancel).Stop()
 	actors.Wait()
-	r.awaitHealth()
-}
-
-// episode has up to three faults and changes overlap, and waits until the cluster has recovered.
-func (r *run) episode(faults []Fault) {
-	changes := r.usable(func(f *feature) bool { return f.change != nil })
-	var traits Trait
-	var acting sync.WaitGroup
-	if len(changes) > 0 && r.oneIn(2) {
-		f := pick(r.random, changes...)
-		traits = f.traits
-		acting.Go(func() {
-			period.Sleep(r.ctx, r.upTo(3*time.Second))
-			f.change(r.newActor(f.name, f, nil))
-		})
-	}
-	for range 1 + r.below(3) {
-		f := pick(r.random, faults...)
-		if !traits.MayOverlap(f.Traits, r.options.Async) {
-			continue
-		}
-		traits |= f.Traits
-		acting.Go(func() {
-			period.Sleep(r.ctx, r.upTo(3*time.Second))
-			node := r.anyNode()
-			e := r.begin(&event{kind: fault, actor: f.Name, feature: f.Name, traits: f.Traits, note: node})
-			f.Inject(node)
-			r.finish(e, result{outcome: succeeded})
-		})
-	}
-	acting.Wait()
 	r.awaitHealth()
 }
 
@@ -159,10 +155,12 @@ func (r *run) until(goal string, step func() error) bool {
 	}
 }
 
-func (r *run) status() (health.Status, error) {
+func (r *run) status() (health.Status, error) { return r.statusAt(r.anyNode()) }
+
+func (r *run) statusAt(node string) (health.Status, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, callTime)
 	defer cancel()
-	return r.operator().Status(ctx)
+	return r.operatorAt(node).Status(ctx)
 }
 
 func (r *run) awaitHealth() bool {
@@ -180,11 +178,29 @@ func checkHealth(status health.Status, nodes int) error {
 		return fmt.Errorf("the cluster has %d nodes, and not %d: %+v", len(status.Nodes), nodes, status)
 	}
 	for _, s := range status.Shards {
-		if s.Leader == "" || s.Waiting != "" || len(s.Nodes) < 3 || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.InSync() }) {
+		if s.Leader == "" || s.Waiting != "" || len(s.Nodes) < 3 || slices.ContainsFunc(s.Nodes, isBehind) {
 			return fmt.Errorf("a shard has not recovered: %+v", s)
 		}
 	}
+	for _, s := range status.Standby {
+		if s.Ready < s.Nodes {
+			return fmt.Errorf("a standby has not recovered: %s", s)
+		}
+	}
 	return nil
+}
+
+func isBehind(n health.NodeStatus) bool { return !n.InSync() && !(n.Standby && n.Counts()) }
+
+// awaitStatus returns the status of a node that knows the control shard's leader.
+func (r *run) awaitStatus() (status health.Status, known bool) {
+	known = r.until("get the status", func() (err error) {
+		if status, err = r.status(); err == nil && status.Leader == "" {
+			return errPending
+		}
+		return err
+	})
+	return status, known
 }
 
 // addService creates a user who may send to and consume a resource.

@@ -2,8 +2,10 @@ package torture
 
 import "context"
 
+const plainName = "plain send"
+
 func init() {
-	register(feature{name: "plain send", protocols: allProtocols, produce: func(a *actor) { a.sendPersistently(a.newMessage(nil)) }})
+	register(feature{name: plainName, protocols: allProtocols, produce: func(a *actor) { a.sendPersistently(a.newMessage(nil)) }})
 }
 
 // attempt records one request that sends messages; request returns a result for each.

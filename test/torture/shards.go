@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -20,13 +19,7 @@ func init() {
 
 // resizeShards adds or removes a shard, so names are used again. A removal that the consumers do not allow in time is called off.
 func resizeShards(a *actor) {
-	var status health.Status
-	known := a.until("get the status", func() (err error) {
-		if status, err = a.status(); err == nil && status.Leader == "" {
-			return errPending
-		}
-		return err
-	})
+	status, known := a.awaitStatus()
 	if !known {
 		return
 	}

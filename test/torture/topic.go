@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -22,7 +23,11 @@ type topic struct {
 	attributes map[string]string
 	features   []*feature
 	groups     []*group
-	messages   []*message // guarded by the history's lock
+	server     string // the single server that has the topic; empty for the cluster
+
+	// The following are guarded by the history's lock.
+	messages []*message
+	starts   []place // the first offsets of the queues that retention has shortened, by the latest audit
 
 	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
 }
@@ -33,18 +38,28 @@ func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
 
 func (t *topic) path() string { return "/topics/" + t.name }
 
+func (t *topic) expired(at place) bool {
+	return slices.ContainsFunc(t.starts, func(start place) bool { return at.sameQueue(start) && at.offset < start.offset })
+}
+
 // newTopic chooses the attributes and the features of a topic.
 func (r *run) newTopic(name string) *topic {
 	t := &topic{run: r, name: name, attributes: pick(r.random, nil, nil, map[string]string{"dedup": "unique-key"}, map[string]string{"consistency": "available"})}
-	consumers := sample(r.random, r.usable(func(f *feature) bool { return f.consume != nil }), maxGroups)
+	consumers := r.sampleFeatures(func(f *feature) bool { return f.consume != nil }, maxGroups)
 	t.features = slices.Concat(
-		sample(r.random, r.usable(func(f *feature) bool { return f.produce != nil }), maxProducers), consumers,
+		r.sampleFeatures(func(f *feature) bool { return f.produce != nil }, maxProducers), consumers,
 		r.usable(func(f *feature) bool { return f.manage != nil }),
 	)
 	for _, f := range consumers {
 		t.groups = append(t.groups, newGroups(t, f)...)
 	}
 	return t
+}
+
+// sampleFeatures returns up to count enabled features that match. Demanded ones come first.
+func (r *run) sampleFeatures(matches func(*feature) bool, count int) []*feature {
+	demanded := sample(r.random, r.usable(func(f *feature) bool { return matches(f) && r.demands(f) }), count-1)
+	return append(demanded, sample(r.random, r.usable(func(f *feature) bool { return matches(f) && !r.demands(f) }), count-len(demanded))...)
 }
 
 // play creates the topic, loads it until load ends, and returns whether its groups have drained it without a violation.
@@ -79,6 +94,13 @@ func (t *topic) play(load context.Context) bool {
 	return auditor.drain()
 }
 
+// playFor is play with a load that also ends after a time.
+func (t *topic) playFor(load context.Context, limit time.Duration) bool {
+	load, stop := context.WithTimeout(load, limit)
+	defer stop()
+	return t.play(load)
+}
+
 func (a *actor) createTopic() bool {
 	t := a.topic
 	t.created = fmt.Sprintf("@%.0f", a.now().Seconds())
@@ -99,4 +121,17 @@ func (a *actor) create(collection, name string, definition any) bool {
 		}
 		return err
 	})
+}
+
+// deleteTopic deletes a topic with its groups.
+func (a *actor) deleteTopic(t *topic) {
+	paths := []string{t.path()}
+	for _, g := range t.groups {
+		paths = append(paths, g.path()+"?topics=true")
+	}
+	for _, path := range paths {
+		a.complete(a.operation("deletes "+path), func() error {
+			return ignoreStatus(a.administer(http.MethodDelete, path, nil, nil), http.StatusNotFound)
+		})
+	}
 }

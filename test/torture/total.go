@@ -32,11 +32,13 @@ func (t *Total) Add(r Report, played time.Duration) {
 	}
 }
 
-// Missed lists the features, the faults, and the pairs of a fault and an operation that no run has reached.
+// Missed lists the features, the faults, and the pairs of a fault and an operation that no simulated run has reached.
 func (t *Total) Missed(faults []Fault) []string {
 	var names []string
 	for _, f := range features {
-		names = append(names, f.name)
+		if !f.java {
+			names = append(names, f.name)
+		}
 	}
 	for _, fault := range faults {
 		names = append(names, fault.Name)

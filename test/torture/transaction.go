@@ -61,9 +61,14 @@ func transact(a *actor) {
 		})
 	}
 	decided.Store(m.id(), decision)
-	if decision == client.Commit && !errors.Is(err, client.ErrCommitRefused) {
+	switch {
+	case decision != client.Commit:
+		a.finish(e, result{outcome: refused, err: err})
+	case !errors.Is(err, client.ErrCommitRefused):
 		a.finish(e, result{outcome: succeeded, err: err})
-	} else {
+	case a.struck(e.start): // a salvage may bring the half message back, and its check then commits it
+		a.finish(e, result{outcome: unknown, err: err})
+	default:
 		a.finish(e, result{outcome: refused, err: err})
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Acknowledge-and-send turns each message with the tag a into one with the tag output, in the same topic.
+// Acknowledge-and-send, or an XA branch with a receipt, turns each message with the tag a into one with the tag output, in the same topic.
 
 const transformName = "transform"
 
@@ -18,7 +18,7 @@ func init() {
 }
 
 func transform(a *actor, input *message, l leased) {
-	output := a.newMessage(func(m *message) { m.tag = "output" })
+	output := a.newMessage(func(m *message) { m.tag, m.synced = "output", true })
 	a.locked(func() { input.outputs = append(input.outputs, output) })
 	a.attempt([]*message{output}, "with the acknowledgement of "+input.String(), func(ctx context.Context) []result { return []result{l.ackAndSend(ctx, output)} })
 }
@@ -30,7 +30,7 @@ func checkOutputs(c *checker, input *message) {
 		return
 	}
 	stored := slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return len(m.places()) == 0 })
-	if _, most := c.bounds(input); len(stored) > most {
+	if _, most := c.bounds(input); len(stored) > most && !slices.ContainsFunc(input.outputs, c.displaced) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
 	} else if len(stored) < len(input.copies) && !g.dead[input.number] {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))

@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,59 +24,100 @@ func init() {
 type branch struct {
 	*actor
 	shard, xid string
+	batch      []*message
+	began      time.Duration
 }
 
-// runBranch plays a transaction manager. It repeats each request until the answer is final, but gives up a prepare at the first error.
 func runBranch(a *actor) {
 	route, err := a.route()
 	if err != nil {
 		return
 	}
-	batch := a.newBatch()
-	b := branch{a, pick(a.random, route...).BrokerName, fmt.Sprintf("1:%08x:", batch[0].number)}
-	var work classic.XAWork
-	var events []*event
+	shard, batch := pick(a.random, route...).BrokerName, a.newBatch()
+	a.attempt(batch, "in a branch of "+shard, func(context.Context) []result {
+		return slices.Repeat([]result{a.transactXA(shard, batch)}, len(batch))
+	})
+}
+
+// transactXA plays a transaction manager. It repeats each request until the answer is final, but gives up a prepare at the first error.
+func (a *actor) transactXA(shard string, batch []*message, receipts ...classic.XAReceipt) result {
+	manager := a.newActor(a.name, a.feature, a.topic) // it recovers from a crash of the application
+	b := branch{actor: manager, shard: shard, xid: fmt.Sprintf("1:%08x:", batch[0].number), batch: batch, began: a.now()}
+	work := classic.XAWork{Receipts: receipts}
 	for _, m := range batch {
 		properties := wire.AppendProperty(wire.AppendProperty(nil, wire.PropertyUniqueKey, m.id()), wire.PropertyTags, m.tag)
 		work.Messages = append(work.Messages, classic.XAMessage{Topic: []byte(a.topic.name), Queue: -1, Properties: properties, Body: m.body()})
-		a.locked(func() { m.due = forever })
-		events = append(events, a.begin(a.event(sent, m, "in a branch of "+b.shard)))
 	}
+	if b.update(func(m *message) { m.synced = true }); a.oneIn(4) {
+		return b.commitAtOnce(work.Append(nil))
+	}
+	b.update(func(m *message) { m.due = forever })
 	code, err := b.ask(classic.ReqXaPrepare, work.Append(nil))
-	prepared := err == nil && code == 0
-	period.Sleep(a.ctx, a.upTo(2*time.Second))
-	answer := result{outcome: refused, err: err}
-	if prepared && !a.oneIn(3) {
-		answer.outcome = succeeded
-		for _, m := range batch {
-			a.locked(func() { m.due = a.now() })
-		}
-		b.end(classic.ReqXaCommit, batch[0], 0)
-	} else if prepared {
-		b.end(classic.ReqXaRollback, batch[0], 0)
-	} else {
-		b.end(classic.ReqXaRollback, batch[0], 0, branches.UnknownXID)
+	period.Sleep(a.ctx, a.upTo(pick(a.random, 100*time.Millisecond, 2*time.Second)))
+	switch {
+	case err != nil || code != 0:
+		b.end(classic.ReqXaRollback, 0, branches.UnknownXID)
+	case a.oneIn(3):
+		b.end(classic.ReqXaRollback, 0)
+	default:
+		b.update(func(m *message) { m.due = a.now() })
+		b.end(classic.ReqXaCommit, 0)
+		return result{outcome: succeeded}
 	}
-	for _, e := range events {
-		a.finish(e, answer)
-	}
+	return result{outcome: refused, err: err}
 }
 
-// end repeats a decision until the shard answers, or is removed. A shard can be removed only when it has no prepared branch.
-func (b branch) end(request int32, m *message, allowed ...branches.Code) {
+func (b branch) update(change func(*message)) {
+	b.locked(func() {
+		for _, m := range b.batch {
+			change(m)
+		}
+	})
+}
+
+// forked reports whether a takeover may have lost the branch, or brought it back.
+func (b branch) forked() (forked bool) {
+	b.locked(func() { forked = b.disturbed(b.began, forever, having(Forks)) })
+	return forked
+}
+
+// commitAtOnce commits in one phase. A repeat that meets a takeover may store the messages again.
+func (b branch) commitAtOnce(work []byte) result {
+	answer := result{outcome: unknown}
+	b.run.until("commit the branch "+b.xid, func() error {
+		code, err := b.ask(classic.ReqXaCommit, work)
+		if forked := b.forked(); err == nil && code == 0 {
+			answer.outcome = succeeded
+		} else if err == nil && !forked {
+			answer = result{outcome: refused, err: fmt.Errorf("XA code %d", code)}
+		}
+		return b.unlessRemoved(err)
+	})
+	forked := b.forked()
+	b.update(func(m *message) { m.repeated = forked })
+	return answer
+}
+
+// end repeats a decision until the shard answers. After a takeover it does so once more, when the salvage is over.
+func (b branch) end(request int32, allowed ...branches.Code) {
 	b.until("end the branch "+b.xid, func() error {
 		code, err := b.ask(request, nil)
-		if err == nil && !slices.Contains(allowed, code) {
-			b.fail("XA", m, "%s answers %s of %s with the code %d", b.shard, classic.ReqName(request), b.xid, code)
+		if err == nil && !slices.Contains(allowed, code) && !b.forked() {
+			b.fail("XA", b.batch[0], "%s answers %s of %s with the code %d", b.shard, classic.ReqName(request), b.xid, code)
 		}
-		if err != nil {
-			status, _ := b.status() // it has no leader after an error
-			if status.Leader != "" && !slices.ContainsFunc(status.Shards, func(s health.ShardStatus) bool { return s.Name == b.shard }) {
-				return nil
-			}
-		}
-		return err
+		return b.unlessRemoved(err)
 	})
+}
+
+// unlessRemoved ignores an error if the shard is gone. A shard can be removed only when it has no prepared branch.
+func (b branch) unlessRemoved(err error) error {
+	if err != nil {
+		status, _ := b.status() // it has no leader after an error
+		if status.Leader != "" && !slices.ContainsFunc(status.Shards, func(s health.ShardStatus) bool { return s.Name == b.shard }) {
+			return nil
+		}
+	}
+	return err
 }
 
 // ask returns the XA code of a final answer, or else an error.
@@ -91,6 +133,9 @@ func (b branch) ask(code int32, body []byte) (branches.Code, error) {
 	request := &classic.Command{Code: code, Body: body}
 	request.Ext.Set(classic.FieldXID, b.xid)
 	request.Ext.Set(classic.FieldProducer, application)
+	if code == classic.ReqXaCommit && body != nil {
+		request.Ext.Set(classic.FieldOnePhase, "true")
+	}
 	answer, err := b.request(route[i].BrokerAddrs[0], request)
 	if answer != nil {
 		if text, final := answer.Ext.Get(classic.FieldXACode); final {
@@ -125,7 +170,7 @@ func (a *actor) request(address string, request *classic.Command) (*classic.Comm
 	}
 	defer conn.Close()
 	request.Version = classic.ServerVersion
-	(&classic.Credentials{AccessKey: a.user, SecretKey: userSecret}).Sign(request)
+	(&classic.Credentials{AccessKey: a.user, SecretKey: a.secret}).Sign(request)
 	answer, err := conn.Call(ctx, request)
 	if err == nil && answer.Code != classic.RespSuccess {
 		err = fmt.Errorf("%s: %s", classic.RespName(answer.Code), answer.Remark)

@@ -40,6 +40,8 @@ type RegistrarOptions struct {
 	Nameservers []string
 	// TLS, when set, encrypts the connections to them.
 	TLS *tls.Config
+	// Dial makes the connections: default a net.Dialer's.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Credentials sign the requests.
 	Credentials protocol.Credentials
 	// Broker is who registers. Its Address is not used. RocketMQ refuses a broker whose first registration names exactly one topic.
@@ -77,7 +79,7 @@ func NewRegistrar(o RegistrarOptions) (*Registrar, error) {
 	orDefault(&o.Period, defaultPeriod)
 	o.Period = min(max(o.Period, minPeriod), maxPeriod)
 	r := &Registrar{opts: o, dial: func(ctx context.Context, addr string) (*remoting.Client, error) {
-		return remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: registerTimeout, TLS: o.TLS})
+		return remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: registerTimeout, TLS: o.TLS, Dial: o.Dial})
 	}}
 	for i, addr := range o.Nameservers {
 		if _, _, err := net.SplitHostPort(addr); err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +25,8 @@ type Options struct {
 	Credentials protocol.Credentials
 	TLS         *tls.Config
 	Timeout     time.Duration // of each request
+	// Dial makes the connections; default a net.Dialer's.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // Cluster is the brokers that some name servers know. Any goroutine may use it.
@@ -83,7 +86,7 @@ func (c *Cluster) conn(ctx context.Context, address string) (*remoting.Client, e
 	if known != nil && known.Err() == nil {
 		return known, nil
 	}
-	made, err := remoting.Dial(ctx, address, remoting.ClientOptions{Timeout: c.Timeout, MaxFrame: maxFrame, TLS: c.TLS})
+	made, err := remoting.Dial(ctx, address, remoting.ClientOptions{Timeout: c.Timeout, MaxFrame: maxFrame, TLS: c.TLS, Dial: c.Dial})
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,110 @@
+package torture
+
+import (
+	"errors"
+	"io"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	folders "github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/tools/export"
+	"github.com/metaqio/metaq/internal/tools/export/table"
+)
+
+func init() {
+	register(feature{name: "export", manage: exportTopic})
+}
+
+// exported is the state of an export, which each call continues.
+type exported struct {
+	target folders.Place
+	began  time.Duration
+	warned bool            // of messages that it lacks
+	files  map[string]bool // that were read
+	rows   map[int]int     // by the number of the message
+}
+
+// exportTopic requires that the files have each message that was acknowledged before the run, and none more often than it is stored.
+func exportTopic(a *actor) {
+	x, e := stateOf[exported](a), a.operation("")
+	if !a.complete(e, func() error { return a.exportPass(x) }) {
+		return
+	}
+	if err := a.readExport(x); err != nil {
+		a.fail("export", nil, "the files of %s cannot be read: %v", a.topic, err)
+	}
+	a.inspect(func(c *checker) {
+		excused := x.warned && c.disturbed(0, forever, having(Expires))
+		for _, m := range a.topic.messages {
+			if _, most := c.bounds(m); x.rows[m.number] > most {
+				c.violate("export", nil, []*message{m}, "%s has %d rows, and its sends explain only %d", m, x.rows[m.number], most)
+			} else if x.rows[m.number] == 0 && !excused && c.acknowledgedPlaces(m, e.start) != nil {
+				c.violate("export", nil, []*message{m}, "%s was acknowledged before the export, and has no row", m)
+			}
+		}
+	})
+}
+
+// exportPass begins in a new place after a loss or the removal of a shard, as the errors advise.
+func (a *actor) exportPass(x *exported) error {
+	var outdated bool
+	a.locked(func() {
+		outdated = a.disturbed(x.began-aftermath, forever, func(e *event) bool { return e.kind == disaster || e.kind == operation && e.place.known() })
+	})
+	if x.target == nil || outdated {
+		*x = exported{target: folders.Folder(vfs.NewMem(), "export"), began: a.now(), files: map[string]bool{}, rows: map[int]int{}}
+	}
+	reader, err := a.connectReader()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = reader.Close() }() // it has only read
+	exporter, err := export.Open(a.ctx, reader, x.target, export.Options{
+		Topic: a.topic.name, Filter: "*", FileBytes: 1 << 20, Compression: "none", Grace: Patience, Now: time.Now,
+		Warn: func(text string) {
+			x.warned = true
+			a.log("%s is warned: %s", a.name, text)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	return exporter.Pass(a.ctx)
+}
+
+func (a *actor) readExport(x *exported) error {
+	for file, err := range x.target.Walk(a.ctx) {
+		if err == nil && strings.HasSuffix(file.Name, ".parquet") && !export.Hidden(file.Name) && !x.files[file.Name] {
+			x.files[file.Name], err = true, a.countRows(x, file.Name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *actor) countRows(x *exported, name string) error {
+	content, size, err := x.target.Open(a.ctx, name, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	defer content.Close()
+	rows, err := table.NewReader(content, size)
+	for err == nil {
+		var row table.Message
+		if row, err = rows.Next(); err != nil {
+			break
+		}
+		if m := a.identify(row.Body); m != nil {
+			x.rows[m.number]++
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}

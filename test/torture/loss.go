@@ -1,0 +1,115 @@
+package torture
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+)
+
+// Losses that the cluster announces: after a power cut of a majority with async durability, and after a takeover.
+
+// disasterLead is the time from the beginning of a disaster's event to its first fault. No loss may reach further back.
+const disasterLead = 2 * time.Second
+
+// watchLosses plays an episode, and records the losses that the cluster has announced since the last one.
+func (r *run) watchLosses(traits Trait, play func()) {
+	var d *event
+	if traits&LosesData != 0 {
+		d = r.begin(&event{kind: disaster, actor: "episode", traits: traits & (LosesData | Forks)})
+		defer r.finish(d, result{outcome: succeeded})
+		period.Sleep(r.ctx, disasterLead)
+	}
+	play()
+	status, _ := r.awaitStatus() // it has no losses after an error
+	for _, l := range status.Losses {
+		key := fmt.Sprint(l.Shard, l.Epoch, l.Elected.UnixMilli())
+		switch {
+		case r.announced[key]:
+		case d == nil:
+			r.fail("loss", nil, "no fault explains this report: %s", l)
+		case traits&Forks == 0: // a takeover records its forks
+			r.recordLoss(l.Shard, l.Written, l.Elected)
+		}
+		r.announced[key] = true
+	}
+}
+
+// recordLoss notes that a shard may lack what was acknowledged between two times of the servers' clocks, within the current disaster.
+func (r *run) recordLoss(shard string, from, to time.Time) {
+	e := &event{kind: loss, actor: shard, outcome: succeeded, place: place{shard: shard}, end: r.now()}
+	r.locked(func() {
+		d := r.disturbances[slices.IndexFunc(r.disturbances, func(e *event) bool { return e.kind == disaster && e.end == forever })]
+		if e.start, e.traits = d.start, d.traits; !r.disturbed(d.start-Patience, e.end, having(ShiftsClock)) {
+			e.start, e.end = max(d.start, from.Sub(r.began)-timeResolution), to.Sub(r.began)+timeResolution
+		}
+	})
+	r.add(e)
+}
+
+func isDisaster(e *event) bool { return e.kind == disaster }
+
+// struck reports whether a disaster has overlapped the time since a moment.
+func (r *run) struck(since time.Duration) (struck bool) {
+	r.locked(func() { struck = r.disturbed(since, forever, isDisaster) })
+	return struck
+}
+
+// outlast is struck, but returns only when no disaster goes on.
+func (r *run) outlast(since time.Duration) bool {
+	for r.struck(r.now()+1) && period.Sleep(r.ctx, time.Second) {
+	}
+	return r.struck(since)
+}
+
+// until repeats a step that a disaster may have undone, as the manual advises. A change is a part of its episode, so it cannot wait for the end.
+func (a *actor) until(goal string, step func() error) bool {
+	for {
+		start := a.now()
+		if !a.run.until(goal, step) {
+			return false
+		}
+		if a.feature != nil && a.feature.change != nil || !a.outlast(start) || a.ctx.Err() != nil {
+			return true
+		}
+	}
+}
+
+// lossDuring returns an announced loss in an interval, or nil. An unknown place stands for any shard.
+func (c *checker) lossDuring(from, to time.Duration, at place) *event {
+	for _, l := range c.losses {
+		if l.overlaps(from, to) && (!at.known() || at.shard == l.place.shard) {
+			return l
+		}
+	}
+	return nil
+}
+
+// undone reports whether a loss may have taken a request for good.
+func (c *checker) undone(from, to time.Duration, at place) bool {
+	l := c.lossDuring(from, to, at)
+	return l != nil && l.traits&Forks == 0
+}
+
+// displaced reports whether a loss may have taken a copy of a message from its offset.
+func (c *checker) displaced(m *message) bool {
+	return len(c.losses) > 0 && slices.ContainsFunc(m.find(sent, nil, succeeded, unknown), func(send *event) bool {
+		stored := send.end // the copy was in its queue by then
+		if send.outcome == unknown || send.spooled || m.due > 0 {
+			stored = forever
+			if i := slices.IndexFunc(m.events, func(e *event) bool { return e.kind == delivered }); i >= 0 && len(m.find(sent, nil)) == 1 {
+				stored = m.events[i].end
+			}
+		}
+		return c.lossDuring(send.start, stored, send.place) != nil
+	})
+}
+
+// placesOf returns where a message has to be, or was until retention deleted it.
+func (c *checker) placesOf(m *message) []place {
+	if c.displaced(m) {
+		return m.copies
+	}
+	return m.places()
+}
