@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/admin"
 )
 
 // BenchmarkXA compares a database and MetaQ with two database servers, under one Narayana. All sync their logs.
@@ -120,5 +121,29 @@ func BenchmarkAckAndSend(b *testing.B) {
 			b.Logf("ratios: %.2f", ratios)
 			b.ReportMetric(ratios[len(ratios)/2], "together/apart")
 		})
+	}
+}
+
+func transformClient(t testing.TB, addresses string, options ...client.ConsumerOption) (*client.Producer, *client.Receiver) {
+	c, err := client.New(addresses, client.WithLogger(nil))
+	require.NoError(t, err)
+	t.Cleanup(func() { c.Close() })
+	p, err := c.Producer(client.SendLimit(limit))
+	require.NoError(t, err)
+	r, err := c.Receiver("transformers", append(options, client.Subscribe("inputs", ""), client.FromFirst())...)
+	require.NoError(t, err)
+	return p, r
+}
+
+func sendInputs(t testing.TB, p *client.Producer, from, to int) {
+	for i := from; i < to; i++ {
+		p.SendAsync(t.Context(), &client.Message{Topic: "inputs", Body: []byte(strconv.Itoa(i))}, nil)
+	}
+	require.NoError(t, p.Flush(t.Context()))
+}
+
+func (g group) putTransformTopics() {
+	for _, name := range []string{"inputs", "outputs"} {
+		g[0].putTopic(name, admin.TopicConfig{ReadQueues: 2, WriteQueues: 2, Perm: admin.PermRead | admin.PermWrite})
 	}
 }

@@ -92,7 +92,9 @@ func (m *machine) start() {
 	}
 	var join []string
 	for _, n := range m.w.nodes {
-		join = append(join, n.String())
+		if m.w.size > 1 {
+			join = append(join, n.String())
+		}
 	}
 	values := maps.Clone(m.w.settings)
 	values["bind"], values["join"] = m.ip.String(), strings.Join(join, ",")

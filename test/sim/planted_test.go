@@ -61,7 +61,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				for needed[i] = 1; needed[i] <= *plantedSeeds; needed[i]++ {
-					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), "METAQ_PLANTED="+f.name)()
+					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), "", "METAQ_PLANTED="+f.name)()
 					if len(r.Violations) > 0 {
 						summary, _, _ := strings.Cut(r.Violations[0], "\n")
 						require.Regexp(t, "^("+f.rules+"):", summary, "another fault has shown:\n%s", r.Violations[0])

@@ -94,13 +94,13 @@ func enter(t *testing.T, prepare, story func(*world)) {
 
 // spawn plays the test's story in a new process, so that no run depends on an earlier one.
 func spawn(t *testing.T, seed uint64) (wait func() result) {
-	return spawnProgram(t, os.Args[0], t.Name(), seed)
+	return spawnProgram(t, os.Args[0], t.Name(), seed, *with)
 }
 
-// spawnProgram is spawn for any test of any build, with further variables.
-func spawnProgram(t *testing.T, program, test string, seed uint64, variables ...string) (wait func() result) {
+// spawnProgram is spawn for any test of any build, with features that the seed has to have, and further variables.
+func spawnProgram(t *testing.T, program, test string, seed uint64, features string, variables ...string) (wait func() result) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed), "-with="+*with)
+	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed), "-with="+features)
 	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
 	log := must(os.CreateTemp(t.TempDir(), "log"))
@@ -127,7 +127,8 @@ func spawnProgram(t *testing.T, program, test string, seed uint64, variables ...
 func (r *result) report(t *testing.T, seed uint64) {
 	t.Helper()
 	if n := len(r.Violations); n > 0 {
-		t.Errorf("%d violations; repeat with: test/sim/run -run %s -seed %d -logs /tmp\n%s", n, t.Name(), seed, strings.Join(r.Violations[:min(n, 3)], "\n"))
+		t.Errorf("%d violations; repeat with: test/sim/run -run %s -seed %d -with %q -logs /tmp\n%s",
+			n, t.Name(), seed, *with, strings.Join(r.Violations[:min(n, 3)], "\n"))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"maps"
 	"net"
+	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/test/torture"
 )
@@ -58,9 +60,34 @@ func TestAllFeaturesTogether(t *testing.T) {
 	}
 }
 
+// TestEachOperationUnderFaults has a seed for those that a few random seeds would miss.
+func TestEachOperationUnderFaults(t *testing.T) {
+	enter(t, nil, nil)
+	for name, c := range map[string]struct {
+		seed     uint64
+		features string
+	}{
+		"takeover":            {2, "takeover,XA,delayed,transaction"},
+		"switchover":          {3, "switchover,transform"},
+		"import":              {6, "import,export"},
+		"flipped byte":        {1, "flipped byte,change rules"},
+		"back up and restore": {10, "back up,retention"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := spawnProgram(t, os.Args[0], "TestAllFeaturesTogether", c.seed, c.features)()
+			require.Empty(t, r.Violations, "repeat with: test/sim/run -run AllFeatures -seed %d -with %q -logs /tmp", c.seed, c.features)
+			require.Positive(t, r.Torture.Reached[name])
+		})
+	}
+}
+
 func forTorture(w *world) {
 	w.idle, w.retention = true, 0
 	maps.Copy(w.settings, torture.Settings(*firstSeed))
+	if torture.HasSingleServer(*firstSeed) {
+		w.size, w.wanted = 1, 0
+	}
 }
 
 func (w *world) playTorture() {
@@ -85,16 +112,27 @@ func (c tortured) Dial(ctx context.Context, network, address string) (net.Conn, 
 	return c.w.outside.dial(ctx, network, address)
 }
 
+const majorityCut = "power cut of a majority"
+
+// tortureFaults are those that the simulation's own checker does not allow for.
+var tortureFaults = []fault{
+	{majorityCut, kills | forgets | torture.CutsPower, (*world).cutPowerOfMajority},
+	{"clock drift", torture.ShiftsClock, (*world).driftClock},
+}
+
+var faultsOfClusters = []string{"partition", "one-way partition", "partial partition", "one-way broken link", "duplication", "replaced disk", majorityCut}
+
 // Faults leaves out the operations, which the workload has itself.
 func (c tortured) Faults() (list []torture.Fault) {
-	blackout := fault{"power cut of a majority", kills | forgets | torture.CutsPower, (*world).cutPowerOfMajority}
-	if c.w.async() {
-		blackout.traits |= torture.LosesData
-	}
-	for _, f := range append([]fault{blackout, {"clock drift", torture.ShiftsClock, (*world).driftClock}}, faults...) {
-		if f.name != "moved lead" && (f.traits&operation == 0 || f.traits&torture.LosesDisk != 0) {
-			list = append(list, torture.Fault{Name: f.name, Traits: f.traits, Inject: func(address string) { f.inject(c.w, c.w.node(address)) }})
+	for _, f := range slices.Concat(faults, tortureFaults) {
+		single := c.w.size == 1
+		if f.name == "moved lead" || f.traits&operation != 0 && f.traits&torture.LosesDisk == 0 || single && slices.Contains(faultsOfClusters, f.name) {
+			continue
 		}
+		if c.w.async() && (f.name == majorityCut || single && f.traits&forgets != 0) {
+			f.traits |= torture.LosesData
+		}
+		list = append(list, torture.Fault{Name: f.name, Traits: f.traits, Inject: func(address string) { f.inject(c.w, c.w.node(address)) }})
 	}
 	return list
 }

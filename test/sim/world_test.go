@@ -107,8 +107,8 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 	for _, m := range w.nodes {
 		time.AfterFunc(w.between(0, time.Second), m.start)
 	}
-	w.await(patience, w.healthy)
 	if !w.idle {
+		w.await(patience, w.healthy)
 		w.startLoad()
 		w.recover()
 	}

@@ -77,6 +77,9 @@ const (
 	userSecret    = "the key of a test"
 )
 
+// HasSingleServer reports whether a seed is played with one server that has no --join.
+func HasSingleServer(seed uint64) bool { return seed%5 == 4 }
+
 // Settings returns the server settings that the workload relies on. Most seeds have a region, so that they can have a standby.
 func Settings(seed uint64) map[string]string {
 	settings := map[string]string{
@@ -85,7 +88,7 @@ func Settings(seed uint64) map[string]string {
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
 		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
 	}
-	if seed%7 != 0 {
+	if seed%7 != 0 && !HasSingleServer(seed) {
 		settings["region"] = east
 	}
 	return settings

@@ -30,11 +30,15 @@ func (c *processes) Faults() []torture.Fault {
 		fault("crash", torture.Kills, c.crash),
 		fault("outage of all nodes", torture.Kills, c.crashAll),
 		fault("frozen node", 0, c.freeze),
-		fault("partition", 0, func(n *node) { c.filter(n, dropIn, dropOut) }),
-		fault("one-way partition", 0, func(n *node) { c.filter(n, []string{dropIn, dropOut}[rand.N(2)]) }),
 		fault("vanished node", 0, func(n *node) { c.filter(n, "input iif != lo drop", "output oif != lo drop") }),
 		fault("loss", 0, func(n *node) { c.filter(n, "input iif != lo numgen random mod 8 == 0 drop") }),
 		fault("slow link", 0, c.throttle),
+	}
+	if !c.single {
+		faults = append(faults,
+			fault("partition", 0, func(n *node) { c.filter(n, dropIn, dropOut) }),
+			fault("one-way partition", 0, func(n *node) { c.filter(n, []string{dropIn, dropOut}[rand.N(2)]) }),
+		)
 	}
 	if c.smallDisks {
 		faults = append(faults, fault("full disk", torture.Kills, c.fillDisk))

@@ -45,6 +45,8 @@ func register(f feature) {
 	slices.SortFunc(features, func(a, b *feature) int { return strings.Compare(a.name, b.name) })
 }
 
+func (f *feature) needsCluster() bool { return f.traits&(Retires|MovesShards|Survivable) != 0 }
+
 func featureNamed(name string) *feature {
 	return features[slices.IndexFunc(features, func(f *feature) bool { return f.name == name })]
 }

@@ -49,6 +49,9 @@ func (g *group) definition() manage.NewGroup {
 	if g.broadcast {
 		change.Attributes = map[string]string{"broadcast.progress": "server", "broadcast.retry": "member"}
 	}
+	if g.feature.name == liteName {
+		change.Attributes = map[string]string{"lite.bind.topic": g.topic.name}
+	}
 	return manage.NewGroup{Name: g.name, GroupChange: change}
 }
 

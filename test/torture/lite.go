@@ -6,6 +6,8 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 )
 
+const liteName = "lite"
+
 var liteTopics = []string{"room-1", "room-2", "room-3"}
 
 func init() {
@@ -13,7 +15,7 @@ func init() {
 		a.sendPersistently(a.newMessage(func(m *message) { m.lite = pick(a.random, liteTopics...) }))
 	}})
 	kind := groupKind{leased: true, ordered: true, wants: func(m *message) bool { return m.lite != "" }}
-	register(feature{name: "lite", protocols: []protocol{overGRPC}, group: kind, consume: consumeLite})
+	register(feature{name: liteName, protocols: []protocol{overGRPC}, group: kind, consume: consumeLite})
 }
 
 func consumeLite(ctx context.Context, a *actor) error {

@@ -22,7 +22,10 @@ func (r *run) watchLosses(traits Trait, play func()) {
 		period.Sleep(r.ctx, disasterLead)
 	}
 	play()
-	status, _ := r.awaitStatus() // it has no losses after an error
+	status, _ := r.awaitStatus()                        // it has no losses after an error
+	if d != nil && r.single() && status.Shards != nil { // its log says only that it did not stop in order
+		r.recordLoss(status.Shards[0].Name, r.began, time.Now())
+	}
 	for _, l := range status.Losses {
 		key := fmt.Sprint(l.Shard, l.Epoch, l.Elected.UnixMilli())
 		switch {

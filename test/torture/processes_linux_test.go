@@ -47,6 +47,7 @@ type processes struct {
 	hosts      *hosts
 	logs       string // the beginning of the names of log files
 	settings   map[string]string
+	single     bool // there is one server, without --join
 	smallDisks bool // each node has a file system in memory, which a fault can fill
 
 	mu      sync.Mutex // guards the following, and the nodes
@@ -79,7 +80,11 @@ func startProcesses(t *testing.T, hosts *hosts, seed uint64) *processes {
 		"durability": []string{"async", "sync"}[seed%2], "shards": []string{"3", "3", "1", "2"}[seed%4],
 		"segment-bytes": fmt.Sprint(segmentBytes), "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "disk-max-use": "100", "disk-stop-use": "100",
 	})
-	for range 3 {
+	size := 3
+	if c.single = torture.HasSingleServer(seed); c.single {
+		size, c.settings["shards"] = 1, "0"
+	}
+	for range size {
 		c.nodes = append(c.nodes, c.newNode(nil))
 	}
 	t.Cleanup(func() {
@@ -156,7 +161,11 @@ func (c *processes) addresses() (list []string) {
 
 func (c *processes) start(n *node) {
 	if n.held == 0 {
-		c.check(n.Start("--join=" + strings.Join(c.addresses(), ",")))
+		var join []string
+		if !c.single {
+			join = append(join, "--join="+strings.Join(c.addresses(), ","))
+		}
+		c.check(n.Start(join...))
 		if n.frozen > 0 {
 			c.check(n.Freeze(c.t.Context()))
 		}

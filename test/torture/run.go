@@ -14,7 +14,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // Patience is how long a cluster may take to become healthy after a fault, and how long its groups may take to drain after the last one.
@@ -78,7 +80,7 @@ func (r *run) choose() []Fault {
 	}
 	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {
 		r.enabled = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool {
-			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil)
+			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster())
 			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3))
 			return !possible || !chosen && !r.demands(f)
 		})
@@ -94,6 +96,8 @@ func (r *run) choose() []Fault {
 	r.log("seed %d has %s and %q", r.options.Seed, r.protocols, names)
 	return faults
 }
+
+func (r *run) single() bool { return HasSingleServer(r.options.Seed) }
 
 func (r *run) demands(f *feature) bool {
 	return slices.ContainsFunc(r.options.With, func(prefix string) bool { return strings.HasPrefix(f.name, prefix) })
@@ -160,13 +164,20 @@ func (r *run) status() (health.Status, error) { return r.statusAt(r.anyNode()) }
 func (r *run) statusAt(node string) (health.Status, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, callTime)
 	defer cancel()
-	return r.operatorAt(node).Status(ctx)
+	if !r.single() {
+		return r.operatorAt(node).Status(ctx)
+	}
+	shards, err := apiclient.All[manage.ShardInfo](ctx, r.newActor("status", nil, nil).administratorAPI(), "/shards", 0)
+	if err != nil {
+		return health.Status{}, err
+	}
+	return health.Status{Leader: node, Shards: []health.ShardStatus{{Name: shards[0].Name, Leader: node}}}, nil
 }
 
 func (r *run) awaitHealth() bool {
 	return r.until("reach a healthy cluster", func() error {
 		status, err := r.status()
-		if err != nil {
+		if err != nil || r.single() {
 			return err
 		}
 		return checkHealth(status, len(r.cluster.Nodes()))
