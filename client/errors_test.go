@@ -93,6 +93,14 @@ func TestARecallIsTooLate(t *testing.T) {
 	require.ErrorIs(t, p.Recall(within(t), sent.Handle), client.ErrTooLate)
 }
 
+func TestARecallWithoutAnAnswerIsUncertain(t *testing.T) {
+	srv := serverWith(t, 1)
+	p := producer(t, quiet(t, srv.Addr()))
+	sent := must(p.Send(within(t), &client.Message{Topic: "T", Delay: time.Hour}))
+	srv.Inject(metaqtest.Fault{Request: protocol.ReqRecallMessage, Reset: true})
+	require.ErrorIs(t, p.Recall(within(t), sent.Handle), client.ErrUncertain)
+}
+
 func TestABrokerThatStopsUsesUpNoRetries(t *testing.T) {
 	srv := serverWith(t, 1)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 4, Code: protocol.RespServiceNotAvailable, Remark: "the broker is shutting down"})

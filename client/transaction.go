@@ -185,8 +185,8 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 	}
 }
 
-// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate]; it comes with [ErrUncertain] if a leader
-// failed during the call, and may have recalled the message in time.
+// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate]. Any error comes with [ErrUncertain] if a
+// request got no answer, and may have recalled the message.
 func (p *Producer) Recall(ctx context.Context, handle string) error {
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil {
@@ -208,7 +208,7 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	switch {
 	case doubt && errors.Is(err, cluster.ErrRecalled): // by the attempt that got no answer
 		return nil
-	case doubt && errors.Is(err, ErrTooLate):
+	case doubt && err != nil:
 		return fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	return err

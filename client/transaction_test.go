@@ -67,3 +67,15 @@ func TestOthersAnswerForAClosedProducer(t *testing.T) {
 	srv.Advance(time.Minute)
 	require.Eventually(t, func() bool { return len(srv.Messages("T")) == 2 }, limit, 5*time.Millisecond)
 }
+
+func TestAnIdleProducerIsAskedAfterARestartOfTheServer(t *testing.T) {
+	srv := serverWith(t, 1)
+	p := producer(t, quiet(t, srv.Addr(), client.WithIntervals(20*time.Millisecond, time.Hour)), always(client.Commit))
+	_, err := p.SendInTransaction(within(t), toT("a"), func(context.Context, string) error { return client.ErrUndecided })
+	require.ErrorIs(t, err, client.ErrUndecided)
+	srv.Restart()
+	require.Eventually(t, func() bool {
+		srv.Advance(time.Second)
+		return len(srv.Messages("T")) == 1
+	}, limit, 20*time.Millisecond)
+}

@@ -44,8 +44,8 @@ func (k *Link) Forgotten() { k.greeted.Store(0) }
 func (r *Routes) Beat(again bool) {
 	l := r.links
 	for _, b := range r.All() {
-		if again && b.Replicated() {
-			_, _ = b.Link(l.ctx) // a new leader may have something to ask; the next heartbeat tries again
+		if again && (b.Replicated() || l.HasGroups()) {
+			_, _ = b.Link(l.ctx) // a new leader or a restarted broker may ask about a transaction; the next heartbeat tries again
 		}
 		if k := b.Conn(); k != nil {
 			if again {
