@@ -47,9 +47,21 @@ func (n *Node) keepLosses(losses ...noderecord.Loss) bool {
 		}
 	})
 	if err != nil {
+		n.showLosses(losses)
 		n.opts.Throttled.Warn("the report of a possible loss cannot be saved; it is tried again", "error", err)
 	}
 	return err == nil
+}
+
+// showLosses adds losses to the record in memory, so that the status has them and other nodes save them. No crash takes a loss back.
+func (n *Node) showLosses(losses []noderecord.Loss) {
+	n.saving.Lock()
+	defer n.saving.Unlock()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	r := *n.record.Load()
+	r.Losses = noderecord.MergeLosses(r.Losses, losses)
+	n.record.Store(&r)
 }
 
 // recentLosses is Status.Losses. A shard that is added again does not inherit those of its name.

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"log/slog"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -31,4 +33,22 @@ func TestAShardThatIsAddedAgainDoesNotInheritALoss(t *testing.T) {
 	removed := placement.Layout{Dropped: map[string]int{"b": 2}}
 	require.Equal(t, losses[:1], recentLosses(losses[:1], nil, removed))
 	require.Equal(t, losses[1:], recentLosses(losses, nil, removed.With("b")))
+}
+
+func TestALossIsShownWhileTheDiskIsFull(t *testing.T) {
+	quiet := slog.New(slog.DiscardHandler)
+	var saved noderecord.Record
+	var full error = syscall.ENOSPC
+	n := New(Options{Log: quiet, Throttled: quiet, Save: func(r noderecord.Record) error {
+		if full == nil {
+			saved = r
+		}
+		return full
+	}})
+	losses := []noderecord.Loss{{Shard: "a", Elected: time.Now()}}
+	require.False(t, n.keepLosses(losses...))
+	require.Equal(t, losses, n.record.Load().Losses)
+	full = nil
+	require.True(t, n.keepLosses(losses...))
+	require.Equal(t, losses, saved.Losses)
 }
