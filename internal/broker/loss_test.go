@@ -95,6 +95,22 @@ func TestTheGuardAfterALossEndsAfterTenMinutesOfService(t *testing.T) {
 	})
 }
 
+func TestACommitThatTheGuardShortensIsNotAcknowledged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewCrashableMem()
+		v := startSoleVoter(t, startSoleVoter(t, disk, true).crashAfter(4, disk), true)
+		v.send(10)
+		commit := func(at message.QueueOffset) pulling.Committed {
+			outcome, err := v.Commit(t.Context(), &Caller{}, &pulling.CommitRequest{Group: []byte("A"), Topic: []byte("T"), Offset: at})
+			require.NoError(t, err)
+			return outcome
+		}
+		require.Equal(t, pulling.CommitLate, commit(5))
+		require.EqualValues(t, 4, v.seek("A", 4))
+		require.Equal(t, pulling.CommitPending, commit(5))
+	})
+}
+
 func TestAnUncleanStopOfASingleServerIsRecordedWhenItBecomesAReplica(t *testing.T) {
 	for name, restartsAlone := range map[string]bool{"at the next start": false, "at a later start": true} {
 		t.Run(name, func(t *testing.T) {

@@ -34,7 +34,7 @@ const (
 	CommitKnown Committed = iota
 	// CommitPending: it counts, and is answered when it is stored.
 	CommitPending
-	// CommitLate: it does not count, for its client has lost the queue or has not heard of a reset.
+	// CommitLate: it does not count, or only in part, because its client has lost the queue or has not heard of a reset or a loss.
 	CommitLate
 	// CommitUnknown: it does not count, for the connection has to say first whose it is.
 	CommitUnknown
@@ -71,8 +71,12 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		return CommitKnown, err
 	}
 	if m != "" {
-		r.Offset = p.before.Load().credible(o, q, r.Client, r.Offset, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
-		return p.commitOwn(r, m, o), nil
+		asked := r.Offset
+		r.Offset = p.before.Load().credible(o, q, r.Client, asked, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
+		if outcome := p.commitOwn(r, m, o); r.Offset == asked {
+			return outcome, nil
+		}
+		return CommitLate, nil
 	}
 	outcome := p.judge(r, o, q)
 	p.tx.Durable = p.tx.Durable || outcome == CommitPending
@@ -107,7 +111,8 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	f := factsOf(p.table(m.name, o), q)
 	at := f.at
 	off := p.before.Load().credible(o, q, r.Client, r.Offset, at)
-	back := off == r.Offset && !early
+	shortened := off < r.Offset
+	back := !shortened && !early
 	off = min(off, q.End())
 	if off > at && g.fenced(&f) && (early || client == nil && g.leftFrom(r.From.Addr(), true)) { // it may be from before the reset or seek
 		return CommitUnknown
@@ -124,6 +129,8 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	}
 	p.save(g, o)
 	switch {
+	case shortened: // the client has to repeat it, because the rest may count once it has pulled
+		return CommitLate
 	case stored, off == at && p.awaitAnnounced(m.name, o, off):
 		return CommitPending
 	case off < at && early:

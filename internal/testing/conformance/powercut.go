@@ -167,6 +167,13 @@ func (s suite) TestNobodyIsSentBackWithoutALoss(t *testing.T) {
 	c.requireCommitted("G", "T", 0, 12)
 }
 
+// A member drops what it has fetched when it is sent back.
+func (s suite) TestABroadcastMemberIsSentBackToWhatItHasHandled(t *testing.T) {
+	c := s.cut(t, 15, nil).client()
+	c.joinBroadcast("c1", "B", "T")
+	require.Equal(t, int64(2), c.pull("B", "T", 0, 10, asMember(1), func(r *pulling.Request) { r.Commit = 2 }).next())
+}
+
 // Members that broadcast know their place by themselves, also when the server notes it.
 func (s suite) TestBroadcastMembersThatStayedUpMissNothing(t *testing.T) {
 	r := s.cut(t, 15, nil)
