@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -160,6 +161,15 @@ func TestAFailingMessageHoldsUpOnlyItsMessageGroup(t *testing.T) {
 	require.Zero(t, f.backlog().Messages)
 	_, retried := f.b.Topic(message.PopRetryTopicV2("G", "T"))
 	require.False(t, retried)
+}
+
+func TestTheLeaderKnowsThatAGRPCReceiveIsForAFIFOGroup(t *testing.T) {
+	f := newFIFO(t)
+	f.caller = &Caller{}
+	f.caller.Protocol = admission.GRPC
+	f.produce("a1 a2 b1")
+	f.expect("a1", atMost(1))
+	f.expect("b1", unordered)
 }
 
 func TestAMessageGroupWaitsForAllOfItsLeases(t *testing.T) {

@@ -41,7 +41,7 @@ type Request struct {
 	Subscriber string
 
 	Client    *clients.Client // set by the broker
-	Exclusive bool            // set by the broker: the request is refused while members pull the topic
+	Exclusive bool            // set by the broker for gRPC: the request is refused while members pull the topic, and follows a FIFO group
 }
 
 // Only says that a pop takes nothing.
@@ -114,6 +114,9 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 			return q, store.ErrNewGroup
 		}
 		return q, refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+	}
+	if r.Exclusive && q.group.Orderly && r.Subscriber == "" { // a node that has just started may not know the group yet
+		r.ByMessageGroup = true
 	}
 	if !q.group.ConsumeEnable {
 		return q, refusal.New(refusal.NoPermission, "subscription group no permission, %s", r.Group)
