@@ -82,9 +82,9 @@ race: ## the Go tests with the race detector (needs a C compiler)
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
 
-torture: build ## all features together under faults: 300 simulated seeds, and 30 minutes on real processes (needs Linux, iproute2 and nftables)
-	test/sim/run -v -run AllFeatures -torture 300 -repeat 5
-	METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seeds 6 -time 5m
+torture: build ## all features together under faults: 600 simulated seeds, and 30 minutes on real processes (needs Linux, iproute2, nftables, a JDK and Maven)
+	test/sim/run -v -run AllFeatures -torture 600 -repeat 5
+	METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention
 
 bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/costs.md
 	@scripts/figures $(BENCH_ARGS)

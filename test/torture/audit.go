@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -37,6 +38,9 @@ func (a *actor) drain() bool {
 			open = final
 			break
 		}
+		if slices.ContainsFunc(open, a.isSpooled) {
+			_ = a.resendAll(letters.SpoolGroup) // the next audit repeats it
+		}
 		if len(open) == 0 && idle == nil {
 			a.log("topic %s is drained", a.topic)
 			return true
@@ -47,6 +51,14 @@ func (a *actor) drain() bool {
 	}
 	a.abort(open...)
 	return false
+}
+
+// isSpooled reports whether a missing message was spooled. The leader may have refused it, and then an administrator has to resend it.
+func (a *actor) isSpooled(v violation) (is bool) {
+	a.locked(func() {
+		is = v.rule == "stored" && slices.ContainsFunc(v.messages[0].events, func(e *event) bool { return e.spooled })
+	})
+	return is
 }
 
 // checkIdle fails while the server reports lag or an undecided message for the topic.
@@ -149,12 +161,12 @@ func (a *actor) connectReader() (*admin.Client, error) {
 func (a *actor) readDeadLetters(g *group) error {
 	ctx, cancel := a.call()
 	defer cancel()
-	letters, err := apiclient.All[manage.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
+	list, err := apiclient.All[manage.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
 	if err != nil {
 		return err
 	}
 	dead := map[int]bool{}
-	for _, letter := range letters {
+	for _, letter := range list {
 		m := a.identify([]byte(letter.Body))
 		if m == nil || m.topic != a.topic {
 			continue

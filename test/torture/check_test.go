@@ -72,6 +72,13 @@ func (s *script) disturb(kind eventKind, traits Trait) *event {
 	return s.add(&event{kind: kind, traits: traits, group: s.group, outcome: succeeded, end: 2 * time.Hour})
 }
 
+// announce records a loss that spans the whole history.
+func (s *script) announce(shard string, traits Trait) *event {
+	e := s.disturb(loss, traits)
+	e.place.shard = shard
+	return e
+}
+
 func (s *script) brokenRules() (rules []string) {
 	for _, v := range check(&s.history, s.topic) {
 		rules = append(rules, v.rule)
@@ -99,6 +106,26 @@ var storageAnomalies = []anomaly{
 		m := s.send(succeeded)
 		s.consume(m)
 	}, cause: func(s *script) { s.disturb(operation, 0).place.shard = "broker-a" }},
+	{name: "write that a power cut has taken", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
+		s.send(succeeded).events[0].place = at(0)
+		s.announce("broker-b", LosesData)
+		s.announce("broker-a", LosesData).start = s.clock + time.Minute
+	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
+	{name: "write that is not salvaged", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
+		s.send(succeeded).events[0].place = at(0)
+		s.announce("broker-a", LosesData|Forks)
+	}, cause: func(s *script) { s.consume(s.store(first(s), at(7))) }},
+	{name: "lost XA commit", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
+		s.send(succeeded).synced = true
+		s.announce("broker-a", LosesData)
+	}},
+	{name: "more missing writes than retention explains", rule: "stored", play: func(s *script) {
+		s.disturb(operation, Expires)
+		s.send(succeeded).events[0].place = at(0)
+		s.send(succeeded)
+		s.topic.starts = []place{at(1)}
+	}, cause: func(s *script) { s.topic.starts = []place{at(2)} }},
+	{name: "deletion without retention", rule: "stored", play: func(s *script) { s.topic.starts = []place{at(1)} }, cause: cause(operation, Expires)},
 	{name: "lost spool", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
 		s.send(succeeded).events[0].spooled = true
 	}, cause: cause(fault, LosesDisk)},

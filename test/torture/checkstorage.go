@@ -24,7 +24,7 @@ func (c *checker) bounds(m *message) (least, most int) {
 		}
 	}
 	if m.topic.deduplicates() {
-		if least = min(least, 1); !c.displaced(m) {
+		if least = min(least, 1); !c.displaced(m) && !slices.ContainsFunc(m.places(), m.topic.expired) {
 			most = min(most, 1)
 		}
 	}

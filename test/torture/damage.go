@@ -29,7 +29,7 @@ func damageNode(a *actor) {
 		a.log("%s", must(a.flipByte(a.cluster.Folder(node))))
 		start()
 		for end := a.now() + commandTime; a.now() < end && period.Sleep(a.ctx, time.Second); {
-			if status, err := a.statusAt(node); err == nil && checkHealth(status, len(a.cluster.Nodes())) == nil {
+			if status, err := a.statusAt(node); err == nil && a.checkHealth(status) == nil {
 				return nil
 			}
 		}

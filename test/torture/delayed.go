@@ -2,6 +2,7 @@ package torture
 
 import (
 	"net/http"
+	"strings"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -24,12 +25,17 @@ func sendDelayed(a *actor) {
 	e := a.begin(a.event(recalled, m, string(over)))
 	ctx, cancel := a.call()
 	defer cancel()
+	var r result
 	switch over {
 	case overClassic:
-		a.finish(e, classicResult(a.classicProducer().Recall(ctx, answer.handle)))
+		r = classicResult(a.classicProducer().Recall(ctx, answer.handle))
 	case overGRPC:
-		a.finish(e, a.grpcResult(a.stub().RecallMessage(a.signed(ctx), &v2.RecallMessageRequest{Topic: a.topic.resource(), RecallHandle: answer.handle})))
+		r = a.grpcResult(a.stub().RecallMessage(a.signed(ctx), &v2.RecallMessageRequest{Topic: a.topic.resource(), RecallHandle: answer.handle}))
 	case overHTTP:
-		a.finish(e, httpResult(a.api().Do(ctx, http.MethodPost, a.topic.path()+"/recall", map[string]string{"recall_handle": answer.handle}, nil)))
+		r = httpResult(a.api().Do(ctx, http.MethodPost, a.topic.path()+"/recall", map[string]string{"recall_handle": answer.handle}, nil))
 	}
+	if r.err != nil && strings.Contains(r.err.Error(), "log failed") { // other replicas may have the entry
+		r.outcome = unknown
+	}
+	a.finish(e, r)
 }

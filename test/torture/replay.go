@@ -57,9 +57,11 @@ func checkReplay(c *checker, m *message) {
 
 // resendDeadLetters needs no rule of its own: a letter that was resent no longer excuses its group.
 func resendDeadLetters(a *actor) {
-	a.operateOnGroup(func(g *group) bool { return g.retries }, func(g *group) error {
-		var all manage.ResendRequest
-		all.From = "earliest"
-		return a.administer(http.MethodPost, "/dead-letters/"+g.name+"/resend", all, nil)
-	})
+	a.operateOnGroup(func(g *group) bool { return g.retries }, func(g *group) error { return a.resendAll(g.name) })
+}
+
+func (a *actor) resendAll(group string) error {
+	var all manage.ResendRequest
+	all.From = "earliest"
+	return a.administer(http.MethodPost, "/dead-letters/"+group+"/resend", all, nil)
 }

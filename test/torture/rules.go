@@ -44,25 +44,29 @@ var ways = []way{
 	{"a receive", false, (*actor).receiveAsGuest},
 }
 
-// changeRule gives a guest a new secret, and denies or allows it the topic. Then the guest tries to send and to read. It has no rule for a group.
+// changeRule gives a guest a new secret, and denies or allows it the topic. Then the guest tries to send and to read. It has a rule only for its own group.
 func changeRule(a *actor) {
 	guest, resource := "guest-"+a.topic.name, "Topic:"+a.topic.name
-	if a.user != guest && !a.addService(guest, pick(a.random, resource, "Topic:*")) {
+	if a.user != guest && !(a.create("/groups", guest, manage.NewGroup{Name: guest}) && a.addService(guest, pick(a.random, resource, "Topic:*"), "Group:"+guest)) {
 		return
 	}
 	decision, oldSecret, secret := pick(a.random, "Allow", "Deny"), a.secret, fmt.Sprint(userSecret, " at ", a.now())
-	rules := map[string]any{"rules": []access.Rule{{Resource: resource, Actions: []string{"Pub", "Sub"}, Decision: decision}}}
+	rules := map[string]any{"rules": []access.Rule{{Resource: resource, Actions: []string{"Pub", "Sub", "Get"}, Decision: decision}}}
 	e := a.operation(decision)
 	a.close()
 	a.user, a.secret = guest, secret
 	if !a.complete(e, func() error {
 		return errors.Join(a.administer(http.MethodPost, "/users/"+guest+"/rules", rules, nil), a.setSecret(guest, secret))
-	}) || !period.Sleep(a.ctx, ruleDelay) {
+	}) {
+		return
+	}
+	spread, ok := a.awaitSpread()
+	if !ok {
 		return
 	}
 	breach := func(m *message, format string, args ...any) {
-		var excused bool // a node that misses a change goes on with the rules that it has
-		if a.locked(func() { excused = a.disturbed(e.start-aftermath, a.now(), affectsNodes) }); !excused {
+		var excused bool // a node that starts goes by its last checkpoint until it has caught up
+		if a.locked(func() { excused = a.disturbed(spread, a.now(), having(Kills|Exclusive)) }); !excused {
 			a.fail("rules", m, format, args...)
 		}
 	}
@@ -83,6 +87,20 @@ func changeRule(a *actor) {
 	if _, err := former.listMessages(); err == nil || hasStatus(err, http.StatusForbidden) {
 		breach(nil, "%s is let in with its former secret", guest)
 	}
+}
+
+// awaitSpread returns when all nodes must have the rules: the cluster was healthy, and no fault has followed for a while.
+func (a *actor) awaitSpread() (since time.Duration, ok bool) {
+	for disturbed := true; disturbed; {
+		since = a.now()
+		status, err := a.status()
+		if !period.Sleep(a.ctx, ruleDelay) {
+			return 0, false
+		}
+		a.locked(func() { disturbed = a.disturbed(since, forever, affectsNodes) })
+		disturbed = disturbed || err != nil || a.checkHealth(status) != nil
+	}
+	return since, true
 }
 
 func isDenial(err error) bool {
@@ -110,13 +128,16 @@ func (a *actor) peek(name string, queue int) (messages int, err error) {
 		return 0, err
 	}
 	defer func() { _ = reader.Close() }() // it has only read
+	group := pick(a.random, a.user, admin.ConsumerGroup)
 	for _, shard := range shards {
-		page, err := reader.Pull(a.ctx, admin.Queue{Topic: name, Broker: shard.BrokerName, ID: int32(queue)}, 0, 32, "*", 0)
+		page, err := reader.PullRecords(a.ctx, group, admin.Queue{Topic: name, Broker: shard.BrokerName, ID: int32(queue)}, 0, 32, 0)
 		if err != nil {
 			return messages, err
 		}
-		for _, stored := range page.Messages {
-			if m := a.identify(stored.Body); m != nil && m.topic.name == a.topic.name {
+		for rest := page.Bytes; len(rest) > 0; {
+			var r wire.Record
+			rest = rest[must(r.Parse(rest)):]
+			if m := a.identify(r.Body); m != nil && m.topic.name == a.topic.name {
 				messages++
 			}
 		}

@@ -177,15 +177,18 @@ func (r *run) statusAt(node string) (health.Status, error) {
 func (r *run) awaitHealth() bool {
 	return r.until("reach a healthy cluster", func() error {
 		status, err := r.status()
-		if err != nil || r.single() {
+		if err != nil {
 			return err
 		}
-		return checkHealth(status, len(r.cluster.Nodes()))
+		return r.checkHealth(status)
 	})
 }
 
-func checkHealth(status health.Status, nodes int) error {
-	if len(status.Nodes) != nodes || len(status.Shards) == 0 {
+func (r *run) checkHealth(status health.Status) error {
+	if r.single() {
+		return nil
+	}
+	if nodes := len(r.cluster.Nodes()); len(status.Nodes) != nodes || len(status.Shards) == 0 {
 		return fmt.Errorf("the cluster has %d nodes, and not %d: %+v", len(status.Nodes), nodes, status)
 	}
 	for _, s := range status.Shards {
@@ -214,9 +217,12 @@ func (r *run) awaitStatus() (status health.Status, known bool) {
 	return status, known
 }
 
-// addService creates a user who may send to and consume a resource.
-func (a *actor) addService(name, resource string) bool {
-	service := access.NewService{Name: name, Secret: userSecret, Rules: []access.Rule{{Resource: resource, Actions: []string{"Pub", "Sub"}}}}
+// addService creates a user who may send to and consume some resources.
+func (a *actor) addService(name string, resources ...string) bool {
+	service := access.NewService{Name: name, Secret: userSecret}
+	for _, resource := range resources {
+		service.Rules = append(service.Rules, access.Rule{Resource: resource, Actions: []string{"Pub", "Sub"}})
+	}
 	return a.until("add the user "+name, func() error {
 		return ignoreStatus(a.administer(http.MethodPost, "/services", service, nil), http.StatusConflict)
 	})

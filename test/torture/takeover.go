@@ -74,6 +74,7 @@ func (d *drill) loseRegion() {
 // checkLag requires that the standby does not report less lag than it has, because the operator decides by that.
 func (d *drill) checkLag(cut time.Duration) {
 	const margin = 2 * time.Second
+	period.Sleep(d.ctx, margin)
 	status, _ := d.statusAt(d.asked) // it has no standby after an error
 	if len(status.Standby) == 0 || status.Standby[0].LagUnknown {
 		return
@@ -82,7 +83,7 @@ func (d *drill) checkLag(cut time.Duration) {
 	var missing *message
 	d.locked(func() {
 		i := slices.IndexFunc(d.events, func(e *event) bool { return e.kind == sent && e.place.known() && e.start > cut && e.end < copied })
-		if i >= 0 && !d.disturbed(cut, forever, func(e *event) bool { return e.kind == fault }) {
+		if i >= 0 && !d.disturbed(cut, forever, func(e *event) bool { return e.kind == fault && (e.note == d.asked || e.traits&ShiftsClock != 0) }) {
 			missing = d.events[i].message
 		}
 	})

@@ -30,9 +30,14 @@ func checkOutputs(c *checker, input *message) {
 		return
 	}
 	stored := slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return len(m.places()) == 0 })
-	if _, most := c.bounds(input); len(stored) > most && !slices.ContainsFunc(input.outputs, c.displaced) {
+	if _, most := c.bounds(input); len(stored) > most && !c.salvaged(input, stored[len(stored)-1]) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
 	} else if len(stored) < len(input.copies) && !g.dead[input.number] {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
 	}
+}
+
+// salvaged reports whether a takeover lies between an input and an output. A salvage brings back outputs and retries, but no acknowledgements.
+func (c *checker) salvaged(input, output *message) bool {
+	return c.disturbed(input.events[0].start, output.events[0].end, having(Forks))
 }
