@@ -55,7 +55,7 @@ func (l *lane) save(ctx context.Context, last bool) error {
 	s := l.fetched.State()
 	at, known, due := s.Position, l.committed.Load(), l.saved != s.Epoch
 	switch ceded := l.ceded.Load(); {
-	case at == known && !due:
+	case at == known && !due && (last || !l.reconnected()):
 		return nil
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
@@ -74,8 +74,19 @@ func (l *lane) save(ctx context.Context, last bool) error {
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
 	if stored { // otherwise the next commit repeats the offset, also if no further message comes
-		l.committed.Store(at)
+		l.noteCommitted(at)
 		l.saved = s.Epoch
 	}
 	return nil
+}
+
+func (l *lane) noteCommitted(at int64) {
+	l.committed.Store(at)
+	l.heardOver.Store(l.place.Broker.Conn())
+}
+
+// reconnected reports whether the broker may have lost the committed offset, by a power cut or a takeover. No later message may come to repeat it.
+func (l *lane) reconnected() bool {
+	before, now := l.heardOver.Load(), l.place.Broker.Conn()
+	return before != nil && now != nil && before != now
 }

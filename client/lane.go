@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/client/internal/cluster"
 	"github.com/metaqio/metaq/client/internal/fetch"
 	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -28,11 +29,12 @@ type lane struct {
 	lock   group.Lock    // of an ordered group
 	late   atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
 
-	committing chan struct{} // taken by who commits; guards the next two
-	sealed     bool          // nothing is committed any more
-	saved      int           // the epoch of the last commit; −1 if it is not known whether that has arrived
-	committed  atomic.Int64  // what the store of the progress had when we last heard, or −1
-	ceded      atomic.Bool   // the queue has gone to another member
+	committing chan struct{}                // taken by who commits; guards the next two
+	sealed     bool                         // nothing is committed any more
+	saved      int                          // the epoch of the last commit; −1 if it is not known whether that has arrived
+	committed  atomic.Int64                 // what the store of the progress had when we last heard, or −1
+	heardOver  atomic.Pointer[cluster.Link] // the connection of that moment; nil: committed was never set
+	ceded      atomic.Bool                  // the queue has gone to another member
 
 	mu    sync.Mutex
 	busy  bool          // ordered: somebody handles it, or will
@@ -84,7 +86,7 @@ func (l *lane) start(ctx context.Context) (int64, error) {
 	}
 	at, committed, err := l.m.origin.Start(ctx, l.place)
 	if committed {
-		l.committed.Store(at)
+		l.noteCommitted(at)
 	}
 	return at, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -53,4 +54,16 @@ func TestConsumersMissNothingAfterAPowerCut(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACommitThatAPowerCutHasTakenIsRepeated(t *testing.T) {
+	srv := metaqtest.Start(t, metaqtest.Setting("sync-interval", "1m"))
+	srv.CreateTopic("T", 1)
+	srv.Send(metaqtest.Message{Topic: "T", Body: []byte("x")})
+	require.NoError(t, must(quiet(t, srv.Addr()).Admin(within(t))).PutGroup(t.Context(), "G", admin.DefaultGroup()))
+	srv.Restart() // syncs
+	consume(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.FromFirst(), client.CommitEvery(10*time.Millisecond))
+	srv.WaitLag("G", "T", 0)
+	srv.CutPower()
+	srv.WaitLag("G", "T", 0)
 }
