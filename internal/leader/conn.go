@@ -59,10 +59,25 @@ func (r *Router) newConn(stream net.Conn) *conn {
 
 // run serves the connection until it ends, and waits for the calls of the other side.
 func (c *conn) run() {
-	context.AfterFunc(c.ctx, func() { c.stream.Close() })
+	context.AfterFunc(c.ctx, func() {
+		if errors.Is(context.Cause(c.ctx), errSilent) {
+			discardUnsent(c.stream)
+		}
+		c.stream.Close()
+	})
 	c.running.Go(func() { c.close(c.write()) })
 	c.close(c.read())
 	c.running.Wait()
+}
+
+// discardUnsent has Close reset a connection. Otherwise TCP delivers abandoned calls when a partition ends, and they undo later changes.
+func discardUnsent(stream net.Conn) {
+	switch s := stream.(type) {
+	case interface{ SetLinger(seconds int) error }:
+		_ = s.SetLinger(0) // it fails only for a closed connection
+	case interface{ NetConn() net.Conn }:
+		discardUnsent(s.NetConn())
+	}
 }
 
 // Read counts reads, so that a large frame on a slow link is not taken for silence.

@@ -41,11 +41,23 @@ type pair struct {
 	near, far *Router
 	dials     atomic.Int32
 	frozen    atomic.Bool // new streams lead to a node that reads and never answers
+	resets    atomic.Int32
 	streams   chan net.Conn
 
 	mu      sync.Mutex
 	leader  broker.Leader
 	changed chan struct{}
+}
+
+// resettable counts the connections that are told to discard unsent data.
+type resettable struct {
+	net.Conn
+	resets *atomic.Int32
+}
+
+func (c resettable) SetLinger(int) error {
+	c.resets.Add(1)
+	return nil
 }
 
 var onShard = Target{Shard: "broker-a"}
@@ -64,7 +76,7 @@ func newPair(t testing.TB) *pair {
 			} else {
 				go p.far.Accept(far)
 			}
-			return near, nil
+			return resettable{near, &p.resets}, nil
 		},
 	}})
 	t.Cleanup(func() { p.near.Close(); p.far.Close() })
@@ -199,6 +211,7 @@ func TestAFrozenLeaderIsGivenUpWithItsConnection(t *testing.T) {
 		p.elect(2, control.Leader().Term)
 		_, err = echo.Call(t.Context(), p.near, onShard, values{})
 		require.NoError(t, err)
+		require.EqualValues(t, 1, p.resets.Load(), "the abandoned call must not arrive later")
 	})
 }
 

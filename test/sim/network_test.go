@@ -66,6 +66,7 @@ type conn struct {
 	waiting  bool      // for wake
 	closed   bool
 	broken   bool // a reset is on its way to this end
+	abortive bool // Close discards what has not arrived
 
 	readBy, writeBy time.Time
 
@@ -202,9 +203,13 @@ func (c *conn) CloseWrite() error {
 }
 
 func (c *conn) Close() error {
-	if c.owner.off {
+	switch {
+	case c.owner.off:
 		time.AfterFunc(keepAlive, c.peer.reset)
-	} else {
+	case c.abortive && !c.peer.broken:
+		c.peer.incoming, c.peer.unread, c.peer.taken = nil, 0, 0
+		c.peer.reset()
+	default:
 		c.CloseWrite()
 	}
 	c.closed = true
@@ -213,6 +218,7 @@ func (c *conn) Close() error {
 	return nil
 }
 
+func (c *conn) SetLinger(seconds int) error        { c.abortive = seconds == 0; return nil }
 func (c *conn) LocalAddr() net.Addr                { return net.TCPAddrFromAddrPort(c.address) }
 func (c *conn) RemoteAddr() net.Addr               { return c.peer.LocalAddr() }
 func (c *conn) SetDeadline(t time.Time) error      { c.writeBy = t; return c.SetReadDeadline(t) }
