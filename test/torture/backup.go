@@ -19,21 +19,25 @@ func init() {
 }
 
 // backupPlace keeps an actor's backups, so that all but the first are incremental.
-type backupPlace struct{ *archive.Archive }
+type backupPlace struct {
+	*archive.Archive
+	known bool // the cluster has the identity of these backups. A disaster may take that of a first one.
+}
 
 // backUpAndRestore requires that a restored log has each message at the place that was acknowledged before the backup began.
 func backUpAndRestore(a *actor) {
 	backups := stateOf[backupPlace](a)
-	if backups.Archive == nil {
-		backups.Archive = &archive.Archive{Place: folders.Folder(vfs.NewMem(), "backups")}
-	}
 	e := a.operation("")
 	if !a.complete(e, func() error {
+		if !backups.known {
+			backups.Archive = &archive.Archive{Place: folders.Folder(vfs.NewMem(), "backups")}
+		}
 		_, err := backups.Create(a.ctx, archive.NewServer(anyNodeAPI{a}, 0, callTime))
 		return err
 	}) {
 		return
 	}
+	backups.known = true
 	restored, err := a.restoreNewest(backups.Archive)
 	if err != nil {
 		a.fail("backup", nil, "the backup cannot be restored: %v", err)
