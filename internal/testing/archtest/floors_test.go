@@ -100,9 +100,9 @@ var floors = []room{
 	{path: "client/internal/origin", floor: 3, step: 4},
 	{path: "client/admin", floor: 3},
 	{path: "internal/tools/bench", floor: 3, onlyBy: "cmd"},
-	{path: "internal/tools/importer/source", floor: 4, onlyBy: "cmd internal/tools/importer"},
+	{path: "internal/tools/importer/source", floor: 4, onlyBy: "cmd internal/tools/importer test/torture"},
 
-	{path: "internal/tools/export", floor: 4, onlyBy: "cmd"},
+	{path: "internal/tools/export", floor: 4, onlyBy: "cmd test/torture"},
 
 	{path: "client", floor: 4},
 	{path: "internal/cluster/discovery", floor: 0, onlyBy: "internal/cluster"},
@@ -197,7 +197,7 @@ var floors = []room{
 	{path: "internal/usecases/history", floor: 6, step: 14},
 	{path: "internal/usecases/signon", floor: 6, step: 14},
 	{path: "internal/usecases/journey", floor: 6, step: 14},
-	{path: "internal/tools/importer", floor: 6, step: 15, onlyBy: "cmd"},
+	{path: "internal/tools/importer", floor: 6, step: 15, onlyBy: "cmd test/torture"},
 	{path: "internal/tools/salvage", floor: 6, step: 15},
 	{path: "internal/protocols/httpapi", floor: 6, step: 15},
 	{path: "internal/protocols/console/ui", floor: 6, step: 14, onlyBy: "internal/protocols/console"},
