@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"fmt"
+
+	"github.com/metaqio/metaq/client/internal/cluster"
 )
 
 // Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a
@@ -68,25 +70,26 @@ func (l *lane) save(ctx context.Context, last bool) error {
 			return nil
 		}
 	}
+	over := l.place.Broker.Conn() // afterwards it may be the next one already
 	stored, err := l.m.progress.Commit(ctx, l.place, at)
 	if err != nil {
 		l.saved = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
 	if stored { // otherwise the next commit repeats the offset, also if no further message comes
-		l.noteCommitted(at)
+		l.noteCommitted(at, over)
 		l.saved = s.Epoch
 	}
 	return nil
 }
 
-func (l *lane) noteCommitted(at int64) {
+func (l *lane) noteCommitted(at int64, over *cluster.Link) {
 	l.committed.Store(at)
-	l.heardOver.Store(l.place.Broker.Conn())
+	l.heardOver.Store(over)
 }
 
 // reconnected reports whether the broker may have lost the committed offset, by a power cut or a takeover. No later message may come to repeat it.
 func (l *lane) reconnected() bool {
-	before, now := l.heardOver.Load(), l.place.Broker.Conn()
-	return before != nil && now != nil && before != now
+	now := l.place.Broker.Conn()
+	return l.committed.Load() >= 0 && now != nil && now != l.heardOver.Load()
 }

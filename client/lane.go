@@ -33,7 +33,7 @@ type lane struct {
 	sealed     bool                         // nothing is committed any more
 	saved      int                          // the epoch of the last commit; −1 if it is not known whether that has arrived
 	committed  atomic.Int64                 // what the store of the progress had when we last heard, or −1
-	heardOver  atomic.Pointer[cluster.Link] // the connection of that moment; nil: committed was never set
+	heardOver  atomic.Pointer[cluster.Link] // the connection of that moment, if there was one
 	ceded      atomic.Bool                  // the queue has gone to another member
 
 	mu    sync.Mutex
@@ -86,7 +86,7 @@ func (l *lane) start(ctx context.Context) (int64, error) {
 	}
 	at, committed, err := l.m.origin.Start(ctx, l.place)
 	if committed {
-		l.noteCommitted(at)
+		l.noteCommitted(at, l.place.Broker.Conn())
 	}
 	return at, err
 }
