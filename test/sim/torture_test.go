@@ -48,7 +48,8 @@ func TestAllFeaturesTogether(t *testing.T) {
 		t.Logf("seed %d: %d s, history %08x", seed, r.Seconds, r.Torture.Digest)
 		total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
 		if again != nil {
-			if second := again(); second.Digest != r.Digest || second.Torture == nil || second.Torture.Digest != r.Torture.Digest {
+			// The bytes on the network differ, because the IDs that the Go client makes contain its process ID.
+			if second := again(); second.Torture == nil || second.Torture.Digest != r.Torture.Digest {
 				t.Errorf("seed %d does not repeat its history", seed)
 			}
 		}
