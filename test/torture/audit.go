@@ -21,7 +21,7 @@ const (
 // drain audits the topic until each promise is kept and the server reports nothing left. It returns false after a violation.
 func (a *actor) drain() bool {
 	open := []violation{{rule: "liveness", text: "the topic was never audited"}}
-	for period.Sleep(a.ctx, auditPause) {
+	for began := a.now(); period.Sleep(a.ctx, auditPause) && !a.overdue(began); {
 		start := a.now()
 		idle, err := a.checkIdle(), a.audit()
 		if a.outlast(start) {
@@ -51,6 +51,15 @@ func (a *actor) drain() bool {
 	}
 	a.abort(open...)
 	return false
+}
+
+// overdue reports whether a topic has had its time to drain without a fault. The end of the run cannot decide that for a topic that an episode waits for.
+func (a *actor) overdue(began time.Duration) (overdue bool) {
+	since := a.now() - Patience
+	a.locked(func() {
+		overdue = since > began && !a.disturbed(since, forever, func(e *event) bool { return e.kind == fault || e.kind == disaster })
+	})
+	return overdue
 }
 
 // isSpooled reports whether a missing message was spooled. The leader may have refused it, and then an administrator has to resend it.
