@@ -19,8 +19,11 @@ const staleTime = 10 * time.Second
 // knows a leader that could change anything.
 func (n *Node) ControlIsCurrent() bool {
 	n.mu.Lock()
-	confirmed := n.control.verdict.at
+	confirmed, expected := n.control.verdict.at, n.control.expected
 	n.mu.Unlock()
+	if sh := n.control.shard.Load(); sh != nil && int64(sh.Applied()) < expected { // after a quick restart, the leader's word is about the process before
+		return false
+	}
 	if time.Since(confirmed) < staleTime {
 		return true
 	}

@@ -33,6 +33,9 @@ func (n *Node) noteVerdicts(s *state) {
 		if !leader.Leading {
 			continue
 		}
+		if r.expected == 0 || leader.Applied < r.expected {
+			r.expected = leader.Applied
+		}
 		if leader.has(self) && !slices.Contains(leader.Trailing, self) {
 			r.verdict = verdict{leader.Term, now}
 		} else if r.verdict.term == leader.Term {

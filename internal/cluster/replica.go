@@ -37,6 +37,7 @@ type Replica struct {
 
 	reported raftlog.Loss // belongs to Run
 	verdict  verdict      // guarded by Node.mu
+	expected int64        // the lowest applied position that a leader has reported to this process; guarded by Node.mu
 
 	mu       sync.Mutex // guards outboxes
 	outboxes map[route]*replication.Outbox

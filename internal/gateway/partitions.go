@@ -23,6 +23,7 @@ type awaitRequest struct {
 
 var (
 	partitionsOp = leader.Op[[]string, map[string]partitions.Table]{Name: "partitions", Repeatable: true}
+	topicRowsOp  = leader.Op[[]string, map[string]entry.Topic]{Name: "topic-rows", Repeatable: true}
 	appendOp     = leader.Op[*broker.AppendRequest, broker.Appended]{Name: "append"}
 	fetchOp      = leader.Op[*broker.FetchRequest, []broker.Fetched]{Name: "fetch", Repeatable: true, Large: true}
 	awaitOp      = leader.Op[awaitRequest, none]{Name: "await-messages", Repeatable: true}
@@ -35,6 +36,15 @@ var (
 func (g *Gateway) handlePartitions() {
 	handle(g, partitionsOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, names []string) (map[string]partitions.Table, error) {
 		return b.Admin(c).Partitions(ctx, names)
+	})
+	handle(g, topicRowsOp, func(_ context.Context, b *broker.Broker, _ *broker.Caller, names []string) (map[string]entry.Topic, error) {
+		rows := map[string]entry.Topic{}
+		for _, name := range names {
+			if row, ok := b.CatalogTopic(name); ok {
+				rows[name] = row
+			}
+		}
+		return rows, nil
 	})
 	handle(g, appendOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *broker.AppendRequest) (broker.Appended, error) {
 		return b.Append(ctx, c, r)
@@ -89,6 +99,11 @@ func (s *Session) Partitions(ctx context.Context, topics ...entry.Topic) ([]part
 		}
 	}
 	return tables, err
+}
+
+// LatestTopics returns those of the topics that the control shard's leader has. This node's replica may trail.
+func (s *Session) LatestTopics(ctx context.Context, names []string) (map[string]entry.Topic, error) {
+	return call(ctx, s, topicRowsOp, s.router.Control(), names)
 }
 
 // Append is [broker.Broker.Append] at a shard.

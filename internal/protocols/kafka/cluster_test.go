@@ -47,6 +47,20 @@ func TestANodeThatIsBehindDeniesNoKeyOrTopic(t *testing.T) {
 	require.Equal(t, code.LeaderNotAvailable, code.Code(described.Topics[0].ErrorCode))
 }
 
+func TestAFollowerDeniesOnlyATopicThatTheLeaderLacks(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "1"})
+	c, leader := r.leader("t", -1)
+	follower := r.dialAt(r.nodes[(leader+1)%3].KafkaAddr())
+	describe := func(topic string) code.Code { return code.Code(follower.metadata(topic).Topics[0].ErrorCode) }
+	for i := range 30 {
+		topic := fmt.Sprint("t", i)
+		require.Zero(t, c.tryCreate(topic, 1).ErrorCode)
+		require.Zero(t, describe(topic))
+	}
+	untilEqual(t, code.UnknownTopicOrPartition, func() code.Code { return describe("missing") })
+}
+
 // queues returns "shard/queue" by partition.
 func (r *rig) queues(topic string) map[int32]string {
 	var shown manage.Topic

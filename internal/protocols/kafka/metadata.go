@@ -2,16 +2,17 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"math"
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
@@ -76,6 +77,7 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	for i, name := range names {
 		topics[i] = c.topicToDescribe(name, in.AllowAutoTopicCreation || in.Version < 4)
 	}
+	c.confirmMissing(topics)
 	c.addTables(topics...)
 	shards := c.describeShards(all)
 	for i, t := range topics {
@@ -128,11 +130,7 @@ func (c *call) visibleTopics() map[[16]byte]string {
 // topicToDescribe creates a missing topic if the caller's first send would.
 func (c *call) topicToDescribe(name string, create bool) *topic {
 	t, catalog := c.admittedTopic(name, admission.Lookup), c.server.catalog
-	missing := t.err != nil && refusal.Of(t.err).Reason == refusal.TopicNotFound
-	if missing && !c.server.opts.Current() { // consumers take an unknown topic as final
-		return &topic{err: code.LeaderNotAvailable}
-	}
-	if !missing || !create || !catalog.Config().AutoCreateTopics || !catalog.Permits(c.caller, admission.Send, admission.Topic.Named(t.Name)) {
+	if !t.missing() || !create || !catalog.Config().AutoCreateTopics || !catalog.Permits(c.caller, admission.Send, admission.Topic.Named(t.Name)) {
 		return &t
 	}
 	route, err := c.session.Route(c.ctx, t.Name)
@@ -140,6 +138,32 @@ func (c *call) topicToDescribe(name string, create bool) *topic {
 		return &topic{err: err}
 	}
 	return &topic{Topic: route.Topic}
+}
+
+// confirmTime bounds the delay that a missing topic causes for the other topics of a request. It outlasts an election.
+const confirmTime = 6 * time.Second
+
+// confirmMissing asks the control shard's leader for the topics that this node lacks. librdkafka's consumers take any error of a topic for its absence.
+func (c *call) confirmMissing(topics []*topic) {
+	var names []string
+	for _, t := range topics {
+		if t.missing() {
+			names = append(names, t.Name)
+		}
+	}
+	if names == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, confirmTime)
+	defer cancel()
+	rows, err := c.session.LatestTopics(ctx, names)
+	for _, t := range topics {
+		if row, exists := rows[t.Name]; t.missing() && exists {
+			*t = topic{Topic: row}
+		} else if t.missing() && err != nil {
+			t.err = code.LeaderNotAvailable
+		}
+	}
 }
 
 // describeShards returns what all partitions of a shard have in common.

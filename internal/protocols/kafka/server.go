@@ -29,7 +29,7 @@ type Options struct {
 	Brokers func(reached netip.Addr) map[uint64]string
 	// Voters returns the nodes that vote in a shard, and those of them that are in sync.
 	Voters func(shard string) (all, inSync []uint64)
-	// Current reports whether this node has the latest topics, users and keys.
+	// Current reports whether this node has the latest users and keys.
 	Current    func() bool
 	RequireTLS bool
 	Log        *slog.Logger // default: nothing is logged

@@ -36,6 +36,10 @@ func (c *call) admittedTopic(kafka string, action admission.Action) (t topic) {
 	return t
 }
 
+func (t *topic) missing() bool {
+	return t.err != nil && refusal.Of(t.err).Reason == refusal.TopicNotFound
+}
+
 // findTopic is admittedTopic with the partitions.
 func (c *call) findTopic(kafka string, action admission.Action) *topic {
 	t := c.admittedTopic(kafka, action)
