@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,7 +20,7 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 	require.NoError(t, err)
 
 	o, err := parseFlags([]string{
-		"-metaq", metaq, "-json", raw, "-rounds", "1", "-duration", "60ms", "-window", "16", "-targets", "metaq-async,classic-async,baseline-async",
+		"-metaq", metaq, "-json", raw, "-rounds", "1", "-duration", "60ms", "-sustained", "60ms", "-loads", "all", "-window", "16", "-targets", "metaq-async,classic-async,baseline-async",
 	})
 	require.NoError(t, err)
 	c, err := newComparison(o, t.Output())
@@ -35,12 +36,14 @@ func TestEachLoadRunsOnMetaQ(t *testing.T) {
 		require.Contains(t, printed.String(), "## "+l.title)
 		for _, target := range []string{"metaq-async", "classic-async"} {
 			list := runsOf(records, l.name, target)
-			if l.keyed && target == "classic-async" {
+			if (l.keyed || l.headline()) && target == "classic-async" {
 				require.Empty(t, list)
 				continue
 			}
 			require.Len(t, list, 1, "%s on %s", l, target)
 			require.Positive(t, list[0].ClientCPU, "%s on %s", l, target)
+			require.Positive(t, list[0].ServerMiB, "%s on %s", l, target)
+			require.Equal(t, l.timed(), list[0].P50 > 0, "%s on %s", l, target)
 		}
 	}
 	report(&again, records, o.against)
@@ -51,19 +54,19 @@ func TestRatiosAreTakenWithinRounds(t *testing.T) {
 	var records []record
 	for round, rates := range [][2]float64{{1, 100}, {1000, 500}, {2000, 4000}, {9000, 6000}} { // round 0 is the warm-up
 		for i, target := range []string{"metaq-async", "kafka"} {
-			records = append(records, record{Round: round, Load: "together", Target: target, measurement: measurement{Rate: rates[i]}})
+			records = append(records, record{Round: round, Load: "together-1k", Target: target, measurement: measurement{Rate: rates[i]}})
 		}
 	}
 	records = append(records,
-		record{Round: 4, Load: "together", Target: "metaq-async", measurement: measurement{Rate: 4000}},
-		record{Round: 4, Load: "together", Target: "kafka", Error: "refused"},
+		record{Round: 4, Load: "together-1k", Target: "metaq-async", measurement: measurement{Rate: 4000}},
+		record{Round: 4, Load: "together-1k", Target: "kafka", Error: "refused"},
 		record{Round: 1, Load: "batches", Target: "classic-async", measurement: measurement{Rate: 1, P999: 5000}},
 		record{Round: 1, Load: "batches", Target: "wire", measurement: measurement{Rate: 1, P999: 1000}},
 	)
 	var printed strings.Builder
 	report(&printed, records, "kafka")
 	for _, want := range []string{
-		"- kafka failed in round 4 of together: refused",
+		"- kafka failed in round 4 of together-1k: refused",
 		"| metaq-async | 3,000 (1,000 to 9,000) | 1.50 (0.50 to 2.00) |",
 		"| metaq-async to kafka | 1.50 (0.50 to 2.00) | ≥ 1.3, met | 3 |",
 		"| classic-async to wire | 5.00 (5.00 to 5.00) | ≤ 4, missed | 1 |",
@@ -84,4 +87,11 @@ func TestEveryGoalHasItsTurns(t *testing.T) {
 	}
 	_, err = newComparison(options{targets: "kafak", loads: "all"}, t.Output())
 	require.ErrorContains(t, err, `unknown target "kafak"`)
+}
+
+func TestAnOrderIsJSONOfItsSize(t *testing.T) {
+	for _, body := range (job{options: options{size: 1024, window: 4}, load: load{compressed: true}}).bodies(0) {
+		require.Len(t, body, 1024)
+		require.True(t, json.Valid(body), "%s", body)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"syscall"
 	"time"
@@ -36,13 +37,18 @@ type turn struct {
 type job struct {
 	options
 	load   load
+	system string
+	client string // the class path of a Java client
 	server *server
 	topic  string
 }
 
+// warmUp is how long the clients run before the measurement.
+func (j job) warmUp() time.Duration { return min(j.duration/3, 5*time.Second) }
+
 func newComparison(o options, progress io.Writer) (*comparison, error) {
 	chosenTargets, err1 := choose("target", targets, o.targets)
-	chosenLoads, err2 := choose("load", loads, o.loads)
+	chosenLoads, err2 := chooseLoads(o.loads)
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, err
 	}
@@ -63,17 +69,26 @@ func newComparison(o options, progress io.Writer) (*comparison, error) {
 	return c, nil
 }
 
+func chooseLoads(list string) ([]load, error) {
+	if list == "headline" || list == "short" {
+		return slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return l.headline() != (list == "headline") }), nil
+	}
+	return choose("load", loads, list)
+}
+
 func (c *comparison) findPrograms(ctx context.Context) {
 	c.programs = map[string]program{}
 	for _, t := range c.turns {
-		if _, ok := c.programs[t.target.system]; ok {
-			continue
+		for _, name := range t.target.programs() {
+			if _, ok := c.programs[name]; ok {
+				continue
+			}
+			p, err := findProgram(ctx, name, c.options)
+			if err != nil {
+				p = program{Missing: err.Error()}
+			}
+			c.programs[name] = p
 		}
-		p, err := findProgram(ctx, t.target.system, c.options)
-		if err != nil {
-			p = program{Missing: err.Error()}
-		}
-		c.programs[t.target.system] = p
 	}
 }
 
@@ -107,22 +122,25 @@ func (c *comparison) run(ctx context.Context, out io.Writer) (err error) {
 
 // describe notes the machine and the systems, and drops the turns of those that are missing.
 func (c *comparison) describe() error {
-	notes := []string{machine(), fmt.Sprintf("Rounds: %d, with runs of %v. Bodies have %d bytes; the window is %d messages; topics have %d queues.",
-		c.rounds, c.duration, c.size, c.window, c.queues)}
+	notes := []string{machine(), fmt.Sprintf("Rounds: %d. Headline runs take %v; short runs take %v, with bodies of %d bytes. The window is %d messages; topics have %d queues.",
+		c.rounds, c.sustained, c.duration, c.size, c.window, c.queues)}
 	for _, t := range c.turns {
-		system, p := t.target.system, c.programs[t.target.system]
-		note := system + ": " + p.Version
-		if p.Missing != "" {
-			note = system + " is left out: " + p.Missing
-		}
-		if !slices.Contains(notes, note) {
-			notes = append(notes, note)
+		for _, name := range t.target.programs() {
+			note := name + ": " + c.programs[name].Version
+			if missing := c.programs[name].Missing; missing != "" {
+				note = name + " is left out: " + missing
+			}
+			if !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
 		}
 	}
 	if c.targets == "all" {
 		notes = append(notes, "Apache Iggy is left out: neither Debian nor conda-forge has its server.")
 	}
-	c.turns = slices.DeleteFunc(c.turns, func(t turn) bool { return c.programs[t.target.system].Missing != "" })
+	c.turns = slices.DeleteFunc(c.turns, func(t turn) bool {
+		return slices.ContainsFunc(t.target.programs(), func(name string) bool { return c.programs[name].Missing != "" })
+	})
 	for _, note := range notes {
 		if err := c.keep(record{Note: note}); err != nil {
 			return err
@@ -133,13 +151,24 @@ func (c *comparison) describe() error {
 
 // takeTurns plays the rounds. Round 0 only warms up the JVMs.
 func (c *comparison) takeTurns(ctx context.Context) error {
+	type warmed struct {
+		server          string
+		batch           int
+		consumes, keyed bool
+	}
+	warm := map[warmed]bool{}
 	for round := range c.rounds + 1 {
 		for _, t := range c.turns {
 			o := c.options
-			if round == 0 {
-				if o.duration = c.warm; !t.target.jvm || c.warm == 0 {
+			if t.load.headline() {
+				o.duration, o.size = c.sustained, t.load.size
+			}
+			if round == 0 { // loads that differ only in bodies or rate use the same code of a server
+				code := warmed{t.target.server(), t.load.batch, t.load.consume != never, t.load.keyed}
+				if !t.target.jvm || c.warm == 0 || warm[code] {
 					continue
 				}
+				o.duration, warm[code] = c.warm, true
 			}
 			m, err := c.take(ctx, t, o)
 			if ctx.Err() != nil {
@@ -168,9 +197,9 @@ func (c *comparison) keep(r record) error {
 func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*startLimit+10*o.duration)
 	defer cancel()
-	s, started := c.kept[t.target.name]
+	s, started := c.kept[t.target.server()]
 	if !started {
-		s = &server{program: c.programs[t.target.system].Path}
+		s = &server{program: c.programs[t.target.system].Path, retains: t.load.headline()}
 		if s.dir, err = os.MkdirTemp("", "metaq-compare-"); err != nil {
 			return m, err
 		}
@@ -181,17 +210,17 @@ func (c *comparison) take(ctx context.Context, t turn, o options) (m measurement
 	s.signal(syscall.SIGCONT)
 	// Neither dirty pages nor garbage of the previous run may slow this one down.
 	syscall.Sync()
-	runtime.GC()
+	debug.FreeOSMemory()
 	c.topics++
 	if err = s.await(ctx, s.listening); err == nil && t.load.batch != 1 { // single sends write little
 		err = touchMemory(o.duration)
 	}
 	if err == nil {
-		m, err = t.target.drive(ctx, job{o, t.load, s, fmt.Sprintf("compare-%d", c.topics)})
+		m, err = t.target.drive(ctx, job{o, t.load, t.target.system, c.programs[t.target.client].Path, s, fmt.Sprintf("compare-%d", c.topics)})
 	}
 	if t.target.jvm {
 		s.signal(syscall.SIGSTOP)
-		c.kept[t.target.name] = s
+		c.kept[t.target.server()] = s
 		return m, err
 	}
 	return m, errors.Join(err, s.stop())
@@ -207,10 +236,16 @@ type measurement struct {
 	ServerCPU float64 `json:"server_cpu_us,omitempty"`
 	ClientCPU float64 `json:"client_cpu_us,omitempty"`
 	Others    float64 `json:"other_work,omitempty"` // share of the processors that anything else took
+	ServerMiB float64 `json:"server_mib,omitempty"` // the peak of resident memory, without the page cache
+	ClientMiB float64 `json:"client_mib,omitempty"`
 }
 
-// startMeter begins a measurement. The function that ends it takes the processor time of a client outside this process.
-func startMeter(s *server) func(messages int64, child time.Duration) measurement {
+var ownProcess = os.Getpid()
+
+// startMeter begins a measurement, with the memory of the client's process unless that is 0. The function that ends the measurement takes the
+// processor time of a client outside this process.
+func startMeter(s *server, clientProcess int) func(messages int64, child time.Duration) measurement {
+	serverPeak, clientPeak := watchMemory(s.processIDs()...), watchMemory(clientProcess)
 	began, server, client, all := time.Now(), s.cpu(), ownCPU(), machineCPU()
 	return func(messages int64, child time.Duration) measurement {
 		took := time.Since(began).Seconds()
@@ -218,7 +253,7 @@ func startMeter(s *server) func(messages int64, child time.Duration) measurement
 		n := float64(max(messages, 1))
 		return measurement{
 			Messages: messages, Rate: float64(messages) / took, ServerCPU: micros(server) / n, ClientCPU: micros(client) / n,
-			Others: max(0, (all-server-client).Seconds()/took/float64(runtime.NumCPU())),
+			Others: max(0, (all-server-client).Seconds()/took/float64(runtime.NumCPU())), ServerMiB: serverPeak(), ClientMiB: clientPeak(),
 		}
 	}
 }

@@ -47,7 +47,7 @@ func (g generator) drive(ctx context.Context, j job) (measurement, error) {
 	}
 	sends := []string{
 		"--connections", strconv.Itoa(j.load.producers), "--in-flight", strconv.Itoa(inFlight), "--batch", strconv.Itoa(max(j.load.batch, 1)),
-		"--size", strconv.Itoa(j.size), "--warm-up", strconv.FormatInt(j.duration.Milliseconds()/3, 10) + "ms",
+		"--size", strconv.Itoa(j.size), "--warm-up", strconv.FormatInt(j.warmUp().Milliseconds(), 10) + "ms",
 		"--duration", strconv.FormatInt(j.duration.Milliseconds(), 10) + "ms",
 	}
 	if j.load.consume == meanwhile {
@@ -90,7 +90,7 @@ func (g generator) bench(ctx context.Context, j job, flags []string, command str
 	cmd := exec.CommandContext(ctx, j.metaq, append(args, flags...)...)
 	cmd.Env = append(cleanEnvironment(), "NAMESRV_ADDR="+servers)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	stop := startMeter(j.server)
+	stop := startMeter(j.server, 0)
 	out, err := output(cmd)
 	if err != nil {
 		return measurement{}, err

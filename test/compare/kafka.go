@@ -7,29 +7,48 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func startKafka(ctx context.Context, s *server) error {
-	s.addrs = []string{loopback(freePort())}
-	// The long session outlasts a suspension. The short delays remove a deleted topic before the next turn.
-	settings := fmt.Appendf(nil, `process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@%[2]s
+// startKafka starts nodes that are both brokers and controllers, with further lines of settings.
+func startKafka(size int, settings ...string) func(context.Context, *server) error {
+	return func(ctx context.Context, s *server) error {
+		var controllers, voters []string
+		for i := range size {
+			s.addrs, controllers = append(s.addrs, loopback(freePort())), append(controllers, loopback(freePort()))
+			voters = append(voters, fmt.Sprintf("%d@%s", i, controllers[i]))
+		}
+		s.brokers = size
+		for i := range size {
+			// The long timeouts outlast a suspension. The short delays remove a deleted topic before the next turn.
+			lines := fmt.Sprintf(`process.roles=broker,controller
+node.id=%[1]d
+controller.quorum.voters=%[2]s
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
-advertised.listeners=PLAINTEXT://%[1]s
-log.dirs=%[3]s/data
+listeners=PLAINTEXT://%[3]s,CONTROLLER://%[4]s
+advertised.listeners=PLAINTEXT://%[3]s
+log.dirs=%[5]s/data-%[1]d
 auto.create.topics.enable=false
+min.insync.replicas=%[6]d
 broker.session.timeout.ms=3600000
 log.segment.delete.delay.ms=10
 log.initial.task.delay.ms=100
-`, s.addrs[0], loopback(freePort()), s.dir)
-	file := s.dir + "/server.properties"
-	if err := os.WriteFile(file, settings, 0o644); err != nil {
+log.retention.check.interval.ms=1000
+`, i, strings.Join(voters, ","), s.addrs[i], controllers[i], s.dir, size/2+1)
+			if err := launchKafka(ctx, s, fmt.Sprintf("%s/%d.properties", s.dir, i), lines+strings.Join(settings, "\n")); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+func launchKafka(ctx context.Context, s *server, file, settings string) error {
+	if err := os.WriteFile(file, []byte(settings), 0o644); err != nil {
 		return err
 	}
 	const clusterID = "bWV0YXEtY29tcGFyaXNvbg"
@@ -48,6 +67,10 @@ type kafkaTopic struct {
 }
 
 func openKafka(ctx context.Context, j job) (topic, error) {
+	var settings map[string]*string
+	if j.load.headline() && j.system == kafka { // MetaQ's retention is a setting of the server
+		settings = map[string]*string{"retention.bytes": new(fmt.Sprint(retentionBytes / j.partitions())), "segment.bytes": new(fmt.Sprint(32 << 20))}
+	}
 	t := &kafkaTopic{name: j.topic, server: j.server}
 	c, err := t.connect()
 	if err != nil {
@@ -56,12 +79,12 @@ func openKafka(ctx context.Context, j job) (topic, error) {
 	t.admin = kadm.NewClient(c)
 	// A producer that met a partition without a leader would wait for seconds.
 	err = j.server.await(ctx, func(ctx context.Context) error {
-		if _, err := t.admin.CreateTopic(ctx, int32(j.queues), 1, nil, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if _, err := t.admin.CreateTopic(ctx, int32(j.partitions()), int16(j.server.brokers), settings, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
 		c.PurgeTopicsFromClient(t.name) // it remembers that there was no such topic
 		ends, err := t.admin.ListEndOffsets(ctx, t.name)
-		if err == nil && len(ends[t.name]) < j.queues {
+		if err == nil && len(ends[t.name]) < j.partitions() {
 			err = errors.New("partitions are missing")
 		}
 		return errors.Join(err, ends.Error())
@@ -71,6 +94,8 @@ func openKafka(ctx context.Context, j job) (topic, error) {
 	}
 	return t, err
 }
+
+func (j job) partitions() int { return j.queues * j.server.brokers }
 
 func (t *kafkaTopic) connect(options ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(options, kgo.SeedBrokers(t.server.addrs...))...)
@@ -83,7 +108,7 @@ func (t *kafkaTopic) close(ctx context.Context) error {
 		return err
 	}
 	return t.server.await(ctx, func(context.Context) error {
-		left, err := filepath.Glob(t.server.dir + "/data/" + t.name + "-*")
+		left, err := filepath.Glob(t.server.dir + "/data-*/" + t.name + "-*")
 		if len(left) > 0 {
 			return errors.New("the deleted topic still has files")
 		}
@@ -91,7 +116,7 @@ func (t *kafkaTopic) close(ctx context.Context) error {
 	})
 }
 
-func (t *kafkaTopic) consume(ctx context.Context, arrived func(int)) error {
+func (t *kafkaTopic) consume(ctx context.Context, r *reader) error {
 	c, err := t.connect(kgo.ConsumeTopics(t.name))
 	if err != nil {
 		return err
@@ -102,7 +127,10 @@ func (t *kafkaTopic) consume(ctx context.Context, arrived func(int)) error {
 		if err := fetches.Err(); err != nil {
 			return err
 		}
-		arrived(fetches.NumRecords())
+		if r.timed {
+			fetches.EachRecord(func(record *kgo.Record) { r.note(record.Value) })
+		}
+		r.arrived(fetches.NumRecords())
 	}
 }
 
@@ -120,7 +148,11 @@ func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (pro
 	if j.load.batch > 1 { // here the linger holds a batch together, and ProduceSync ends it
 		batching = kgo.RecordPartitioner(kgo.ManualPartitioner())
 	}
-	c, err := t.connect(batching, kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(j.window+batchSize))
+	compression := kgo.NoCompression()
+	if j.load.compressed {
+		compression = kgo.Lz4Compression()
+	}
+	c, err := t.connect(batching, kgo.DefaultProduceTopic(t.name), kgo.ProducerBatchCompression(compression), kgo.MaxBufferedRecords(j.window+batchSize))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +160,7 @@ func (t *kafkaTopic) producer(ctx context.Context, j job, done func(error)) (pro
 		c.Close()
 		return nil, err
 	}
-	p := &kafkaProducer{client: c, partitions: int32(j.queues), done: func(_ *kgo.Record, err error) { done(err) }}
+	p := &kafkaProducer{client: c, partitions: int32(j.partitions()), done: func(_ *kgo.Record, err error) { done(err) }}
 	for _, key := range j.load.keys() {
 		p.keys = append(p.keys, append([]byte(nil), key...)) // only a nil key leaves the partition to the client
 	}

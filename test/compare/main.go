@@ -20,6 +20,7 @@ type options struct {
 	goalsOnly       bool
 	rounds          int
 	duration, warm  time.Duration
+	sustained       time.Duration
 	size, window    int
 	queues          int
 	metaq, baseline string
@@ -31,12 +32,13 @@ func parseFlags(args []string) (options, error) {
 	var o options
 	f := flag.NewFlagSet("compare", flag.ExitOnError)
 	f.StringVar(&o.targets, "targets", "all", "some of "+strings.Join(names(targets), ","))
-	f.StringVar(&o.loads, "loads", "all", "some of "+strings.Join(names(loads), ","))
+	f.StringVar(&o.loads, "loads", "headline", "headline, short, all, or some of "+strings.Join(names(loads), ","))
 	f.BoolVar(&o.goalsOnly, "goals", false, "only the runs that the table of goals needs")
-	f.IntVar(&o.rounds, "rounds", 5, "how often each load runs on each target")
-	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured time of a run; a third of it is added to warm up")
+	f.IntVar(&o.rounds, "rounds", 3, "how often each load runs on each target")
+	f.DurationVar(&o.duration, "duration", 3*time.Second, "measured time of a short run")
+	f.DurationVar(&o.sustained, "sustained", 30*time.Second, "measured time of a headline run")
 	f.DurationVar(&o.warm, "warm", 15*time.Second, "how long each load warms up a JVM before the first round")
-	f.IntVar(&o.size, "size", 100, "bytes of a body")
+	f.IntVar(&o.size, "size", 100, "bytes of a body in a short run")
 	f.IntVar(&o.window, "window", 1024, "messages that an asynchronous producer has in flight")
 	f.IntVar(&o.queues, "queues", defaultQueues, "queues or partitions of a topic on each broker, where the system has them")
 	f.StringVar(&o.metaq, "metaq", "bin/metaq", "the program that is measured; it is also the load generator")
@@ -48,8 +50,8 @@ func parseFlags(args []string) (options, error) {
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case o.rounds < 1 || o.duration < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.warm < 0:
-		return o, errors.New("-rounds, -duration, -window, -size and -queues must be positive, and -warm must not be negative")
+	case o.rounds < 1 || min(o.duration, o.sustained) < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.warm < 0:
+		return o, errors.New("-rounds, -duration, -sustained, -window, -size and -queues must be positive, and -warm must not be negative")
 	}
 	_, err := choose("target", targets, o.against)
 	return o, err

@@ -3,6 +3,8 @@ package main
 import (
 	"fmt"
 	"os"
+	"regexp"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -25,4 +27,35 @@ func touchMemory(run time.Duration) error {
 		memory[at] = 1
 	}
 	return syscall.Munmap(memory)
+}
+
+var ownMemory = regexp.MustCompile(`Rss(?:Anon|Shmem):\s*(\d+)`)
+
+// watchMemory samples the resident memory of processes. The function that ends the sampling returns the peak of their sum, in MiB.
+func watchMemory(processes ...int) (peak func() float64) {
+	end, result := make(chan struct{}), make(chan float64, 1)
+	go func() {
+		most := 0
+		for tick, ended := time.Tick(250*time.Millisecond), false; !ended; {
+			select {
+			case <-tick:
+			case <-end:
+				ended = true
+			}
+			sum := 0
+			for _, id := range processes {
+				status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", id)) // a process that has ended has no memory
+				for _, match := range ownMemory.FindAllSubmatch(status, -1) {
+					kib, _ := strconv.Atoi(string(match[1]))
+					sum += kib
+				}
+			}
+			most = max(most, sum)
+		}
+		result <- float64(most) / 1024
+	}()
+	return func() float64 {
+		close(end)
+		return <-result
+	}
 }

@@ -25,9 +25,11 @@ func startForKafka(durability string) func(context.Context, *server) error {
 // startNodes gives the clients the addresses of one listener.
 func startNodes(size int, listener, durability string, flags []string) func(context.Context, *server) error {
 	return func(ctx context.Context, s *server) error {
-		nodes, err := localcluster.New(size, localcluster.Node{
-			Program: []string{s.program}, Dir: s.dir, Args: append([]string{"--durability", durability, "--vip-port=-1"}, flags...), Prepare: s.prepare,
-		})
+		args := append([]string{"--durability", durability, "--vip-port=-1"}, flags...)
+		if s.retains { // each node has a shard
+			args = append(args, "--set", fmt.Sprint("retention-bytes=", retentionBytes/size), "--set", "segment-bytes=256MiB")
+		}
+		nodes, err := localcluster.New(size, localcluster.Node{Program: []string{s.program}, Dir: s.dir, Args: args, Prepare: s.prepare})
 		if err != nil {
 			return err
 		}
@@ -74,6 +76,7 @@ func createTopic(ctx context.Context, j job) error {
 type metaqTopic struct {
 	name, servers string
 	options       []client.Option
+	groups        int
 }
 
 func openMetaQ(config *tls.Config) func(context.Context, job) (topic, error) {
@@ -88,13 +91,14 @@ func openMetaQ(config *tls.Config) func(context.Context, job) (topic, error) {
 
 func (t *metaqTopic) close(context.Context) error { return nil }
 
-func (t *metaqTopic) consume(ctx context.Context, arrived func(int)) (err error) {
+func (t *metaqTopic) consume(ctx context.Context, r *reader) (err error) {
 	c, err := client.New(t.servers, t.options...)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	p, err := c.Puller(group, client.FromFirst())
+	t.groups++
+	p, err := c.Puller(fmt.Sprint(group, t.groups), client.FromFirst())
 	if err != nil {
 		return err
 	}
@@ -110,7 +114,10 @@ func (t *metaqTopic) consume(ctx context.Context, arrived func(int)) (err error)
 		if err != nil {
 			return err
 		}
-		arrived(len(got))
+		for i := 0; r.timed && i < len(got); i++ {
+			r.note(got[i].Body)
+		}
+		r.arrived(len(got))
 	}
 }
 
@@ -132,7 +139,11 @@ func (t *metaqTopic) producer(_ context.Context, j job, done func(error)) (produ
 	for range batchSize {
 		p.messages = append(p.messages, &client.Message{Topic: t.name})
 	}
-	if p.producer, err = c.Producer(); err != nil {
+	var options []client.ProducerOption
+	if j.load.compressed {
+		options = append(options, client.Compress(client.LZ4, 0))
+	}
+	if p.producer, err = c.Producer(options...); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return p, nil

@@ -64,7 +64,7 @@ func (t *natsTopic) connect(options ...jetstream.JetStreamOpt) (jetstream.JetStr
 
 func (t *natsTopic) close(context.Context) error { return nil }
 
-func (t *natsTopic) consume(ctx context.Context, arrived func(int)) error {
+func (t *natsTopic) consume(ctx context.Context, r *reader) error {
 	js, err := t.connect()
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (t *natsTopic) consume(ctx context.Context, arrived func(int)) error {
 		if err != nil {
 			return err
 		}
-		arrived(1)
+		r.arrived(1)
 	}
 }
 

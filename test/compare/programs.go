@@ -20,6 +20,9 @@ const (
 	natsJS   = "NATS"
 	redisDB  = "Redis"
 	rocketMQ = "Apache RocketMQ"
+
+	kafkaJava    = "Kafka's Java client"
+	rocketMQJava = "RocketMQ's Java client"
 )
 
 const (
@@ -48,6 +51,10 @@ func findProgram(ctx context.Context, system string, o options) (program, error)
 		return jars(ctx, "kafka", kafkaVersion, "org.apache.kafka:kafka_2.13:"+kafkaVersion, "org.apache.logging.log4j:log4j-slf4j-impl:2.25.5")
 	case rocketMQ:
 		return findRocketMQ(ctx)
+	case kafkaJava:
+		return javaClient(ctx, "KafkaLoad", kafkaVersion, "org.apache.kafka:kafka-clients:"+kafkaVersion, "org.slf4j:slf4j-nop:1.7.36")
+	case rocketMQJava:
+		return javaClient(ctx, "RocketMQLoad", rocketMQFallback, "org.apache.rocketmq:rocketmq-client:"+rocketMQFallback)
 	case natsJS:
 		return findNATS(ctx)
 	case redisDB:

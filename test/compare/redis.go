@@ -38,7 +38,7 @@ func (t *redisTopic) connect() *redis.Client {
 
 func (t *redisTopic) close(context.Context) error { return t.client.Close() }
 
-func (t *redisTopic) consume(ctx context.Context, arrived func(int)) error {
+func (t *redisTopic) consume(ctx context.Context, r *reader) error {
 	// The count lets one consumer keep up with the windows of four producers.
 	args := &redis.XReadGroupArgs{Group: group, Consumer: group, Streams: []string{t.name, ">"}, Count: 4096, Block: 100 * time.Millisecond, NoAck: true}
 	for {
@@ -47,7 +47,7 @@ func (t *redisTopic) consume(ctx context.Context, arrived func(int)) error {
 			return err
 		}
 		for _, s := range streams {
-			arrived(len(s.Messages))
+			r.arrived(len(s.Messages))
 		}
 	}
 }

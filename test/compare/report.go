@@ -29,8 +29,8 @@ func (r record) String() string {
 	case r.Error != "":
 		return fmt.Sprintf("%s failed in round %d of %s: %s", r.Target, r.Round, r.Load, strings.Join(strings.Fields(r.Error), " "))
 	}
-	return fmt.Sprintf("round %d  %-11s  %-14s %9s/s  server %6.2f µs  client %6.2f µs  other work %2.0f %%",
-		r.Round, r.Load, r.Target, thousands(r.Rate), r.ServerCPU, r.ClientCPU, 100*r.Others)
+	return fmt.Sprintf("round %d  %-12s  %-14s %9s/s  server %6.2f µs %4.0f MiB  client %6.2f µs %4.0f MiB  other work %2.0f %%",
+		r.Round, r.Load, r.Target, thousands(r.Rate), r.ServerCPU, r.ServerMiB, r.ClientCPU, r.ClientMiB, 100*r.Others)
 }
 
 func readRecords(name string) (records []record, err error) {
@@ -138,7 +138,10 @@ func report(w io.Writer, records []record, against string) {
 
 func loadRows(records []record, l load, against string) [][]string {
 	rows := [][]string{{"Target", "Messages per second", "To " + against, "Server + client, µs", "Other work"}}
-	if l.batch > 0 {
+	if l.headline() {
+		rows[0] = append(rows[0], "Server + client, MiB")
+	}
+	if l.timed() {
 		rows[0] = append(rows[0], "p50, ms", "p99, ms", "p99.9, ms")
 	}
 	for _, t := range targets {
@@ -150,7 +153,11 @@ func loadRows(records []record, l load, against string) [][]string {
 			t.name, list.values(rate).show(thousands), list.ratios(runsOf(records, l.name, against), rate).show(decimals), list.cpu(),
 			fmt.Sprintf("%.0f %%", 100*list.values(func(r record) float64 { return r.Others }).median()),
 		}
-		if l.batch > 0 {
+		if l.headline() {
+			row = append(row, fmt.Sprintf("%.0f + %.0f",
+				list.values(func(r record) float64 { return r.ServerMiB }).median(), list.values(func(r record) float64 { return r.ClientMiB }).median()))
+		}
+		if l.timed() {
 			ms := func(us float64) string { return decimals(us / 1000) }
 			row = append(row, ms(list.values(func(r record) float64 { return r.P50 }).median()),
 				ms(list.values(func(r record) float64 { return r.P99 }).median()), list.values(tail).show(ms))

@@ -27,7 +27,8 @@ type server struct {
 	program   string
 	dir       string
 	addrs     []string // what clients are given
-	brokers   int      // that a topic of RocketMQ's protocol has
+	brokers   int      // that a topic has
+	retains   bool     // it is started for a headline load, so retention deletes
 	processes []*localcluster.Process
 }
 
@@ -154,4 +155,11 @@ func ownCPU() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // cannot fail
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+func (s *server) processIDs() (ids []int) {
+	for _, p := range s.processes {
+		ids = append(ids, p.PID())
+	}
+	return ids
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"slices"
@@ -13,12 +14,17 @@ type target struct {
 	system string
 	start  func(ctx context.Context, s *server) error
 	drive  driver
-	loads  []string // nil for all but the keyed ones
+	client string   // the Java client that drive needs
+	shares string   // the target whose JVM it uses
+	loads  []string // of the short loads; nil for all but the keyed ones
 	keyed  bool     // it runs these too: its topics have queues, and its client chooses them by keys
 	jvm    bool     // lives through all rounds so that it stays warm; other servers start afresh for each run
 }
 
 func (t target) runs(l load) bool {
+	if l.headline() {
+		return slices.Contains(l.targets, t.name)
+	}
 	if l.keyed {
 		return t.keyed
 	}
@@ -26,6 +32,16 @@ func (t target) runs(l load) bool {
 }
 
 func (t target) String() string { return t.name }
+
+func (t target) server() string { return cmp.Or(t.shares, t.name) }
+
+// programs names what has to be installed.
+func (t target) programs() []string {
+	if t.client == "" {
+		return []string{t.system}
+	}
+	return []string{t.system, t.client}
+}
 
 // A driver runs a load in a new topic.
 type driver func(ctx context.Context, j job) (measurement, error)
@@ -40,6 +56,8 @@ var (
 	// Like Kafka with its defaults, such a server gives the disk nothing during a run.
 	startUnsynced = startMetaQ(1, "async", "--set", "sync-interval=1m", "--set", "checkpoint-bytes=64GiB")
 
+	headlineOnly = []string{}
+	javaLoads    = []string{"together", "pipelined"}
 	clusterLoads = []string{"together", "pipelined", "connections"}
 	sendLoads    = []string{"pipelined", "single", "connections", "batches"}
 )
@@ -47,10 +65,14 @@ var (
 // Targets whose ratio is a goal are close to each other, so that their runs are too.
 var targets = []target{
 	{name: "metaq-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: ownClient, keyed: true},
-	{name: "kafka", system: kafka, start: startKafka, drive: library(openKafka), keyed: true, jvm: true},
+	{name: "kafka", system: kafka, start: startKafka(1), drive: library(openKafka), keyed: true, jvm: true},
 	{name: "kafka-async", system: metaQ, start: startForKafka("async"), drive: library(openKafka), keyed: true},
 	{name: "kafka-sync", system: metaQ, start: startForKafka("sync"), drive: library(openKafka), keyed: true},
 	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient, keyed: true},
+	{name: "kafka-flush", system: kafka, start: startKafka(1, "log.flush.interval.messages=1"), drive: library(openKafka), loads: headlineOnly, jvm: true},
+	{name: "java-kafka", system: kafka, start: startKafka(1), drive: driveJavaKafka, client: kafkaJava, loads: javaLoads, jvm: true, shares: "kafka"},
+	{name: "java-async", system: metaQ, start: startMetaQ(1, "async"), drive: driveJavaRocketMQ, client: rocketMQJava, loads: javaLoads},
+	{name: "java-rocketmq", system: rocketMQ, start: startRocketMQ, drive: driveJavaRocketMQ, client: rocketMQJava, loads: javaLoads, jvm: true, shares: "rocketmq"},
 	{name: "metaq-unsynced", system: metaQ, start: startUnsynced, drive: ownClient, loads: []string{"together", "pipelined"}},
 	{name: "redis", system: redisDB, start: startRedis, drive: library(openRedis)},
 	{name: "metaq-tls", system: metaQ, start: startMetaQ(1, "async"), drive: ownClientTLS},
@@ -66,6 +88,7 @@ var targets = []target{
 	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: sendLoads},
 	{name: "metaq-3-async", system: metaQ, start: startMetaQ(3, "async"), drive: ownClient, loads: clusterLoads},
 	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads, keyed: true},
+	{name: "kafka-3", system: kafka, start: startKafka(3), drive: library(openKafka), loads: headlineOnly, jvm: true},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
 	{name: "classic-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: classicClient, loads: clusterLoads},
 }
@@ -79,26 +102,28 @@ type goal struct {
 }
 
 var goals = append([]goal{
-	{"Producers and a consumer", "together", "metaq-async", "kafka", 1.3, false},
-	{"The same, with keys", "ordered", "metaq-async", "kafka", 0, false},
-	{"Pipelined sends", "pipelined", "metaq-async", "kafka", 1.5, false},
-	{"The same, without background syncs", "pipelined", "metaq-unsynced", "kafka", 0, false},
-	{"Pipelined sends, only MetaQ syncs", "pipelined", "metaq-sync", "kafka", 1.2, false},
+	{"Producers and a consumer, 1 KiB", "together-1k", "metaq-async", "kafka", 1.3, false},
+	{"The same, 100 bytes", "together-100", "metaq-async", "kafka", 1.2, false},
+	{"Pipelined sends, 1 KiB", "pipelined-1k", "metaq-async", "kafka", 1.4, false},
+	{"The same, only MetaQ syncs", "pipelined-1k", "metaq-sync", "kafka", 1, false},
+	{"Reading a backlog, 1 KiB", "backlog-1k", "metaq-async", "kafka", 1, false},
+	{"The same, 100 bytes", "backlog-100", "metaq-async", "kafka", 1, false},
+	{"Kafka's Go client, with a consumer, 1 KiB", "together-1k", "kafka-async", "kafka", 1, false},
+	{"Three nodes, with a consumer, 1 KiB, only MetaQ syncs", "together-1k", "metaq-3-sync", "kafka-3", 3, false},
+	{"Producers with keys, and a consumer", "ordered", "metaq-async", "kafka", 0, false},
 	{"One connection, one message at a time", "single", "metaq-async", "redis", 1, false},
 	{"Three nodes, 64 connections, only MetaQ syncs", "connections", "metaq-3-sync", "nats-3", 1.6, false},
 	{"The same, classic client", "connections", "classic-3-sync", "nats-3", 0, false},
 	{"The same, without syncs", "connections", "metaq-3-async", "nats-3", 0, false},
 	{"p99.9 with batches of 32", "batches", "classic-async", "wire", 4, true},
 	{"The same, without background syncs", "batches", "classic-unsynced", "wire", 0, true},
-	{"Kafka's client: producers and a consumer", "together", "kafka-async", "kafka", 0, false},
-	{"Kafka's client: pipelined sends", "pipelined", "kafka-async", "kafka", 0, false},
 	{"The classic client while Kafka's port is open", "together", "classic-kafka-port", "classic-async", 0, false},
 	{"Pipelined sends with TLS", "pipelined", "metaq-tls", "metaq-async", 0, false},
 }, baselineGoals()...)
 
 func baselineGoals() (list []goal) {
 	for _, l := range loads {
-		if l.keyed {
+		if l.keyed || l.headline() {
 			continue
 		}
 		for _, durability := range []string{"async", "sync"} {
