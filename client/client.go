@@ -61,7 +61,7 @@ func New(servers string, opts ...Option) (*Client, error) {
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.links = cluster.NewLinks(cluster.Options{
-		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked},
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked, GiveBodies: true},
 		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Groups: c.groups,
 	})
 	c.ctx = c.links.Context()

@@ -191,8 +191,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		pc.to.Took(time.Since(pc.began))
 	}
 	if pc.crowded {
-		_, allowed := answer.Ext.Get(protocol.FieldMerge)
-		p.merger.Learn(pc.target(), allowed)
+		p.merger.Learn(pc.target(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	if pc.to.NoteSpool(k, spooled); pc.makes || spooled { // after a spooled send, another node may know a leader

@@ -54,12 +54,12 @@ func (p *Producer) joinLimit() int {
 
 // merge offers a parcel to the merger. With the name of its broker, and a connection, the parcel may begin a batch.
 func (p *Producer) merge(pc *parcel, broker string) bool {
-	if !pc.crowded || p.linger != nil || pc.sysFlag != 0 {
+	if !pc.crowded || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
 		return false
 	}
 	msg := merge.Message{Flag: pc.m.Flag, ID: pc.id, Body: pc.body}
 	_, msg.Properties = merge.CutID(pc.props)
-	key := merge.Key{Topic: pc.topic}
+	key := merge.Key{Topic: pc.topic, SysFlag: pc.sysFlag}
 	if pc.at > 0 {
 		key.Broker, msg.Queue = broker, pc.to.ID
 	}
@@ -77,7 +77,7 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 		return
 	}
 	batch := p.batchOf(first, count, b.Body)
-	batch.to, batch.link, batch.crowded, batch.merged = first.to, first.link, true, b
+	batch.to, batch.link, batch.crowded, batch.merged, batch.sysFlag = first.to, first.link, true, b, first.sysFlag
 	if len(b.Queues) > 0 {
 		batch.to.ID = protocol.NoQueue
 	}
@@ -98,7 +98,7 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 	}
 	parts := p.separate(batch)
 	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
-		p.merger.Learn(batch.target(), false)
+		p.merger.Learn(batch.target(), 0)
 		p.startSingly(batch, parts)
 	} else {
 		for _, pc := range parts {

@@ -140,7 +140,7 @@ func (p *Producer) reuse(pc *parcel) {
 	if pc.merged != nil {
 		p.merger.Reuse(pc.merged)
 	}
-	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept {
+	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept || cap(pc.buffer) > maxKeptBody {
 		return
 	}
 	*pc = parcel{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
@@ -278,6 +278,23 @@ func (pc *parcel) spread() {
 
 // AppendRequest implements remoting.Request: the frame of a send to pc.to.
 func (pc *parcel) AppendRequest(dst []byte, opaque, flag int32) []byte {
+	return append(pc.appendHeader(dst, opaque, flag), pc.body...)
+}
+
+// AppendHead implements remoting.GatherRequest. It never lends the caller's memory, because a call may end before its frame is written.
+func (pc *parcel) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
+	switch {
+	case len(pc.body) < remoting.MinBorrowed:
+	case pc.merged != nil:
+		return pc.appendHeader(dst, opaque, flag), pc.merged.Lend()
+	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.buffer) > maxKeptBody && &pc.buffer[:1][0] == &pc.body[0]: // none of these is reused
+		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body}
+	}
+	return pc.AppendRequest(dst, opaque, flag), remoting.Borrowed{}
+}
+
+// appendHeader appends the frame without its body.
+func (pc *parcel) appendHeader(dst []byte, opaque, flag int32) []byte {
 	code := int32(protocol.ReqSendMessageV2)
 	switch {
 	case pc.code != 0:
@@ -288,8 +305,8 @@ func (pc *parcel) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	at := len(dst)
 	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag, "")
 	dst = pc.appendFields(pc.signed.AppendFields(dst))
-	dst = append(protocol.EndBinary(dst, at), pc.body...)
-	protocol.EndFrame(dst, at)
+	dst = protocol.EndBinary(dst, at)
+	protocol.EndHead(dst, at, len(pc.body))
 	return dst
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/broker/pulling"
@@ -25,6 +26,7 @@ type call struct {
 	later        func()       // goes on when the wanted bytes are there
 
 	outlasts  bool // see outlastContext
+	unparsed  bool // the records of a pull are wanted as they are stored
 	cancelled bool // its context has ended, and it goes on
 }
 
@@ -33,6 +35,8 @@ type result struct {
 	sent              sending.Sent
 	pulled            pulling.Result
 	records           []message.Record
+	stored            []byte      // in place of records, if the call is unparsed
+	buffers           buffers.Set // of stored
 	received          Received
 	outcome           pulling.Committed
 	offset            message.QueueOffset
@@ -89,7 +93,7 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		c = &call{woken: make(chan struct{}, 1), resume: make(chan func(), 1), done: make(chan error, 1)}
 		c.loop = b.NewLoop(ctx, Driver{Wake: c.wake})
 	}
-	c.loop.ctx, c.outlasts, c.cancelled, c.memory, c.paid = ctx, false, false, memory.From(ctx), 0
+	c.loop.ctx, c.outlasts, c.unparsed, c.cancelled, c.memory, c.paid = ctx, false, false, false, memory.From(ctx), 0
 	c.pass(func() {
 		switch to := (Reply{Conn: c}); {
 		case c.loop.follows(to):
@@ -261,13 +265,18 @@ func (c *call) Committed(_ Reply, outcome pulling.Committed) { c.answer(result{o
 func (c *call) Offset(_ Reply, at message.QueueOffset) { c.answer(result{offset: at}) }
 
 // Pulled implements Conn.
-func (c *call) Pulled(_ Reply, got *pulling.Pulled) error {
-	records, err := parseRecords(got.AppendRecords(make([]byte, 0, got.Bytes())))
+func (c *call) Pulled(_ Reply, got *pulling.Pulled) (err error) {
+	a, size := result{pulled: got.Result}, got.Bytes()
+	if c.unparsed {
+		a.stored, err = got.AppendRecords(a.buffers.Take(size)[:0])
+	} else {
+		a.records, err = parseRecords(got.AppendRecords(make([]byte, 0, size)))
+	}
 	if err == nil {
-		if unpaid := answerCopies*int64(got.Bytes()) - c.paid; unpaid > 0 { // a read from the disk does not ask for room
+		if unpaid := answerCopies*int64(size) - c.paid; unpaid > 0 { // a read from the disk does not ask for room
 			c.memory.Add(unpaid)
 		}
-		c.answer(result{pulled: got.Result, records: records})
+		c.answer(a)
 	}
 	return err
 }

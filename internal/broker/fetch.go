@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/pulling"
@@ -31,8 +32,9 @@ type Fetched struct {
 	Refusal  *refusal.Error
 	Min, End message.QueueOffset
 	Next     message.QueueOffset // where to go on; outside Min and End if the read began there
-	Records  []message.Record
-	Held     bool // by a rate limit
+	Records  [][]byte            // runs of stored records
+	Buffers  buffers.Set         `cbor:"-"` // of Records; the receiver may release them
+	Held     bool                // by a rate limit
 }
 
 // Fetch reads each queue from an offset on, without waiting for messages.
@@ -76,9 +78,6 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 	return nil
 }
 
-// recordHeadBytes is about what a stored record has besides its topic, body and properties.
-const recordHeadBytes = 91
-
 // fetchQueue pulls until it has about so many bytes, and returns their number.
 func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, f *Fetched) (size int) {
 	r := pulling.Request{
@@ -86,8 +85,13 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 		Max: int32(b.Config().MaxPullMessages),
 	}
 	for f.Next >= f.Min && f.Next < f.End && size <= maxBytes*3/4 { // a pull for the rest would cost as much as a full one
-		r.Topic, r.Offset, r.MaxBytes = []byte(q.Topic), f.Next, maxBytes-size
-		got, records, err := b.Pull(ctx, c, &r)
+		own := r
+		own.Topic, own.Offset, own.MaxBytes = []byte(q.Topic), f.Next, maxBytes-size
+		a, err := b.call(ctx, func(l *Loop, to Reply) {
+			to.Conn.(*call).unparsed = true //nolint:forcetypeassert // a call is its own connection
+			l.Pull(c, &own, to)
+		})
+		got := &a.pulled
 		if err != nil {
 			if size == 0 {
 				f.Refusal = refusal.Of(err)
@@ -98,13 +102,8 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 			f.Held = got.Idle() // otherwise the disk is busy, and the client asks again
 			break
 		}
-		if f.Next = got.Next; f.Records == nil {
-			f.Records = records
-		} else {
-			f.Records = append(f.Records, records...)
-		}
-		for i := range records {
-			size += recordHeadBytes + len(q.Topic) + len(records[i].Body) + len(records[i].Properties)
+		if f.Next, size = got.Next, size+len(a.stored); len(a.stored) > 0 {
+			f.Records, f.Buffers = append(f.Records, a.stored), append(f.Buffers, a.buffers...)
 		}
 	}
 	return size

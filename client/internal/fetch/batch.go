@@ -74,9 +74,12 @@ func (q *Queue[M]) trim(b *Batch[M], body []byte) []byte {
 	return body
 }
 
-// parse puts the messages of an answer into a batch.
-func (q *Queue[M]) parse(b *Batch[M], body []byte) error {
-	body = slices.Clone(q.trim(b, body)) // the answer's memory is used again
+// parse puts the messages of an answer into a batch. given says that the answer's memory is not used again.
+func (q *Queue[M]) parse(b *Batch[M], answer []byte, given bool) error {
+	body := q.trim(b, answer)
+	if !given || len(body) < len(answer) { // a trimmed answer would keep more memory than is counted
+		body = slices.Clone(body)
+	}
 	count, err := group.CountRecords(body)
 	if err != nil {
 		return err

@@ -121,7 +121,7 @@ func (p nextPull[M]) answered(k *cluster.Link, answer *protocol.Command, err err
 			time.AfterFunc(backoff.Idle, p.Pull)
 		}
 	default:
-		p.take(answer.Code, h.NextBeginOffset, answer.Body)
+		p.take(answer.Code, h.NextBeginOffset, answer.Body, answer.BodyGiven)
 	}
 }
 
@@ -142,14 +142,14 @@ func (p nextPull[M]) readPulled(k *cluster.Link, answer *protocol.Command, h *pr
 }
 
 // take takes the result of a pull, and pulls again.
-func (p nextPull[M]) take(code int32, next int64, records []byte) {
+func (p nextPull[M]) take(code int32, next int64, records []byte, given bool) {
 	if code == protocol.RespPullOffsetMoved {
 		p.moved(p.epoch, next)
 		return
 	}
 	b := &Batch[M]{epoch: p.epoch, next: next}
 	if code == protocol.RespSuccess {
-		if err := p.parse(b, records); err != nil {
+		if err := p.parse(b, records, given); err != nil {
 			p.failed(p.epoch, err)
 			return
 		}

@@ -8,10 +8,11 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
-// Message is a member of a batch, without compression.
+// Message is a member of a batch.
 type Message struct {
 	Flag       int32
 	Queue      int32  // counts if the key names a broker
@@ -72,6 +73,10 @@ type Batch[T any] struct {
 	Offsets []int64 // for those members, from the answer
 
 	cohort     any
+	limit      int // of Body
+	borrowers  atomic.Int32
+	giveBack   func()
+	underused  int // uses in a row that needed little of Body's memory
 	keys       message.KeySequence
 	properties []byte  // of the newest member
 	ids        []byte  // of all members, without separators
@@ -95,6 +100,12 @@ func (b *Batch[T]) add(m *Message, member T, ownQueue bool) {
 	b.Members, b.Body = append(b.Members, member), message.AppendBatchMember(b.Body, m.Flag, m.Body, b.properties)
 	b.Bytes += int64(len(m.Body) + len(b.properties))
 	b.idEnds = append(b.idEnds, int32(len(b.ids)))
+}
+
+// Lend lets a connection write the body without a copy.
+func (b *Batch[T]) Lend() remoting.Borrowed {
+	b.borrowers.Add(1)
+	return remoting.Borrowed{Bytes: b.Body, Return: b.giveBack}
 }
 
 // AppendFields appends the fields that mark the request as a merged batch.
@@ -142,7 +153,18 @@ func (b *Batch[T]) Next() (i int, id, offsetID string) {
 	return i, b.storedIDs[from:b.idEnds[i]], offsetID
 }
 
+// maxUnderused is after how many small uses a batch frees a large body. Otherwise one busy topic would enlarge the batches of all.
+const maxUnderused = 4
+
 func (b *Batch[T]) reset() {
+	if b.underused++; cap(b.Body) <= max(protocol.MergeBytes, 8*len(b.Body)) {
+		b.underused = 0
+	} else if b.underused > maxUnderused {
+		b.Body = nil
+	}
 	clear(b.Members)
-	*b = Batch[T]{Members: b.Members[:0], Body: b.Body[:0], Queues: b.Queues[:0], Offsets: b.Offsets[:0], properties: b.properties, ids: b.ids[:0], idEnds: b.idEnds[:0]}
+	*b = Batch[T]{
+		Members: b.Members[:0], Body: b.Body[:0], Queues: b.Queues[:0], Offsets: b.Offsets[:0], properties: b.properties, ids: b.ids[:0], idEnds: b.idEnds[:0],
+		giveBack: b.giveBack, underused: b.underused,
+	}
 }

@@ -5,8 +5,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
 const (
@@ -15,7 +13,7 @@ const (
 	// MemberBytes is more than a member of a batch takes besides its body and properties.
 	MemberBytes = 32
 	// MaxMessageBytes is the largest message that gains by merging.
-	MaxMessageBytes = 4 << 10
+	MaxMessageBytes = 8 << 10
 
 	// An answer releases the waiting messages; so do maxWait and maxWaiting.
 	maxWait    = time.Millisecond
@@ -27,8 +25,12 @@ const (
 // Target is a topic at a broker.
 type Target struct{ Topic, Broker string }
 
-// Key says which messages may share a batch. Its Broker is "" for those that go to the queue of the first one; the others name their queues.
-type Key = Target
+// Key says which messages may share a batch.
+type Key struct {
+	Topic   string
+	Broker  string // "" for those that go to the queue of the first one; the others name their queues
+	SysFlag int32  // names the compression of each body
+}
 
 // Merger is that of one producer, which keeps a T of each message. Any goroutine may use it.
 type Merger[T any] struct {
@@ -39,8 +41,8 @@ type Merger[T any] struct {
 	wake     chan struct{} // an answer has come, or enough messages wait
 	unused   sync.Pool     // batches
 
-	mu      sync.Mutex // guards the following
-	allowed map[Target]bool
+	mu      sync.Mutex        // guards the following
+	limits  map[Target]int    // of a batch, in bytes
 	waiting []*Batch[T]       // in the order of their first members
 	open    map[Key]*Batch[T] // the last waiting batch of each key
 	last    *Batch[T]         // open[lastKey], which saves the lookup
@@ -54,23 +56,27 @@ type Merger[T any] struct {
 
 // New makes a merger. send has to call [Merger.Answered] later, and then [Merger.Reuse].
 func New[T any](send func(*Batch[T])) *Merger[T] {
-	m := &Merger[T]{send: send, wake: make(chan struct{}, 1), allowed: map[Target]bool{}, open: map[Key]*Batch[T]{}}
-	m.unused.New = func() any { return new(Batch[T]) }
+	m := &Merger[T]{send: send, wake: make(chan struct{}, 1), limits: map[Target]int{}, open: map[Key]*Batch[T]{}}
+	m.unused.New = func() any {
+		b := new(Batch[T])
+		b.giveBack = func() { m.Reuse(b) }
+		return b
+	}
 	return m
 }
 
-// Learn notes whether an answer had [protocol.FieldMerge].
-func (m *Merger[T]) Learn(to Target, allowed bool) {
+// Learn notes the [protocol.MergeLimit] of an answer.
+func (m *Merger[T]) Learn(to Target, limit int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
-	case m.allowed[to] == allowed:
-	case !allowed:
-		delete(m.allowed, to)
-	case len(m.allowed) >= maxTargets:
-		m.allowed = map[Target]bool{to: true}
+	case m.limits[to] == limit:
+	case limit == 0:
+		delete(m.limits, to)
+	case len(m.limits) >= maxTargets:
+		m.limits = map[Target]int{to: limit}
 	default:
-		m.allowed[to] = true
+		m.limits[to] = limit
 	}
 }
 
@@ -92,11 +98,12 @@ func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member
 	if m.last == nil || m.lastKey != key {
 		m.last, m.lastKey = m.open[key], key
 	}
-	if b := m.last; b == nil || b.cohort != cohort || len(b.Body)+size+MemberBytes > protocol.MergeBytes {
-		if broker == "" || !m.allowed[Target{key.Topic, broker}] {
+	if b := m.last; b == nil || b.cohort != cohort || len(b.Body)+size+MemberBytes > b.limit {
+		limit := m.limits[Target{key.Topic, broker}]
+		if limit == 0 {
 			return false
 		}
-		m.begin(cohort)
+		m.begin(cohort, limit)
 	}
 	m.last.add(msg, member, key.Broker != "")
 	if m.count++; m.count == maxWaiting {
@@ -106,9 +113,9 @@ func (m *Merger[T]) Add(key Key, cohort any, broker string, msg *Message, member
 }
 
 // begin opens a batch for lastKey. mu is held.
-func (m *Merger[T]) begin(cohort any) {
+func (m *Merger[T]) begin(cohort any, limit int) {
 	b := m.unused.Get().(*Batch[T]) //nolint:forcetypeassert // nothing else is in the pool
-	b.cohort = cohort
+	b.cohort, b.limit = cohort, limit
 	m.last, m.open[m.lastKey], m.waiting = b, b, append(m.waiting, b)
 	if !m.running {
 		m.running = true
@@ -123,10 +130,12 @@ func (m *Merger[T]) Answered() {
 	m.signal()
 }
 
-// Reuse takes back a batch that nobody refers to.
+// Reuse takes back a batch that the producer no longer refers to. A connection may still be writing the body.
 func (m *Merger[T]) Reuse(b *Batch[T]) {
-	b.reset()
-	m.unused.Put(b)
+	if b.borrowers.Add(-1) < 0 {
+		b.reset()
+		m.unused.Put(b)
+	}
 }
 
 func (m *Merger[T]) signal() {

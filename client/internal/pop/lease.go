@@ -55,7 +55,10 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Lease, error) 
 	if err := h.Decode(&cmd.Ext); err != nil {
 		return nil, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
-	body := slices.Clone(cmd.Body) // the answer's memory is used again
+	body := cmd.Body
+	if !cmd.BodyGiven {
+		body = slices.Clone(body)
+	}
 	count, err := group.CountRecords(body)
 	if err != nil {
 		return nil, err

@@ -70,6 +70,7 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 		}
 		if sent.Mergeable && to.Tag&tagOwnClient != 0 && conf.MaxMessageBytes >= protocol.MergeBytes {
 			dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
+			dst = protocol.AppendIntField(dst, protocol.FieldMergeBytes, int64(c.w.d.mergeBytes(conf)))
 		}
 		dst = protocol.EndBinary(dst, at)
 	} else {

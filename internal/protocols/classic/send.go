@@ -73,6 +73,14 @@ func (w *worker) decodeMerge(r *sending.Request, c *protocol.Command) (err error
 	return nil
 }
 
+// storedFactor is more than a batch of the smallest messages grows by when it is stored.
+const storedFactor = 8
+
+// mergeBytes is the size of a merged batch that the server takes.
+func (d *Door) mergeBytes(conf *broker.Config) int {
+	return max(min(protocol.MaxMergeBytes, conf.MaxMessageBytes, d.b.Shard().MaxBatch()/storedFactor), protocol.MergeBytes)
+}
+
 func sendTag(r *sending.Request) uint16 {
 	if r.Queues != nil {
 		return tagSend | tagOffsets

@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
@@ -61,8 +62,9 @@ type connection struct {
 
 // frame is a request as it was read, with its memory.
 type frame struct {
-	bytes  []byte
-	memory *memory.Hold
+	bytes   []byte
+	memory  *memory.Hold
+	buffers buffers.Set // of bytes, unless something of the request may be kept
 }
 
 func addrPort(a net.Addr) netip.AddrPort {
@@ -183,7 +185,11 @@ func (c *connection) readFrame(in *bufio.Reader, size int64, key kmsg.Key) (fram
 	err := f.memory.Take(c.waits, need)
 	if err == nil {
 		c.limit(c.SetReadDeadline, transferTime+time.Duration(size/minRate)*time.Second)
-		f.bytes = make([]byte, 4+size)
+		if key == kmsg.Produce {
+			f.bytes = f.buffers.Take(int(4 + size))
+		} else {
+			f.bytes = make([]byte, 4+size)
+		}
 		f.memory.Transfer(len(f.bytes))
 		_, err = io.ReadFull(in, f.bytes)
 		f.memory.Transferred()
@@ -228,6 +234,8 @@ func (c *connection) answer(f frame) (pause time.Duration, err error) {
 	}()
 	call := c.newCall(f.memory)
 	out, err := call.serve(f.bytes[4:])
+	f.buffers.Release()
+	defer call.buffers.Release()
 	if len(out) == 0 {
 		return call.throttle, err
 	}

@@ -3,6 +3,7 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
 	"sync"
 	"time"
@@ -21,8 +22,9 @@ import (
 )
 
 const (
-	maxFetchBytes = 8 << 20 // of one response, whatever the client allows
-	maxFetchWait  = 5 * time.Minute
+	maxFetchBytes  = 8 << 20 // of one response, whatever the client allows
+	partitionBytes = 48      // more than a partition takes in a response besides its records
+	maxFetchWait   = 5 * time.Minute
 	// heldPause is the throttle time of a fetch that a limit has left empty.
 	heldPause = 50 * time.Millisecond
 
@@ -70,7 +72,10 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	if f.held && f.size == 0 {
 		c.slowDown(heldPause)
 	}
-	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), f.size+64*len(in.Topics)
+	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), f.size
+	for _, t := range in.Topics {
+		c.sizeHint += len(t.Topic) + partitionBytes*(1+len(t.Partitions))
+	}
 }
 
 // plan makes the response without records, and groups its partitions by shard.
@@ -107,6 +112,7 @@ func (f *fetching) read(ctx context.Context, s *shardFetch) {
 		failure := err
 		if err == nil {
 			failure = f.add(ctx, &s.reads[i], &all[i], out)
+			all[i].Buffers.Release()
 		}
 		if len(out.RecordBatches) == 0 { // otherwise the next fetch finds the error
 			out.ErrorCode = f.fail(ofPartition, failure)
@@ -126,32 +132,55 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 	case got.Next == read.Offset || f.size >= f.maxBytes:
 		return nil
 	}
-	size, first := 0, got.Next-1 // a batch without records takes its consumer past a gap
-	for i := range got.Records {
-		size, first = size+len(got.Records[i].Body)+len(got.Records[i].Properties), got.Records[0].QueueOffset
+	before, first := len(out.RecordBatches), got.Next-1 // a batch without records takes its consumer past a gap
+	if len(got.Records) > 0 {
+		first = message.QueueOffset(binary.BigEndian.Uint64(got.Records[0][message.RecordQueueOffsetAt:]))
 	}
-	e, next := batch.NewEncoder(first, size), got.Next
-	for i := range got.Records {
-		r := &got.Records[i]
-		if i > 0 && (e.Len() >= min(read.MaxBytes, f.maxBytes-f.size) || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
-			next = r.QueueOffset
-			break
-		}
-		if err := f.setRecord(ctx, r); err != nil {
-			return err
-		}
-		e.Add(r.QueueOffset, r.BornTime, &f.record)
+	e := batch.NewEncoder(f.withSpace(out.RecordBatches, got.Records), first)
+	next, err := f.convert(ctx, e, got, min(read.MaxBytes, f.maxBytes-f.size))
+	if err != nil {
+		return err
 	}
-	encoded := e.Finish(next)
-	if len(out.RecordBatches) == 0 {
-		out.RecordBatches = encoded
-	} else {
-		out.RecordBatches = append(out.RecordBatches, encoded...)
-	}
-	f.memory.Add(int64(len(encoded)))
-	f.size, read.MaxBytes, read.Offset = f.size+len(encoded), read.MaxBytes-len(encoded), next
+	out.RecordBatches = e.Finish(next)
+	size := len(out.RecordBatches) - before
+	f.memory.Add(int64(size))
+	f.size, read.MaxBytes, read.Offset = f.size+size, read.MaxBytes-size, next
 	f.full = f.full || read.MaxBytes <= 0
 	return nil
+}
+
+// withSpace returns the batches of a partition with the capacity for further records, which are larger as they are stored.
+func (f *fetching) withSpace(batches []byte, stored [][]byte) []byte {
+	size := len(batches)
+	for _, run := range stored {
+		size += len(run)
+	}
+	if size <= cap(batches) {
+		return batches
+	}
+	return append(f.buffers.Take(size)[:0], batches...)
+}
+
+// convert adds records until the batch has so many bytes, and returns the offset at which to go on.
+func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fetched, maxBytes int) (message.QueueOffset, error) {
+	var r message.Record
+	empty := e.Len()
+	for _, run := range got.Records {
+		for len(run) > 0 {
+			n, err := r.Parse(run)
+			if err != nil {
+				return 0, err
+			}
+			if run = run[n:]; e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
+				return r.QueueOffset, nil
+			}
+			if err := f.setRecord(ctx, &r); err != nil {
+				return 0, err
+			}
+			e.Add(r.QueueOffset, r.BornTime, &f.record)
+		}
+	}
+	return got.Next, nil
 }
 
 // setRecord converts a message. A body that cannot be unpacked is delivered as it is stored, so that it does not block its partition.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/gateway"
@@ -80,9 +81,10 @@ type call struct {
 	session  *gateway.Session
 	clientID string
 
-	silent   bool  // the request gets no response
-	closing  error // why the connection ends after the response, if it does
-	sizeHint int   // of the response, in bytes
+	silent   bool        // the request gets no response
+	closing  error       // why the connection ends after the response, if it does
+	sizeHint int         // of the response, in bytes
+	buffers  buffers.Set // of the response
 
 	mu       sync.Mutex // guards the following
 	code     code.Code  // the first error
@@ -142,7 +144,7 @@ func (c *call) decode(request kmsg.Request, in *wire) error {
 }
 
 func (c *call) encode(correlation int32, response kmsg.Response) []byte {
-	out := binary.BigEndian.AppendUint32(make([]byte, 4, 256+c.sizeHint), uint32(correlation))
+	out := binary.BigEndian.AppendUint32(c.buffers.Take(256 + c.sizeHint)[:4], uint32(correlation))
 	if response.IsFlexible() && kmsg.Key(response.Key()) != kmsg.ApiVersions {
 		out = append(out, 0) // no tagged fields
 	}

@@ -6,6 +6,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -19,9 +20,9 @@ type Message struct {
 	ends    doubt   // from a leader: where that of the receiver ends
 	members entryID // in an election: the committed entry that made the sender's members
 
-	spare  bool      // of the receiver, see Node.spare
-	lent   []*[]byte // see Buffer
-	parsed bool      // so nobody else has it
+	spare  bool        // of the receiver, see Node.spare
+	lent   buffers.Set // see Buffer
+	parsed bool        // so nobody else has it
 }
 
 // isVote says whether the message belongs to an election.

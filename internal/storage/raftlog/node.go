@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -87,8 +88,8 @@ type Node struct {
 	prop   *raftpb.Message      // of every proposal: raft copies its entry
 	fresh  bool                 // it has never had a network before
 
-	lent      []*[]byte // the memory of frames, see buffer.go
-	bootNoted bool      // see noteBoot
+	lent      buffers.Set // the memory of frames, see buffer.go
+	bootNoted bool        // see noteBoot
 
 	mu      sync.Mutex // guards the following; the holder gives it back while it waits for the disk, and reads without it what nobody else writes
 	rn      *raft.RawNode

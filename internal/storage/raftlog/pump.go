@@ -39,7 +39,7 @@ func (n *Node) Pump() error {
 		}
 	}
 	clear(n.frames)
-	n.lent = release(n.lent)
+	n.lent.Release()
 	n.clock.pumping, n.clock.stalled = false, 0
 	return nil
 }

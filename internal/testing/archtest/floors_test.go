@@ -38,6 +38,7 @@ var floors = []room{
 	{path: "internal/transport/proxies", floor: 0},
 	{path: "internal/base/jsonout", floor: 0},
 	{path: "internal/base/memory", floor: 0},
+	{path: "internal/base/buffers", floor: 0},
 	{path: "internal/base/stats", floor: 0},
 	{path: "internal/base/usage", floor: 0},
 	{path: "internal/base/keylock", floor: 0},

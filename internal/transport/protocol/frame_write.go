@@ -76,6 +76,9 @@ func EndHeader(dst []byte, at int, e Encoding) {
 }
 
 // EndFrame fills the first word of the frame at dst[at:], which ends here.
-func EndFrame(dst []byte, at int) {
-	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-lengthSize))
+func EndFrame(dst []byte, at int) { EndHead(dst, at, 0) }
+
+// EndHead is EndFrame for a frame whose last so many bytes are written from elsewhere.
+func EndHead(dst []byte, at, rest int) {
+	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-lengthSize+rest))
 }

@@ -12,11 +12,28 @@ import (
 // alone: it neither deduplicates, nor limits, nor refuses single ones. In a batch, the field asks for that: the server adds the properties of
 // single messages to each member, or refuses the batch as illegal if the topic has changed.
 //
-// In the answer to a pull, the field says that the server takes PULL_QUEUES.
+// Beside it, FieldMergeBytes may name a larger size for those batches, up to MaxMergeBytes.
+//
+// In the answer to a pull, FieldMerge says that the server takes PULL_QUEUES.
 const (
 	FieldMerge = "metaqMerge"
 	MergeBytes = 16 << 10
+
+	FieldMergeBytes = "metaqMergeBytes"
+	MaxMergeBytes   = 128 << 10
 )
+
+// MergeLimit is the size of a merged batch that the answer to a send allows; 0 if it allows none.
+func MergeLimit(answer *Ext) int {
+	if _, allowed := answer.Get(FieldMerge); !allowed {
+		return 0
+	}
+	limit := 0
+	if text, ok := answer.Get(FieldMergeBytes); ok {
+		limit, _ = strconv.Atoi(string(text)) // 0 if it is no number
+	}
+	return min(max(limit, MergeBytes), MaxMergeBytes)
+}
 
 // FieldQueues lists the queue of each member of a merged batch, and FieldOffsets in the answer the offset of each. The header of such a batch
 // names NoQueue, so that a server without the extension refuses the batch.

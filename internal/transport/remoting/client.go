@@ -35,6 +35,8 @@ type ClientOptions struct {
 	// OnRequest gets the requests of the server, on the reading goroutine: it must not wait for anything that is to be
 	// read. cmd is valid until it returns. What it returns is sent as the answer, unless it is nil or cmd is one-way.
 	OnRequest func(c *Client, cmd *protocol.Command) *protocol.Command
+	// GiveBodies reads each large answer into memory of its own, which its callback may keep: see [protocol.Command.BodyGiven].
+	GiveBodies bool
 	// Dial makes the connection: default a net.Dialer's.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -48,20 +50,21 @@ type Request interface {
 // Client is one connection to a server. All methods may be called by any goroutine, except that nothing that waits may
 // be called in a callback. Frames of calls that are made together leave together. It does not reconnect.
 type Client struct {
-	conn net.Conn
-	o    ClientOptions
-	done chan struct{}
-	in   incoming
+	conn     net.Conn
+	vectored net.Conn // conn without wrappers that hide writev
+	o        ClientOptions
+	done     chan struct{}
+	in       incoming
 
 	mu      sync.Mutex
 	turns   turns
 	drained sync.Cond // out became shorter, or the client closed
 	calls   clientCalls
-	out     []byte // to be written
-	spare   []byte
-	writing bool     // somebody writes, and will take what is added to out
-	corked  bool     // the reading goroutine is in callbacks, and has out written afterwards
-	after   []func() // see AfterAnswers
+	out     *outgoing
+	spare   *outgoing // being written, or empty
+	writing bool      // somebody writes, and will take what is added to out
+	corked  bool      // the reading goroutine is in callbacks, and has out written afterwards
+	after   []func()  // see AfterAnswers
 	err     error
 	over    atomic.Bool // err is set
 	opaque  int32       // of one-way requests
@@ -83,6 +86,7 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
+	vectored := conn
 	conn = eventloop.Direct(conn)
 	if o.TLS != nil {
 		config := o.TLS.Clone()
@@ -94,9 +98,10 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 			conn.Close()
 			return nil, fmt.Errorf("encrypt connection to %s: %w", addr, certificate.Explain(err))
 		}
-		conn = secure
+		conn, vectored = secure, secure
 	}
-	c := &Client{conn: conn, o: o, done: make(chan struct{}), in: incoming{buf: make([]byte, clientRead)}}
+	c := &Client{conn: conn, vectored: vectored, o: o, done: make(chan struct{}), out: new(outgoing), spare: new(outgoing)}
+	c.in = incoming{buf: make([]byte, clientRead), most: o.MaxFrame, gives: o.GiveBodies}
 	c.drained.L = &c.mu
 	c.turns.own = make(chan struct{}, 1)
 	c.turns.take()
@@ -172,7 +177,7 @@ func (c *Client) call(ctx context.Context, r Request, take func(*protocol.Comman
 		c.mu.Unlock()
 		return nil, err
 	}
-	c.out = r.AppendRequest(c.out, opaque, 0)
+	c.out.add(r, opaque, 0)
 	c.flush()
 	c.readFor(ctx, ch)
 	if len(ch) > 0 { // to look at ctx.Done would start its timer
@@ -201,7 +206,7 @@ func (c *Client) Oneway(r Request) error {
 		return err
 	}
 	c.opaque++
-	c.out = r.AppendRequest(c.out, c.opaque, protocol.FlagOneway)
+	c.out.add(r, c.opaque, protocol.FlagOneway)
 	c.flushSoon()
 	return nil
 }
@@ -223,7 +228,7 @@ func (c *Client) GoWithin(limit time.Duration, r Request, fn func(*protocol.Comm
 		fn(nil, err)
 		return
 	}
-	c.out = r.AppendRequest(c.out, opaque, 0)
+	c.out.add(r, opaque, 0)
 	c.tick()
 	c.flushSoon()
 	c.turns.take()
@@ -240,14 +245,14 @@ func (c *Client) Answer(opaque int32, answer *protocol.Command) error {
 	out := *answer
 	out.Opaque = opaque
 	out.Flag = out.Flag&^protocol.FlagOneway | protocol.FlagResponse
-	c.out = out.Append(c.out)
+	c.out.bytes = out.Append(c.out.bytes)
 	c.flushSoon()
 	return nil
 }
 
 // admit waits until not too much waits to be written.
 func (c *Client) admit() error {
-	for c.err == nil && len(c.out) > c.o.MaxPending && !c.corked {
+	for c.err == nil && c.out.size() > c.o.MaxPending && !c.corked {
 		c.drained.Wait()
 	}
 	return c.closedErr()
@@ -287,7 +292,7 @@ func (c *Client) flush() {
 // flushSoon has out written by a goroutine of its own, unless somebody does already. What is added until that runs
 // leaves in the same write.
 func (c *Client) flushSoon() {
-	if c.writing || c.corked || len(c.out) == 0 || c.err != nil {
+	if c.writing || c.corked || c.out.size() == 0 || c.err != nil {
 		return
 	}
 	c.writing = true
@@ -300,7 +305,7 @@ func (c *Client) flushSoon() {
 
 // write writes until out is empty. It is called with mu held, by whoever has set writing, and returns without.
 func (c *Client) write() {
-	for len(c.out) > 0 && c.err == nil {
+	for c.out.size() > 0 && c.err == nil {
 		c.writeOnce()
 	}
 	c.writing = false
@@ -309,17 +314,14 @@ func (c *Client) write() {
 
 // writeOnce writes out. It is called with mu held, and lets go of it meanwhile.
 func (c *Client) writeOnce() {
-	b := c.out
-	c.out, c.spare = c.spare[:0], nil
+	out := c.out
+	c.out, c.spare = c.spare, out
 	c.mu.Unlock()
 	c.conn.SetWriteDeadline(time.Now().Add(c.o.Timeout))
-	_, err := c.conn.Write(b)
-	if err != nil {
+	if err := out.writeTo(c.conn, c.vectored); err != nil {
 		c.fail(fmt.Errorf("write: %w", err))
 	}
+	out.reset(c.o.MaxPending)
 	c.mu.Lock()
-	if cap(b) <= c.o.MaxPending {
-		c.spare = b
-	}
 	c.drained.Broadcast()
 }

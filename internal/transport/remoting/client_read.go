@@ -71,7 +71,7 @@ func (c *Client) dispatch() (n int, err error) {
 	c.cork()
 	defer c.uncork()
 	for {
-		frame, cmd, err := c.in.frame(n, c.o.MaxFrame)
+		frame, cmd, err := c.in.frame(n)
 		if frame == nil || err != nil {
 			return n, err
 		}
@@ -158,7 +158,7 @@ func (c *Client) request(cmd *protocol.Command) {
 	out.Opaque = cmd.Opaque
 	out.Flag = out.Flag&^protocol.FlagOneway | protocol.FlagResponse
 	c.mu.Lock()
-	c.out = out.Append(c.out)
+	c.out.bytes = out.Append(c.out.bytes)
 	c.mu.Unlock()
 }
 

@@ -12,6 +12,9 @@ import (
 const (
 	clientRead    = 8 << 10
 	clientReadMax = 512 << 10
+
+	minGiven       = 32 << 10 // of a frame that gets memory of its own
+	readAfterGiven = 1 << 10  // the next frame is probably large too, and what is read of it here has to be copied
 )
 
 // lent is how long nobody may read before the client's own goroutine does. A request of the server waits for twice as long at most.
@@ -66,26 +69,36 @@ func (t *turns) look() {
 type incoming struct {
 	buf     []byte
 	kept    int
+	most    int    // bytes of a frame
+	gives   bool   // see ClientOptions.GiveBodies
+	shared  []byte // the usual buffer, while buf is that of one frame
+	given   bool   // the last read ended such a frame
 	answers protocol.Decoder
 	called  bool  // the last answer was a Call's
 	err     error // nothing more comes
 }
 
 // frame decodes the frame that begins at a byte; nil when it is not whole.
-func (in *incoming) frame(at, most int) (frame []byte, cmd *protocol.Command, err error) {
+func (in *incoming) frame(at int) (frame []byte, cmd *protocol.Command, err error) {
 	b := in.buf[at:in.kept]
-	size, err := protocol.FrameSize(b, most)
+	size, err := protocol.FrameSize(b, in.most)
 	if err != nil || size == 0 || size > len(b) {
 		return nil, nil, err
 	}
 	frame = b[:size:size]
-	cmd, err = in.answers.Decode(frame)
+	if cmd, err = in.answers.Decode(frame); err == nil {
+		cmd.BodyGiven = in.shared != nil
+	}
 	return frame, cmd, err
 }
 
 // fill reads once. It is false when the time was over.
 func (in *incoming) fill(conn net.Conn) bool {
-	n, err := conn.Read(in.buf[in.kept:])
+	free := in.buf[in.kept:]
+	if in.given {
+		free, in.given = free[:readAfterGiven], false
+	}
+	n, err := conn.Read(free)
 	in.kept += n
 	if err != nil && isTimeout(err) {
 		return false
@@ -97,7 +110,17 @@ func (in *incoming) fill(conn net.Conn) bool {
 // drop forgets the first bytes, and gives the buffer the size that is needed.
 func (in *incoming) drop(used int) {
 	buf, rest := in.buf, in.buf[used:in.kept]
+	size := 0
+	if in.gives {
+		size, _ = protocol.FrameSize(rest, in.most) // frame reports the error
+	}
 	switch {
+	case in.shared != nil && used == 0:
+		return
+	case in.shared != nil:
+		buf, in.shared, in.given = in.shared, nil, true
+	case size >= minGiven && size > len(rest):
+		buf, in.shared = make([]byte, size), buf
 	case len(rest) == len(buf), in.kept == len(buf) && len(buf) < clientReadMax:
 		buf = make([]byte, 2*len(buf))
 	case len(buf) > clientReadMax && used > 0 && len(rest) <= clientReadMax/2:
@@ -158,7 +181,7 @@ func (c *Client) takeAnswers() bool {
 	n := 0
 	defer func() { c.in.drop(n) }()
 	for {
-		frame, cmd, err := c.in.frame(n, c.o.MaxFrame)
+		frame, cmd, err := c.in.frame(n)
 		if frame == nil && err == nil {
 			return true
 		}

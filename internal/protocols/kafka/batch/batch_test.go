@@ -23,7 +23,7 @@ var decoder = Decoder{MaxBytes: 1 << 20}
 
 // encode gives the members of a batch as a consumer gets them.
 func encode(d *Decoded) []byte {
-	e, members := NewEncoder(0, len(d.Members)), message.NewBatchReader(d.Members)
+	e, members := NewEncoder(make([]byte, 0, len(d.Members)), 0), message.NewBatchReader(d.Members)
 	var r Record
 	for i, time := range d.BornTimes {
 		_, body, properties, _ := members.Next()
@@ -176,7 +176,7 @@ func TestBadBatchesAreRefused(t *testing.T) {
 }
 
 func TestABatchTakesItsConsumerPastGaps(t *testing.T) {
-	e := NewEncoder(10, 0)
+	e := NewEncoder(nil, 10)
 	e.Add(10, 5, &Record{})
 	e.Add(14, 3, &Record{})
 	records, next, err := kafkatest.Parse(e.Finish(20))

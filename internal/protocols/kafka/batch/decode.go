@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/message"
 )
@@ -44,8 +45,9 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Decoded is a batch in the form that the broker takes.
 type Decoded struct {
-	Members   []byte  // see [message.BatchReader]
-	BornTimes []int64 // of each member, in ms
+	Members   []byte      // see [message.BatchReader]
+	BornTimes []int64     // of each member, in ms
+	Buffers   buffers.Set // of Members; the receiver may release them
 }
 
 // Numbering identifies the batch of an idempotent producer.
@@ -93,7 +95,8 @@ func (d Decoder) Decode(m *memory.Meter, raw []byte) (*Decoded, error) {
 	if !m.Use(3 * size) { // the unpacked records, the members, and the broker's copy
 		return nil, memory.ErrShort
 	}
-	out := &Decoded{make([]byte, 0, size), make([]int64, count)}
+	out := &Decoded{BornTimes: make([]int64, count)}
+	out.Members = out.Buffers.Take(size)[:0]
 	return out, d.convert(out, reader{rest: records}, head.FirstTimestamp)
 }
 

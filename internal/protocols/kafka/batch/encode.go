@@ -15,21 +15,22 @@ import (
 type Encoder struct {
 	head  kmsg.RecordBatch
 	bytes []byte
+	start int // of the batch in bytes
 }
 
-// NewEncoder begins a batch at an offset, with memory for so many bytes of records.
-func NewEncoder(first message.QueueOffset, size int) *Encoder {
+// NewEncoder begins a batch at an offset, behind the bytes of dst.
+func NewEncoder(dst []byte, first message.QueueOffset) *Encoder {
 	return &Encoder{
 		head: kmsg.RecordBatch{
 			FirstOffset: int64(first), PartitionLeaderEpoch: -1, Magic: magic, FirstTimestamp: -1, MaxTimestamp: -1,
 			ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1,
 		},
-		bytes: make([]byte, headBytes, headBytes+size),
+		bytes: append(dst, make([]byte, headBytes)...), start: len(dst),
 	}
 }
 
 // Len is the size of the batch so far, in bytes.
-func (e *Encoder) Len() int { return len(e.bytes) }
+func (e *Encoder) Len() int { return len(e.bytes) - e.start }
 
 // Reaches reports whether the batch can have a record with an offset.
 func (e *Encoder) Reaches(offset message.QueueOffset) bool {
@@ -57,11 +58,12 @@ func (e *Encoder) Add(offset message.QueueOffset, time int64, r *Record) {
 	e.bytes = b
 }
 
-// Finish returns the batch. Its consumer goes on at next, which passes over a gap behind the last record.
+// Finish returns dst with the batch. Its consumer goes on at next, which passes over a gap behind the last record.
 func (e *Encoder) Finish(next message.QueueOffset) []byte {
-	e.head.Length, e.head.LastOffsetDelta = int32(len(e.bytes)-lengthEnd), int32(min(int64(next)-1-e.head.FirstOffset, math.MaxInt32))
-	e.head.AppendTo(e.bytes[:0])
-	binary.BigEndian.PutUint32(e.bytes[crcAt:], crc32.Checksum(e.bytes[crcEnd:], castagnoli))
+	e.head.Length, e.head.LastOffsetDelta = int32(e.Len()-lengthEnd), int32(min(int64(next)-1-e.head.FirstOffset, math.MaxInt32))
+	b := e.bytes[e.start:]
+	e.head.AppendTo(b[:0])
+	binary.BigEndian.PutUint32(b[crcAt:], crc32.Checksum(b[crcEnd:], castagnoli))
 	return e.bytes
 }
 
