@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/client/internal/fetch"
 	"github.com/metaqio/metaq/client/internal/group"
 	"github.com/metaqio/metaq/client/internal/retry"
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -24,18 +25,16 @@ type pulled struct {
 }
 
 // Parse implements fetch.Reader. It leaves out the messages that only had the hash of a wanted tag, and the retries of other broadcast members.
-func (l *lane) Parse(records []byte, count int) ([]Delivery, error) {
+func (l *lane) Parse(records *packed.Stream, count int) ([]Delivery, error) {
 	msgs, kept := make([]Delivery, count), 0
 	retries, dead := l.place.Retries(), message.IsDLQTopic(l.place.Key.Topic)
-	var r message.Record
 	for i := range count {
-		n, err := r.Parse(records)
+		r, err := records.Next()
 		if err != nil {
 			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)
 		}
-		records = records[n:]
 		d := &msgs[kept]
-		d.fill(&r)
+		d.fill(r)
 		if l.sub != nil && !group.Wanted(l.sub, d.props) ||
 			retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
 			continue

@@ -286,7 +286,7 @@ func (pc *parcel) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.B
 	switch {
 	case len(pc.body) < remoting.MinBorrowed:
 	case pc.merged != nil:
-		return pc.appendHeader(dst, opaque, flag), pc.merged.Lend()
+		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body, Return: pc.merged.Lend()}
 	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.buffer) > maxKeptBody && &pc.buffer[:1][0] == &pc.body[0]: // none of these is reused
 		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -18,24 +19,22 @@ type logItem struct {
 // readFrame calls fn with each record and command of a frame; what they hold is valid until fn returns. For raft's own entries, which
 // have neither, it tells their size.
 func readFrame(f commitlog.Frame, fn func(logItem) error) (unread int, err error) {
-	run := f.Payload
+	records := packed.NewReader(f.Payload)
 	switch f.Kind {
 	case commitlog.KindMessages, commitlog.KindCommands:
 	default:
-		return len(run), nil
+		return len(f.Payload), nil
 	}
 	var r message.Record
 	for i := range f.Count {
-		n, err := r.Parse(run)
-		if err != nil {
+		if err := records.Parse(&r); err != nil {
 			return 0, fmt.Errorf("record %d of %d: %w", i+1, f.Count, err)
 		}
-		run = run[n:]
 		if err := fn(logItem{topic: string(r.Topic), record: &r}); err != nil {
 			return 0, fmt.Errorf("record %d of %d: %w", i+1, f.Count, err)
 		}
 	}
-	commands := entry.NewReader(run)
+	commands := entry.NewReader(records.Rest())
 	for raw, ok := commands.Next(); ok; raw, ok = commands.Next() {
 		c, err := raw.Parse()
 		if err != nil {

@@ -24,10 +24,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
+func packs() bool { return true }
+
 // openQuietly opens a broker on what randomWork has left. Nothing happens in it by itself.
 func openQuietly(fs vfs.FS) (*Broker, commitlog.Recovery, error) {
 	return Open(Options{
-		Shard:  shard.Options{FS: fs, Dir: "shard", Durability: shard.Sync, SlowSync: time.Hour, SegmentBytes: segment, RingBytes: 1 << 20, CheckpointBytes: 1 << 40},
+		Shard:  shard.Options{FS: fs, Dir: "shard", Durability: shard.Sync, SlowSync: time.Hour, SegmentBytes: segment, RingBytes: 1 << 20, CheckpointBytes: 1 << 40, Packs: packs},
 		Config: Defaults(), IndexMemory: 5000,
 	})
 }
@@ -38,6 +40,15 @@ func killed(t *testing.T) vfs.FS {
 	randomWork(t, fs, rand.New(rand.NewPCG(1, 1)))
 	b, _, err := openQuietly(fs)
 	require.NoError(t, err)
+	for i := range 40 { // batches, which are packed
+		r := benchSend()
+		r.Topic, r.QueueID, r.Batch, r.Body = []byte("T0"), int32(i%3), true, nil
+		for k := range 2 + 3*i {
+			r.Body = message.AppendBatchMember(r.Body, 0, fmt.Appendf(nil, "%d %s", k, strings.Repeat("x", i*k%200)), fmt.Appendf(nil, "UNIQ_KEY\x01packed-%d-%d\x02", i, k))
+		}
+		_, err := b.sending.Send(t.Context(), admittedSend, &r)
+		require.NoError(t, err)
+	}
 	for i := range 501 { // enough, however few the random work has left
 		r := benchSend()
 		r.Properties = fmt.Appendf(nil, "UNIQ_KEY\x01last-%d\x02", i) // the topic may store each key once

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"encoding/binary"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
@@ -151,15 +151,17 @@ func (r *refold) fold(t *testing.T) {
 
 // eachRecord calls f for the records of a frame and returns its commands.
 func eachRecord(frame commitlog.Frame, f func(at shard.At, record []byte)) (commands []byte) {
-	rest := frame.Payload
+	records := packed.NewReader(frame.Payload)
 	at := shard.At{Index: frame.Index, Time: frame.Time}
 	for range frame.Count {
-		n := binary.BigEndian.Uint32(rest)
-		at.Position = frame.Position + message.Position(commitlog.HeaderSize+len(frame.Payload)-len(rest))
-		f(at, rest[:n])
-		rest = rest[n:]
+		at.Position = frame.Position + message.Position(commitlog.HeaderSize+records.Offset())
+		record, err := records.Next()
+		if err != nil {
+			panic(err)
+		}
+		f(at, record)
 	}
-	return rest
+	return records.Rest()
 }
 
 func wants(v shard.CommandView, kind entry.Kind) bool {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
@@ -71,6 +72,14 @@ func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 		}
 	}
 	return nil
+}
+
+// DataFormat is the format that the data need, as far as this node has them.
+func (n *Node) DataFormat() int { return int(n.needs.Load()) }
+
+// FoundedEmpty reports whether this node is one of the first of a cluster that began without data. It is for a node that has just formed its first cluster.
+func (n *Node) FoundedEmpty() bool {
+	return !n.opts.HasData && slices.Contains(n.record.Load().Founders, n.Self().ID)
 }
 
 // Require is Raise for a leader that is about to write. It fails with [shard.ErrOlderMember] while a member, as last seen, does not read the format.

@@ -55,6 +55,7 @@ type Settings struct {
 	SyncInterval        time.Duration
 	SegmentBytes        int64
 	RingBytes           int64
+	PackedRecords       Packing
 	CheckpointBytes     int64
 	CheckpointInterval  time.Duration
 	CheckBytesPerSecond int64 // 0 = never
@@ -180,3 +181,13 @@ func (s *Settings) derive() {
 		s.VIPPort = s.BrokerPort - 2
 	}
 }
+
+// Packing is a value of packed-records.
+type Packing string
+
+// The values of packed-records.
+const (
+	PackingAuto Packing = "auto"
+	PackingOn   Packing = "on"
+	PackingOff  Packing = "off"
+)

@@ -170,6 +170,11 @@ var Table = append([]Setting{
 			"it grows to fit an explicit `max-message-bytes`, and otherwise lowers that limit. Below `16MiB`, set both.",
 		binding: size(func(s *Settings) *int64 { return &s.RingBytes }, mib, 16*gib),
 	}, {
+		Name: "packed-records", Group: "Log", Default: "auto", Unit: "`auto`, `on` or `off`", Reloadable: true,
+		Help: "Whether small messages that are written together are [packed](../formats/entries.md#packed-records). That needs data format 15. " +
+			"`on` raises the format once all nodes read it. `auto` packs if the data have that format, as those of a new server or cluster do.",
+		binding: choice(func(s *Settings) *Packing { return &s.PackedRecords }, PackingAuto, PackingOn, PackingOff),
+	}, {
 		Name: "checkpoint-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
 		Help:    "Log growth that triggers a checkpoint. Bounds the recovery time after a crash.",
 		binding: size(func(s *Settings) *int64 { return &s.CheckpointBytes }, mib, 64*gib),

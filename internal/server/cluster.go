@@ -51,6 +51,8 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 		if err := n.checkRestored(folder); err != nil {
 			return err
 		}
+		_, err := n.opts.Disk.Stat(filepath.Join(folder, s.Shard))
+		n.founded = errors.Is(err, fs.ErrNotExist)
 		return n.open(folder)
 	}
 	ln := n.listeners[slices.IndexFunc(n.listeners, func(l daemon.Listening) bool { return l.Name == daemon.ListenerBroker })]
@@ -67,6 +69,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.place, err = n.cluster.Form(ctx); err != nil {
 		return err
 	}
+	n.founded = n.newcomer && n.cluster.FoundedEmpty()
 	if s.Learner != n.place.Self.Learner && s.Region == "" { // in a standby region the layout decides
 		n.log.Warn("learner is not used: it counts only when a node joins, and `metaq cluster promote` gives a vote", "learner", s.Learner, "used", n.place.Self.Learner)
 	}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -78,15 +79,18 @@ type Options struct {
 
 // Server is the parts of a node.
 type Server struct {
-	opts      Options
-	listeners daemon.ListenerSet
-	log       *slog.Logger
-	started   time.Time
-	failed    chan error             // the shard can't go on
-	raise     func(format int) error // of the data folder; nil where that is only a name
-	changed   chan struct{}          // settings have changed
-	storing   chan struct{}          // taken by who stores the overrides
-	data      *daemon.DataDir        // nil where the folder is only a name
+	opts            Options
+	listeners       daemon.ListenerSet
+	log             *slog.Logger
+	started         time.Time
+	failed          chan error // the shard can't go on
+	founded         bool       // this process has begun the server or its cluster
+	packs           atomic.Bool
+	warnedOfPacking bool
+	raise           func(format int) error // of the data folder; nil where that is only a name
+	changed         chan struct{}          // settings have changed
+	storing         chan struct{}          // taken by who stores the overrides
+	data            *daemon.DataDir        // nil where the folder is only a name
 
 	startup  startup
 	cluster  *cluster.Node     // nil without the setting join
@@ -197,6 +201,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, daemon.Explain(folder, err)
 	}
 	n.followSettings()
+	n.decidePacking()
 	return n, nil
 }
 
@@ -291,7 +296,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
-			Cache: &n.cache, Pacer: n.pacer, Failed: func(err error) { n.failed <- err },
+			Cache: &n.cache, Pacer: n.pacer, Packs: n.packs.Load, Failed: func(err error) { n.failed <- err },
 		}),
 		Config: n.config(s), Budget: n.budget, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
@@ -384,6 +389,7 @@ func (n *Server) run(ctx context.Context) error {
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
+	g.Add("packing", n.runPacking)
 	g.Add("expiry", n.approval.Run)
 	g.Add("resends", n.manage.RunResends)
 	g.Add("store host", n.addresses.run)

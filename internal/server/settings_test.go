@@ -125,13 +125,9 @@ func TestSettingsSayWhereTheyComeFrom(t *testing.T) {
 }
 
 func TestOverridesOutliveRetentionAndTheViews(t *testing.T) {
-	const conf = "fileReservedTime=48\n"
+	const conf = "fileReservedTime=48\npacked-records=off\n"
 	c := startConfigured(t, nil, conf)
-	format := func() int {
-		n, err := daemon.ReadNode(c.data)
-		require.NoError(t, err)
-		return n.Format
-	}
+	format := c.format
 	require.Equal(t, 1, format())
 	c.set("fileReservedTime", "1000")
 	c.set("retention-bytes", "2MiB")

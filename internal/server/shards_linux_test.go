@@ -18,6 +18,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -215,7 +217,12 @@ func TestEachNodeLeadsAShardAndAnswersForAll(t *testing.T) {
 
 func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	t.Parallel()
-	all := startThree(t)
+	all := []*member{newMember(t), newMember(t), newMember(t)}
+	for _, m := range all { // the folders then have only the format that the changes need
+		m.change = func(o *server.Options) { o.Settings.PackedRecords = daemon.PackingOff }
+	}
+	startMembers(t, all...)
+	awaitPlaces(t, all)
 	defer stopAll(all)
 	a, b, c := all[0], all[1].at("broker-b"), all[2].at("broker-c")
 	for _, attributes := range []string{"+cleanup.policy=DELETE,+retention.time=2h", "-retention.time"} {

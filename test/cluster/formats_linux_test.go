@@ -146,6 +146,10 @@ func (n *node) requireRecords(name string, format int) {
 	if format >= 14 {
 		n.requireKafka()
 	}
+	if format >= 15 {
+		in := func(offset int64) place { return place{queue{"broker-a", 0}, offset} }
+		require.Equal(t, map[place]string{in(0): "packed 0", in(1): "packed 1", in(2): "packed 2"}, n.read("packed"))
+	}
 }
 
 // requireKafka repeats the stored batch, and looks for the stored member at the coordinator.

@@ -56,23 +56,26 @@ var (
 	// Like Kafka with its defaults, such a server gives the disk nothing during a run.
 	startUnsynced = startMetaQ(1, "async", "--set", "sync-interval=1m", "--set", "checkpoint-bytes=64GiB")
 
+	unpacked = []string{"--set", "packed-records=off"}
+
 	headlineOnly = []string{}
-	javaLoads    = []string{"together", "pipelined"}
+	asyncLoads   = []string{"together", "pipelined"}
 	clusterLoads = []string{"together", "pipelined", "connections"}
 	sendLoads    = []string{"pipelined", "single", "connections", "batches"}
 )
 
 // Targets whose ratio is a goal are close to each other, so that their runs are too.
 var targets = []target{
+	{name: "metaq-unpacked-sync", system: metaQ, start: startMetaQ(1, "sync", unpacked...), drive: ownClient, loads: asyncLoads},
 	{name: "metaq-sync", system: metaQ, start: startMetaQ(1, "sync"), drive: ownClient, keyed: true},
 	{name: "kafka", system: kafka, start: startKafka(1), drive: library(openKafka), keyed: true, jvm: true},
 	{name: "kafka-async", system: metaQ, start: startForKafka("async"), drive: library(openKafka), keyed: true},
 	{name: "kafka-sync", system: metaQ, start: startForKafka("sync"), drive: library(openKafka), keyed: true},
 	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient, keyed: true},
 	{name: "kafka-flush", system: kafka, start: startKafka(1, "log.flush.interval.messages=1"), drive: library(openKafka), loads: headlineOnly, jvm: true},
-	{name: "java-kafka", system: kafka, start: startKafka(1), drive: driveJavaKafka, client: kafkaJava, loads: javaLoads, jvm: true, shares: "kafka"},
-	{name: "java-async", system: metaQ, start: startMetaQ(1, "async"), drive: driveJavaRocketMQ, client: rocketMQJava, loads: javaLoads},
-	{name: "java-rocketmq", system: rocketMQ, start: startRocketMQ, drive: driveJavaRocketMQ, client: rocketMQJava, loads: javaLoads, jvm: true, shares: "rocketmq"},
+	{name: "java-kafka", system: kafka, start: startKafka(1), drive: driveJavaKafka, client: kafkaJava, loads: asyncLoads, jvm: true, shares: "kafka"},
+	{name: "java-async", system: metaQ, start: startMetaQ(1, "async"), drive: driveJavaRocketMQ, client: rocketMQJava, loads: asyncLoads},
+	{name: "java-rocketmq", system: rocketMQ, start: startRocketMQ, drive: driveJavaRocketMQ, client: rocketMQJava, loads: asyncLoads, jvm: true, shares: "rocketmq"},
 	{name: "metaq-unsynced", system: metaQ, start: startUnsynced, drive: ownClient, loads: []string{"together", "pipelined"}},
 	{name: "redis", system: redisDB, start: startRedis, drive: library(openRedis)},
 	{name: "metaq-tls", system: metaQ, start: startMetaQ(1, "async"), drive: ownClientTLS},
@@ -88,6 +91,7 @@ var targets = []target{
 	{name: "grpc-async", system: metaQ, start: startMetaQ(1, "async"), drive: grpcClient, loads: sendLoads},
 	{name: "metaq-3-async", system: metaQ, start: startMetaQ(3, "async"), drive: ownClient, loads: clusterLoads},
 	{name: "metaq-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: ownClient, loads: clusterLoads, keyed: true},
+	{name: "metaq-3-unpacked-sync", system: metaQ, start: startMetaQ(3, "sync", unpacked...), drive: ownClient, loads: asyncLoads},
 	{name: "kafka-3", system: kafka, start: startKafka(3), drive: library(openKafka), loads: headlineOnly, jvm: true},
 	{name: "nats-3", system: natsJS, start: startNATS(3), drive: library(openNATS), loads: clusterLoads},
 	{name: "classic-3-sync", system: metaQ, start: startMetaQ(3, "sync"), drive: classicClient, loads: clusterLoads},

@@ -87,7 +87,8 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 	w.size, w.wanted = []int{3, 3, 5}[seed%3], []int{3, 1, 3}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
-		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
+		"packed-records": []string{"auto", "auto", "off"}[seed%3],
+		"ring-bytes":     "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
 		"retention-follower-wait": "5s", "snapshot-bytes-per-second": pick(w, "256KiB", "0"),
 		"disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 		"cluster-tls-mode": "disabled", // the network loses and doubles single messages of Raft, so it has to see them

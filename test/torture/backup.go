@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	folders "github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/tools/archive"
@@ -75,13 +76,12 @@ func (a *actor) restoreNewest(backups *archive.Archive) (map[int][]place, error)
 	}
 	for _, shard := range result.Shards {
 		err := commitlog.Walk(path.Join(folder, shard.Name, "log"), disk, 0, func(_ string, f commitlog.Frame) error {
-			for rest := f.Payload; f.Count > 0; f.Count-- {
+			for records := packed.NewReader(f.Payload); f.Count > 0; f.Count-- {
 				var r wire.Record
-				size, err := r.Parse(rest)
-				if err != nil {
+				if err := records.Parse(&r); err != nil {
 					return err
 				}
-				if rest = rest[size:]; string(r.Topic) == ballastTopic {
+				if string(r.Topic) == ballastTopic {
 					continue
 				}
 				if m := a.identify(r.Body); m != nil && m.topic.name == string(r.Topic) {

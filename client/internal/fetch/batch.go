@@ -1,10 +1,11 @@
 package fetch
 
 import (
+	"fmt"
 	"slices"
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/client/internal/group"
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -53,42 +54,36 @@ func (b *Batch[M]) pending() *M {
 	return nil
 }
 
-// trim leaves the messages of an answer to the next pull that are beyond a portion, but never the first.
-func (q *Queue[M]) trim(b *Batch[M], body []byte) []byte {
+// measure finds the messages of an answer that a batch takes. Those beyond a portion are left to the next pull, but never the first.
+func (q *Queue[M]) measure(b *Batch[M], answer []byte) (taken packed.Extent, _ error) {
 	most := q.f.portion()
-	if int64(len(body)) <= most || message.IsLight(q.place.Key.Topic) { // records of a light queue have the offsets of their topic
-		return body
-	}
-	var r message.Record
-	for at := 0; at < len(body); {
-		n, err := r.Parse(body[at:])
-		if err != nil {
-			break // parse tells it
+	light := message.IsLight(q.place.Key.Topic) // its records have the offsets of their topic
+	for m := new(packed.Measurer); m.Stored < len(answer); taken = m.Extent {
+		if !m.Next(answer[m.Stored:]) {
+			return taken, fmt.Errorf("message %d of an answer is malformed", m.Records)
 		}
-		if at > 0 && int64(at+n) > most {
-			b.next = int64(r.QueueOffset)
-			return body[:at]
+		if int64(m.Classic) > most && m.Records > 1 && !light {
+			b.next = int64(m.Offset)
+			break
 		}
-		at += n
 	}
-	return body
+	return taken, nil
 }
 
 // parse puts the messages of an answer into a batch. given says that the answer's memory is not used again.
 func (q *Queue[M]) parse(b *Batch[M], answer []byte, given bool) error {
-	body := q.trim(b, answer)
-	if !given || len(body) < len(answer) { // a trimmed answer would keep more memory than is counted
-		body = slices.Clone(body)
-	}
-	count, err := group.CountRecords(body)
+	taken, err := q.measure(b, answer)
 	if err != nil {
 		return err
 	}
-	if b.Messages, err = q.reader.Parse(body, count); err != nil {
+	if !given || taken.Stored < len(answer) { // a shortened answer would keep more memory than is counted
+		answer = slices.Clone(answer[:taken.Stored])
+	}
+	if b.Messages, err = q.reader.Parse(packed.NewStream(answer, taken.Properties), taken.Records); err != nil {
 		return err
 	}
-	b.bytes, b.done = int64(len(body)), b.bits[:]
-	q.size.Store(b.bytes / int64(max(count, 1)))
+	b.bytes, b.done = int64(taken.Classic), b.bits[:]
+	q.size.Store(b.bytes / int64(max(taken.Records, 1)))
 	if words := (len(b.Messages) + 63) / 64; words > len(b.done) {
 		b.done = make([]atomic.Uint64, words)
 	}

@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/client/internal/group"
+	"github.com/metaqio/metaq/internal/base/packed"
 )
 
 // Fetcher is what the queues of one member have in common. Its exported fields do not change after the first call.
@@ -28,7 +29,7 @@ type Fetcher[M any] struct {
 // Reader is the consumer of one queue. Its methods are called by goroutines that read connections, and must not wait.
 type Reader[M any] interface {
 	// Parse decodes so many stored records, and returns the messages that are wanted. It may keep the memory of the records.
-	Parse(records []byte, count int) ([]M, error)
+	Parse(records *packed.Stream, count int) ([]M, error)
 	// Deliver takes a batch that is not empty.
 	Deliver(*Batch[M])
 	// Committed is the offset that the member's progress has, or else the one at which the queue was taken.

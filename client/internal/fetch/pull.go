@@ -102,6 +102,7 @@ func (p nextPull[M]) send(k *cluster.Link, code int32, body []byte, answered fun
 		h.SysFlag |= pullCommit
 	}
 	h.Encode(&cmd.Ext)
+	cmd.Ext.Set(protocol.FieldPacked, "true")
 	q.f.Member.Links.Sign(cmd)
 	k.GoWithin(group.Hold+holdGrace, cmd, answered)
 	commands.Put(cmd)

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -102,10 +101,10 @@ func (b *Batch[T]) add(m *Message, member T, ownQueue bool) {
 	b.idEnds = append(b.idEnds, int32(len(b.ids)))
 }
 
-// Lend lets a connection write the body without a copy.
-func (b *Batch[T]) Lend() remoting.Borrowed {
+// Lend keeps Body unchanged until giveBack is called, so that a connection can write it without a copy.
+func (b *Batch[T]) Lend() (giveBack func()) {
 	b.borrowers.Add(1)
-	return remoting.Borrowed{Bytes: b.Body, Return: b.giveBack}
+	return b.giveBack
 }
 
 // AppendFields appends the fields that mark the request as a merged batch.

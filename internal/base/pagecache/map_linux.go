@@ -141,20 +141,23 @@ func (m *Map) CopyOut(dst []byte, off int64, n int) (out []byte, ok bool) {
 	return out, ok
 }
 
-// CopyRanges appends ascending ranges, in which the file begins at the offset base; false when the page cache does not have all of them.
-func (m *Map) CopyRanges(dst []byte, base int64, ranges []Extent) (out []byte, ok bool) {
+// ResidentAll is Resident for ascending ranges, in which the file begins at the offset base and ends at end.
+func (m *Map) ResidentAll(base, end int64, ranges []Extent) bool {
 	m.Renew()
-	if from, to := ranges[0].From-base, ranges[len(ranges)-1].To-base; !m.knows(from, to-from) {
-		for _, r := range ranges {
-			if !m.Resident(r.From-base, r.To-r.From, to) {
-				return dst, false
-			}
+	from, to := ranges[0].From-base, min(ranges[len(ranges)-1].To, end)-base
+	if m.knows(from, to-from) {
+		return true
+	}
+	for _, r := range ranges {
+		if !m.Resident(r.From-base, min(r.To, end)-r.From, to) {
+			return false
 		}
 	}
-	out = dst
-	ok = m.guard(func() { out = AppendRanges(dst, m.mem, base, ranges) })
-	return out, ok
+	return true
 }
+
+// Read calls a function with the file's memory; false when that could not be read.
+func (m *Map) Read(read func(mem []byte)) bool { return m.guard(func() { read(m.mem) }) }
 
 // Close removes the map.
 func (m *Map) Close() error {

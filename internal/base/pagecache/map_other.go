@@ -16,8 +16,11 @@ func (*Map) Renew() {}
 // Resident is not supported on this system.
 func (*Map) Resident(int64, int64, int64) bool { return false }
 
-// CopyRanges is not supported on this system.
-func (*Map) CopyRanges(dst []byte, _ int64, _ []Extent) ([]byte, bool) { return dst, false }
+// ResidentAll is not supported on this system.
+func (*Map) ResidentAll(int64, int64, []Extent) bool { return false }
+
+// Read is not supported on this system.
+func (*Map) Read(func([]byte)) bool { return false }
 
 // CopyOut is not supported on this system.
 func (*Map) CopyOut(dst []byte, _ int64, _ int) ([]byte, bool) { return dst, false }

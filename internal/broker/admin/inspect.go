@@ -59,7 +59,7 @@ func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) in
 		return 0
 	}
 	if e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1)); err == nil && len(e) == 1 && e[0].Size >= recordHead {
-		if head, err := a.f.Store.Shard.Log().Read(nil, e[0].Position, recordHead); err == nil {
+		if head, err := a.f.Store.Shard.Log().ReadRecord(nil, e[0].Position, recordHead); err == nil {
 			return int64(binary.BigEndian.Uint64(head[message.StoreTimeAt(head):]))
 		}
 	}

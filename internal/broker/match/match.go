@@ -151,7 +151,7 @@ func (c *chosen) takeFirst(n int) (looked int) {
 
 // lost says whether the log has lost the message of an entry.
 func (c *chosen) lost(e *queue.Entry) bool {
-	return e.Size == 0 || e.Position < c.wanted.Start || c.damaged && c.picker.store.Shard.Log().IsDamaged(e.Position, int(e.Size))
+	return e.Size == 0 || e.Position < c.wanted.Start || c.damaged && c.picker.store.Shard.Log().IsDamagedRecord(e.Position)
 }
 
 // take chooses an entry, if it has room in the answer.

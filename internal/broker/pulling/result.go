@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/metaqio/metaq/internal/broker/gate"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -81,8 +82,11 @@ func (a *Pulled) Bytes() (n int) {
 	return n
 }
 
-// AppendRecords appends the records as they are stored, and counts them as delivered. ErrCold, with dst as it was: they have left the memory.
-func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
+// AppendRecords appends the records in the classic encoding, and counts them as delivered. ErrCold, with dst as it was: they have left the memory.
+func (a *Pulled) AppendRecords(dst []byte) ([]byte, error) { return a.AppendAs(dst, nil) }
+
+// AppendAs is AppendRecords in the forms that a connection takes, unless that is nil.
+func (a *Pulled) AppendAs(dst []byte, forms *store.Answer) (_ []byte, err error) {
 	p, start := a.pass, len(dst)
 	switch {
 	case a.Status != Found:
@@ -90,22 +94,26 @@ func (a *Pulled) AppendRecords(dst []byte) (_ []byte, err error) {
 		return dst, nil
 	case a.records != nil:
 		dst = append(dst, a.records...)
+	case forms != nil && !a.pull.dest.Queues.Light():
+		dst, err = p.store.AppendAnswer(dst, p.picker.Entries, forms)
 	default:
-		if dst, err = p.store.AppendRecords(dst, p.picker.Entries, true); err != nil {
-			return dst, err
-		}
+		dst, err = p.store.AppendRecords(dst, p.picker.Entries, true)
 	}
+	if err != nil {
+		return dst, err
+	}
+	size := a.Bytes()
 	if a.pull.dest.Queues.Light() {
 		number(dst[start:], p.picker.Entries)
 	}
-	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, len(dst)-start).Pulled(dst[start:])
-	delivery := gate.Delivery{Messages: a.Count, Bytes: len(dst) - start}
+	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, size).Pulled(dst[start:])
+	delivery := gate.Delivery{Messages: a.Count, Bytes: size}
 	if !message.IsRetryTopic(a.pull.dest.Config.Name) {
 		delivery.First = a.Count
 	}
 	a.pull.admitted.Delivered(a.pull.asReader(), delivery)
 	p.meters.Stats.Pulled.Add(int64(a.Count))
-	p.meters.Stats.PulledBytes.Add(int64(len(dst) - start))
+	p.meters.Stats.PulledBytes.Add(int64(size))
 	return dst, nil
 }
 

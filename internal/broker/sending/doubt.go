@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -127,6 +128,7 @@ func search(ctx context.Context, log *commitlog.Log, all []*inquiry) error {
 		in.found = newEarlier()
 	}
 	var rec message.Record
+	var records packed.Reader
 	err := log.Iterate(from, func(f commitlog.Frame) error {
 		switch {
 		case f.Term >= before:
@@ -136,12 +138,13 @@ func search(ctx context.Context, log *commitlog.Log, all []*inquiry) error {
 		case f.Kind != commitlog.KindMessages:
 			return nil
 		}
-		for i, rest := uint32(0), f.Payload; i < f.Count; i++ {
-			size, err := rec.Parse(rest)
-			if err != nil {
+		records.Reset(f.Payload)
+		for range f.Count {
+			from := records.Offset()
+			if err := records.Parse(&rec); err != nil {
 				return fmt.Errorf("entry %d: %w", f.Index, err)
 			}
-			rest = rest[size:]
+			size := records.Offset() - from
 			for _, in := range byHost[rec.BornHost] {
 				if in.wants(f.Term, rec.Position) {
 					in.found.add(&rec, size)

@@ -15,7 +15,7 @@ func (p *Pass) sendLarge(r *Request, d *destination, queueID int32) (t Ticket, e
 	} else {
 		t, err = p.sendOne(r, d, queueID)
 	}
-	if err != nil || r.internal || r.Reconsumed > 0 || d.trial { // a copy was counted when its original was sent
+	if err != nil || r.internal || r.Reconsumed > 0 || d.trial || r.Merged { // a copy was counted when its original was sent; only small ones are merged
 		return t, err
 	}
 	if !r.Batch {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -31,18 +32,18 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 		return dst, ErrCold
 	}
 	s.fetch(turn, entries)
-	for i := 0; i < len(entries); { // neighbours are read in one go
-		first, pos, n := i, entries[i].Position, int(entries[i].Size)
-		for i++; i < len(entries) && entries[i].Position == pos+message.Position(n); i++ {
-			n += int(entries[i].Size)
-		}
-		var err error
-		if dst, err = log.Read(dst, pos, n); errors.Is(err, commitlog.ErrDropped) {
-			dst, err = s.appendKept(dst, entries[first:i])
+	if dst, ok = gather(log, dst, entries); ok {
+		return dst, nil
+	}
+	for _, e := range entries {
+		out, err := log.ReadRecord(dst, e.Position, int(e.Size))
+		if errors.Is(err, commitlog.ErrDropped) {
+			out, err = s.Shard.ReadKept(dst, e.Position)
 		}
 		if err != nil {
 			return dst[:start], fmt.Errorf("read records: %w", err)
 		}
+		dst = out
 	}
 	return dst, nil
 }
@@ -51,15 +52,12 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 func gather(log *commitlog.Log, dst []byte, entries []queue.Entry) (out []byte, ok bool) {
 	var space [64]pagecache.Extent
 	for out = dst; len(entries) > 0; {
-		n := 0
-		for ; len(entries) > 0 && n < len(space); entries = entries[1:] {
-			from := int64(entries[0].Position)
-			if n == 0 || space[n-1].To != from { // the records of a batch are one range
-				space[n].From = from
-				n++
-			}
-			space[n-1].To = from + int64(entries[0].Size)
+		n := min(len(entries), len(space))
+		for i := range entries[:n] {
+			space[i].From = int64(entries[i].Position)
+			space[i].To = space[i].From + int64(entries[i].Size)
 		}
+		entries = entries[n:]
 		if out, ok = log.Gather(out, space[:n]); !ok {
 			return dst, false
 		}
@@ -78,21 +76,6 @@ func (s *Store) fetch(turn *budget.Turn, entries []queue.Entry) {
 	} else {
 		turn.Charge(s.Shard.Log().Fetch(len(entries), at, turn.Allowance()))
 	}
-}
-
-// appendKept appends records of a part of the log that is gone, or partly, as far as they were kept.
-func (s *Store) appendKept(dst []byte, entries []queue.Entry) ([]byte, error) {
-	for _, e := range entries {
-		out, err := s.Shard.Log().Read(dst, e.Position, int(e.Size))
-		if errors.Is(err, commitlog.ErrDropped) {
-			out, err = s.Shard.ReadKept(dst, e.Position)
-		}
-		if err != nil {
-			return dst, err
-		}
-		dst = out
-	}
-	return dst, nil
 }
 
 // Record reads one record and parses it. [commitlog.ErrDamaged] says that the log has lost it.
@@ -130,16 +113,19 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 	if errors.Is(err, commitlog.ErrDamaged) {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "the message at the offset %d is lost: the disk has damaged it", pos)
 	}
+	if errors.Is(err, packed.ErrMalformed) {
+		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
+	}
 	if err != nil {
 		return nil, message.Record{}, notRead(pos, err)
 	}
 	size := int32(binary.BigEndian.Uint32(head))
-	if size <= 0 || message.Position(size) > s.Shard.Applied()-pos || size > maxRecord {
+	if size <= 0 || size > maxRecord {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
 	}
 	var r message.Record
 	raw, err := s.AppendRecords(nil, []queue.Entry{{Position: pos, Size: size}}, false)
-	if err != nil {
+	if err != nil && !errors.Is(err, commitlog.ErrBeyondTail) {
 		return nil, message.Record{}, notRead(pos, err)
 	}
 	if _, err = r.Parse(raw); err != nil || r.Position != pos {

@@ -83,6 +83,7 @@ const (
 	tagOrder                 // the receipt is of a pop in order
 	tagOwnClient             // it is from MetaQ's Go client
 	tagOffsets               // each member of the batch has named its queue
+	tagPacked                // the client reads packed records
 )
 
 // reply says where the answer of a request goes.

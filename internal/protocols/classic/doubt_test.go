@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -75,13 +76,12 @@ func (f *flight) land() (answers []*protocol.Command) {
 // logged are a connection's records in the leader's log.
 func (c *trio) logged(of *rawClient) (all []message.Record) {
 	require.NoError(c.t, c.leader().b.Shard().Log().Iterate(0, func(f commitlog.Frame) error {
-		for i, rest := uint32(0), slices.Clone(f.Payload); i < f.Count; i++ {
+		for i, records := uint32(0), packed.NewReader(slices.Clone(f.Payload)); i < f.Count; i++ {
 			var r message.Record
-			size, err := r.Parse(rest)
-			if err != nil {
+			if err := records.Parse(&r); err != nil {
 				return err
 			}
-			if rest = rest[size:]; r.BornHost == of.Local() {
+			if r.BornHost == of.Local() {
 				all = append(all, r)
 			}
 		}

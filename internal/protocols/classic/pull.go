@@ -7,7 +7,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -32,7 +34,13 @@ func pullMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r pulling.Request
 	err := w.decodePull(&r, c)
 	if err == nil {
-		w.loop.Pull(conn.who, &r, conn.reply(c, 0))
+		to := conn.reply(c, 0)
+		if to.Tag&tagOwnClient != 0 {
+			if _, ok := c.Ext.Get(protocol.FieldPacked); ok {
+				to.Tag |= tagPacked
+			}
+		}
+		w.loop.Pull(conn.who, &r, to)
 	}
 	return err
 }
@@ -100,10 +108,21 @@ func pollTime(ms int64) time.Duration {
 func (c *conn) Pulled(to broker.Reply, got *pulling.Pulled) error {
 	out := c.buffer(to)
 	at := len(out)
-	out, err := got.AppendRecords(appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result))
-	if err == nil {
+	forms := store.Answer{Members: to.Tag&tagPacked != 0, Lends: !to.Detached && c.link == nil && c.SendsFiles()}
+	out, err := got.AppendAs(appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result), &forms)
+	switch {
+	case err != nil:
+	case forms.Loans == nil:
 		protocol.EndFrame(out, at)
 		c.put(to, out)
+	default:
+		files, lent := make([]remoting.PlacedRange, len(forms.Loans)), 0
+		for i, loan := range forms.Loans {
+			_, _, size := loan.Range()
+			files[i], lent = remoting.PlacedRange{FileRange: loan.Loan, At: loan.At}, lent+int(size)
+		}
+		protocol.EndHead(out, at, lent)
+		c.PutWithFiles(out, files)
 	}
 	return err
 }

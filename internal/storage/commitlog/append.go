@@ -250,7 +250,7 @@ func (l *Log) writePart(from, to message.Position) error {
 	}
 	l.ahead.claim(to)
 	l.hold.dirty = max(l.hold.dirty, to)
-	a, b := l.ring.view(from, int64(to-from))
+	a, b := l.ring.parts(from, int64(to-from))
 	for _, part := range [2][]byte{a, b} { // one, but at the seam of a plain ring
 		if len(part) == 0 {
 			continue

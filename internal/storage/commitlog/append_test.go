@@ -177,7 +177,7 @@ func TestAppendFrameRefusesWhatDoesNotBelong(t *testing.T) {
 	h.put(older)
 	require.ErrorIs(t, l.AppendFrame(older), ErrPosition)
 	newer := bytes.Clone(frames[1])
-	newer[atVersion] = version + 1
+	newer[atVersion] = packedVersion + 1
 	binary.BigEndian.PutUint32(newer[atCRC:], checksum(newer))
 	require.ErrorContains(t, l.AppendFrame(newer), "version")
 	require.NoError(t, l.AppendFrame(frames[1]))

@@ -58,9 +58,10 @@ func TestDamagedPartsAreNotReadAndTheirNeighboursAre(t *testing.T) {
 					b, err := l.Read(nil, at[i]+HeaderSize, 1000)
 					require.NoError(t, err)
 					require.Equal(t, payload(uint64(i+1), 1000), b)
-					b, ok := gather(l, nil, 1, func(int) (message.Position, int) { return at[i] + HeaderSize, 1000 })
+					skip := firstClassic(b)
+					b, ok := gather(l, nil, 1, func(int) (message.Position, int) { return at[i] + HeaderSize + message.Position(skip), 1000 - skip })
 					require.True(t, ok)
-					require.Equal(t, payload(uint64(i+1), 1000), b)
+					require.Equal(t, payload(uint64(i+1), 1000)[skip:], b)
 				}
 			})
 		}

@@ -93,11 +93,17 @@ func BenchmarkReadOld(b *testing.B) {
 func BenchmarkGather(b *testing.B) {
 	const apart, log = 16 * 300, 256 << 20
 	l, _ := open(b, Options{Dir: b.TempDir(), SegmentBytes: 2 * log, RingBytes: 1 << 20})
-	fillMore(b, l, log+2<<20)
+	for index := uint64(1); l.Tail() < log+2<<20; index++ { // zeros, so that no record looks packed
+		frame, _, err := l.Reserve(100 << 10)
+		require.NoError(b, err)
+		clear(frame)
+		l.Seal(frame, Header{Kind: KindMessages, Term: 1, Index: index})
+		require.NoError(b, l.Write())
+	}
 	dst := make([]byte, 0, 16<<10)
 	b.SetBytes(32 * 300)
 	b.ReportAllocs()
-	from := message.Position(0)
+	from, gathered := message.Position(0), 0
 	for b.Loop() {
 		if from += 32 * apart; from > log-32*apart {
 			from = from % apart / 300 * 300 // the next queue
@@ -107,10 +113,11 @@ func BenchmarkGather(b *testing.B) {
 			at := int64(from) + int64(i)*apart
 			ranges[i] = pagecache.Extent{From: at, To: at + 300}
 		}
-		if _, ok := l.Gather(dst, ranges[:]); !ok {
-			b.Fatal("not in the page cache")
+		if _, ok := l.Gather(dst, ranges[:]); ok {
+			gathered++
 		}
 	}
+	require.Greater(b, gathered, b.N/2, "only those that begin in a frame's header may fail")
 }
 
 // fillMore writes entries until the log has n more bytes.

@@ -58,10 +58,10 @@ func replay(t *testing.T, l *Log, from, to message.Position, spare int64) (charg
 	const size = 16 << 10
 	for pos := from; pos < to; pos += size {
 		at := func(int) (message.Position, int) { return pos, size }
-		if _, hot := gather(l, nil, 1, at); !hot {
+		if _, err := l.readResident(nil, pos, size); err != nil {
 			charged, fetches = charged+l.Fetch(1, at, spare), fetches+1
-			_, hot = gather(l, nil, 1, at)
-			require.True(t, hot, "at %d", pos)
+			_, err = l.readResident(nil, pos, size)
+			require.NoError(t, err, "at %d", pos)
 		}
 	}
 	return charged, fetches

@@ -129,7 +129,7 @@ func forge(t *testing.T, fs vfs.FS, h Header, change func(b []byte)) {
 
 func TestFramesOfANewerProgramAreNotCut(t *testing.T) {
 	for name, change := range map[string]func(b []byte){
-		"version 2": func(b []byte) { b[atVersion] = 2 }, "kind 6": func(b []byte) { b[atKind] = 6 }, "kind 0": func(b []byte) { b[atKind] = 0 },
+		"version 3": func(b []byte) { b[atVersion] = 3 }, "kind 6": func(b []byte) { b[atKind] = 6 }, "kind 0": func(b []byte) { b[atKind] = 0 },
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()

@@ -15,9 +15,10 @@ import (
 //	 0       4     6   7   8        12      16      24      32         40     48      52      56
 //	┌────────┬─────┬───┬───┬────────┬───────┬───────┬───────┬──────────┬──────┬───────┬───────┬─────────┐
 //	│ length │magic│ver│knd│ CRC-32C│ count │ term  │ index │ position │ time │ group │ flags │ payload │
-//	│ u32    │"MQ" │ 1 │ u8│ u32    │ u32   │ u64   │ u64   │ u64      │ u64  │ u32   │ u32   │         │
+//	│ u32    │"MQ" │ u8│ u8│ u32    │ u32   │ u64   │ u64   │ u64      │ u64  │ u32   │ u32   │         │
 //	└────────┴─────┴───┴───┴────────┴───────┴───────┴───────┴──────────┴──────┴───────┴───────┴─────────┘
 //	length    of the whole frame, header included
+//	ver       1, or 2 if the payload has packed records
 //	CRC-32C   Castagnoli, over the bytes [0, 8) and [12, length); of a pad over [0, 8) and [12, 56)
 //	position  of this frame's first byte in the log; under the CRC, so that a frame is valid at one place only
 //	time      milliseconds since 1970, the leader's clock
@@ -45,8 +46,8 @@ const (
 	atGroup    = 48
 	atFlags    = 52
 
-	magic   = 'M'<<8 | 'Q'
-	version = 1
+	magic                  = 'M'<<8 | 'Q'
+	version, packedVersion = 1, 2
 )
 
 // Kinds of frames. Part of the format: never renumber.
@@ -80,6 +81,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Header is what a frame says about itself.
 type Header struct {
 	Kind        byte
+	Packed      bool   // some records are members, see package packed
 	Count       uint32 // records in the payload
 	Term, Index uint64 // raft's; 0 in a pad
 	Position    message.Position
@@ -115,7 +117,9 @@ func (h *Header) put(b []byte) {
 	be := binary.BigEndian
 	be.PutUint32(b[atLength:], uint32(h.Size))
 	be.PutUint16(b[atMagic:], magic)
-	b[atVersion], b[atKind] = version, h.Kind
+	if b[atVersion], b[atKind] = version, h.Kind; h.Packed {
+		b[atVersion] = packedVersion
+	}
 	be.PutUint32(b[atCount:], h.Count)
 	be.PutUint64(b[atTerm:], h.Term)
 	be.PutUint64(b[atIndex:], h.Index)
@@ -140,7 +144,7 @@ func putPad(b []byte, pos message.Position, size int64) {
 func readHeader(b []byte) Header {
 	be := binary.BigEndian
 	return Header{
-		Kind: b[atKind], Count: be.Uint32(b[atCount:]), Term: be.Uint64(b[atTerm:]), Index: be.Uint64(b[atIndex:]),
+		Kind: b[atKind], Packed: b[atVersion] == packedVersion, Count: be.Uint32(b[atCount:]), Term: be.Uint64(b[atTerm:]), Index: be.Uint64(b[atIndex:]),
 		Position: message.Position(be.Uint64(b[atPosition:])), Time: int64(be.Uint64(b[atTime:])), Size: int(be.Uint32(b[atLength:])),
 		Group: be.Uint32(b[atGroup:]), Flags: be.Uint32(b[atFlags:]),
 	}
@@ -179,8 +183,8 @@ func checkSum(h *Header, b []byte) (why string) {
 
 // checkSupported says why this program cannot use a frame whose CRC is right. Such a frame is never cut: a newer program wrote it.
 func checkSupported(h *Header, b []byte) (why string) {
-	if b[atVersion] != version {
-		return fmt.Sprintf("frame version %d, this program knows %d", b[atVersion], version)
+	if b[atVersion] != version && !h.Packed {
+		return fmt.Sprintf("frame version %d, this program knows up to %d", b[atVersion], packedVersion)
 	}
 	if h.Kind == 0 || h.Kind > lastKind {
 		return fmt.Sprintf("frame kind %d is unknown to this program", h.Kind)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/bits"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -165,14 +166,11 @@ func sound(f Frame) bool {
 	if f.Kind != KindMessages {
 		return true
 	}
-	run := f.Payload
 	var r message.Record
-	for range f.Count {
-		n, err := r.Parse(run)
-		if err != nil || r.CheckBody() != nil {
+	for records, i := packed.NewReader(f.Payload), uint32(0); i < f.Count; i++ {
+		if records.Parse(&r) != nil || r.CheckBody() != nil {
 			return false
 		}
-		run = run[n:]
 	}
 	return true
 }

@@ -1,69 +1,143 @@
 package commitlog
 
 import (
+	"errors"
+	"math"
+
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
-// maxSpan is how far apart ranges may lie for the page cache to be asked about all of them at once.
+// maxSpan is how far apart records may lie for the page cache to be asked about all of them at once.
 const maxSpan = 4 << 20
 
-// Gather appends ranges of positions, fastest in ascending order, as far as they are in memory: in the ring, or in the page cache. It is false,
-// and dst is as it was, when any of them would need the disk or is damaged. It asks the page cache once for neighbours, not once for each. Any goroutine.
-func (l *Log) Gather(dst []byte, ranges []pagecache.Extent) ([]byte, bool) {
+// Gather appends records in the classic encoding, fastest in ascending order, as far as they are in memory: in the ring, or in the page cache. Each
+// extent is a position and a classic size. Gather is false, and dst is as it was, when any record would need the disk or is damaged. It asks
+// the page cache once for neighbours, not once for each. Any goroutine.
+func (l *Log) Gather(dst []byte, records []pagecache.Extent) ([]byte, bool) {
 	if l.Damaged() != nil {
-		for _, r := range ranges {
-			if l.IsDamaged(message.Position(r.From), int(r.To-r.From)) {
+		for _, r := range records {
+			if l.IsDamagedRecord(message.Position(r.From)) {
 				return dst, false
 			}
 		}
 	}
-	for start, n := len(dst), 0; len(ranges) > 0; ranges = ranges[n:] {
-		if dst, n = l.ring.copyRanges(dst, ranges); n > 0 {
+	for start, n := len(dst), 0; len(records) > 0; records = records[n:] {
+		if dst, n = l.ring.gather(dst, records); n > 0 {
 			continue
 		}
-		if dst, n = l.gatherSegment(dst, ranges); n == 0 {
+		if dst, n = l.gatherSegment(dst, records); n > 0 {
+			continue
+		}
+		var err error // the rest is rare, or for systems without maps
+		if dst, err = l.readRecord(dst, message.Position(records[0].From), int(records[0].To-records[0].From), l.readResident); err != nil {
 			return dst[:start], false
 		}
+		n = 1
 	}
 	return dst, true
 }
 
-// gatherSegment appends the first ranges, as far as they ascend in one segment, and returns their number; 0 if one of these is not in memory.
-func (l *Log) gatherSegment(dst []byte, ranges []pagecache.Extent) (out []byte, n int) {
-	first := ranges[0]
-	if l.readable(message.Position(first.From), int(first.To-first.From)) != nil {
+var errNotResident = errors.New("not in memory")
+
+func (l *Log) readResident(dst []byte, pos message.Position, n int) ([]byte, error) {
+	if !l.Resident(pos, n) {
+		return dst, errNotResident
+	}
+	return l.read(dst, pos, n)
+}
+
+// gather appends the first records, as far as a mapped ring has them, and returns their number. One pin does for all. Any goroutine.
+func (r *ring) gather(dst []byte, records []pagecache.Extent) (out []byte, n int) {
+	low := max(records[0].From-packed.MaxDistance, r.low.Load())
+	out = dst
+	if records[0].From >= low {
+		r.view(message.Position(low), math.MaxInt64, func(mem []byte) {
+			for n < len(records) && records[n].From >= low && records[n].From < low+int64(len(mem)) {
+				n++
+			}
+			out, n = appendRecords(dst, mem, low, records[:n], nil)
+		})
+	}
+	return out, n
+}
+
+// gatherSegment appends the first records, as far as they ascend in one mapped segment and are in the page cache, and returns their number.
+func (l *Log) gatherSegment(dst []byte, records []pagecache.Extent) (out []byte, n int) {
+	first := message.Position(records[0].From)
+	if l.readable(first, 1) != nil {
 		return dst, 0
 	}
-	s, err := l.pin(message.Position(first.From))
+	s, err := l.pin(first)
 	if err != nil {
 		return dst, 0
 	}
 	defer func() {
 		if s.release() != nil {
-			n = 0
+			out, n = dst, 0
 		}
 	}()
-	base, limit := int64(s.start), int64(min(s.end(), l.Written()))
-	if first.To > limit {
+	start, end, m := int64(s.start), int64(min(s.end(), l.Written())), s.mapped()
+	if m == nil || int64(first) >= end {
 		return dst, 0
 	}
-	for n, limit = 1, min(limit, first.From+maxSpan); n < len(ranges) && ranges[n].From >= ranges[n-1].To && ranges[n].To <= limit; {
+	for n = 1; n < len(records) && records[n].From > records[n-1].From && records[n].From < min(end, int64(first)+maxSpan); {
 		n++
 	}
-	if m := s.mapped(); m != nil {
-		if out, ok := m.CopyRanges(dst, base, ranges[:n]); ok {
-			return out, n
-		}
+	records = records[:n]
+	if !m.ResidentAll(start, end, records) {
 		return dst, 0
 	}
-	if f, err := s.open(); err != nil || !inMemory(f) {
+	resident := func(at, size int) bool { return m.Resident(int64(at), int64(size), 0) }
+	if !m.Read(func(mem []byte) { out, n = appendRecords(dst, mem[:end-start], start, records, resident) }) {
 		return dst, 0
 	}
-	for _, r := range ranges[:n] {
-		if dst, err = s.read(dst, r.From-base, int(r.To-r.From)); err != nil {
-			return dst, 0
+	return out, n
+}
+
+// prefetched is how many records the processor is made to load before they are copied. One by one, it would wait for the memory at each.
+const prefetched = 32
+
+// appendRecords appends the first records that begin in mem, which lies at a position, as far as they can be read there, and returns their number.
+// resident, unless it is nil, says whether a base may be touched.
+func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, resident func(at, size int) bool) (out []byte, n int) {
+	var expander packed.Expander
+	from, to, base := 0, 0, -1 // classic neighbours are copied in one piece
+	for ; n < len(records); n++ {
+		if n%prefetched == 0 {
+			pagecache.Prefetch(mem, origin, records[n:min(n+prefetched, len(records))])
 		}
+		at, end := int(records[n].From-origin), int(records[n].To-origin)
+		if !packed.IsMember(mem[at:]) {
+			if end > len(mem) {
+				break
+			}
+			if at != to {
+				dst, from = append(dst, mem[from:to]...), at
+			}
+			to = end
+			continue
+		}
+		dst, from = append(dst, mem[from:to]...), to
+		if next := at - packed.Distance(mem[at:]); next != base && resident != nil {
+			if base = next; base < 0 || !baseIsResident(mem, base, at, resident) {
+				break
+			}
+		}
+		expanded, _ := expander.Expand(dst, mem, at)
+		if len(expanded)-len(dst) != end-at { // readRecord sees to it
+			break
+		}
+		dst = expanded
 	}
-	return dst, n
+	return append(dst, mem[from:to]...), n
+}
+
+func baseIsResident(mem []byte, base, member int, resident func(at, size int) bool) bool {
+	if !resident(base, sizeBytes) {
+		return false
+	}
+	size, err := message.RecordSize(mem[base:member])
+	return err == nil && resident(base, size)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -248,8 +249,9 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 		var want []byte
 		require.NoError(t, l.Iterate(0, func(f Frame) error {
 			if f.Kind != KindPad && f.Index%3 != 0 {
-				parts = append(parts, part{f.Position + HeaderSize, len(f.Payload)})
-				want = append(want, f.Payload...)
+				skip := firstClassic(f.Payload)
+				parts = append(parts, part{f.Position + HeaderSize + message.Position(skip), len(f.Payload) - skip})
+				want = append(want, f.Payload[skip:]...)
 			}
 			return nil
 		}))
@@ -273,6 +275,9 @@ func TestGatherTakesWhatIsInMemoryAndNothingElse(t *testing.T) {
 		require.Equal(t, "before", string(got))
 	}
 }
+
+// firstClassic is the first of some random bytes with which a classic record could begin.
+func firstClassic(b []byte) int { return slices.IndexFunc(b, func(c byte) bool { return c < 0x80 }) }
 
 func gather(l *Log, dst []byte, n int, at func(i int) (message.Position, int)) ([]byte, bool) {
 	ranges := make([]pagecache.Extent, n)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -123,8 +122,8 @@ func (r *ring) retract(pos message.Position) {
 	}
 }
 
-// view returns the memory of a range that the writer knows to be in the ring; the second part is empty unless a plain ring has its seam there.
-func (r *ring) view(pos message.Position, n int64) (a, b []byte) {
+// parts returns the memory of a range that the writer knows to be in the ring; the second part is empty unless a plain ring has its seam there.
+func (r *ring) parts(pos message.Position, n int64) (a, b []byte) {
 	off := int64(pos) & (r.size - 1)
 	if r.mapped || off+n <= r.size {
 		return r.mem[off : off+n], nil
@@ -142,35 +141,27 @@ func (r *ring) copyOut(dst []byte, pos message.Position, n int) ([]byte, bool) {
 	pin.Add(1)
 	ok := r.holds(pos, n)
 	if ok {
-		a, b := r.view(pos, int64(n))
+		a, b := r.parts(pos, int64(n))
 		dst = append(append(dst, a...), b...)
 	}
 	pin.Add(-1)
 	return dst, ok
 }
 
-// copyRanges appends the first ranges, as far as the ring has them, and returns their number. One pin, on the first, does for all. Any goroutine.
-func (r *ring) copyRanges(dst []byte, ranges []pagecache.Extent) (out []byte, n int) {
-	first, size := ranges[0].From, int(ranges[0].To-ranges[0].From)
-	if !r.mapped { // a range may cross the seam
-		if out, ok := r.copyOut(dst, message.Position(first), size); ok {
-			return out, 1
-		}
-		return dst, 0
+// view calls read with the beginning of a range, as far as a mapped ring has it, and reports whether that is anything. Any goroutine.
+func (r *ring) view(from, to message.Position, read func(mem []byte)) bool {
+	if !r.mapped || from < 0 || !r.holds(from, 1) { // as in copyOut
+		return false
 	}
-	if first < 0 || !r.holds(message.Position(first), size) { // as in copyOut
-		return dst, 0
-	}
-	pin := &r.pins[first/r.chunk%ringChunks].n
+	pin := &r.pins[int64(from)/r.chunk%ringChunks].n
 	pin.Add(1)
 	defer pin.Add(-1)
-	if first < r.low.Load() {
-		return dst, 0
+	size := min(int64(to), r.limit.Load()) - int64(from)
+	if int64(from) < r.low.Load() || size <= 0 || size > r.size {
+		return false
 	}
-	for limit := r.limit.Load(); n < len(ranges) && ranges[n].From >= first && ranges[n].To <= limit; { // the pin protects nothing older
-		n++
-	}
-	return pagecache.AppendRanges(dst, r.mem, first&^(r.size-1), ranges[:n]), n
+	read(r.mem[int64(from)&(r.size-1):][:size])
+	return true
 }
 
 // holds says whether a range may be read now.

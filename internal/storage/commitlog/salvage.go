@@ -2,31 +2,25 @@ package commitlog
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"iter"
 	"slices"
 	"unicode/utf8"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
 
 // Of a damaged entry the whole messages are saved, where they lie. Only a record's body has a checksum of its own; the rest of it is believed when the
 // entry's damage is seen somewhere else, and cannot have reached the record from there. docs/formats/log.md has the rules.
 
-const (
-	leastRecord = 91 // bytes
-	// doubtAt is the byte of a record with the top bit of its body's CRC, which is never set. With it, a record is not saved and can still be named.
-	doubtAt, doubt = 8, 0x80
-)
+// doubtAt is the byte of a classic record with the top bit of its body's CRC, which is never set. With it, a record is not saved and can still be named.
+const doubtAt, doubt = 8, 0x80
 
 // remnant is a record in damaged bytes.
-type remnant struct {
-	message.Record
-	size int
-}
+type remnant struct{ packed.Remnant }
 
-func (r *remnant) span() Span { return Span{r.Position, r.Position + message.Position(r.size)} }
+func (r *remnant) span() Span { return Span{r.Position, r.End()} }
 
 // garbled says whether its names are no text.
 func (r *remnant) garbled() bool {
@@ -41,15 +35,8 @@ func (r *remnant) comesAgain() bool {
 
 // remnants are the records in b, which lies at a position, that can be read and are at their place.
 func remnants(b []byte, pos message.Position) (found []remnant) {
-	for i := 0; i+leastRecord <= len(b); i++ {
-		if message.Position(binary.BigEndian.Uint64(b[i+message.RecordPositionAt:])) != pos+message.Position(i) {
-			continue
-		}
-		var r message.Record
-		if n, err := r.Parse(b[i:]); err == nil {
-			found = append(found, remnant{r, n})
-			i += n - 1
-		}
+	for r := range packed.Remnants(b, pos, 0, len(b)) {
+		found = append(found, remnant{*r})
 	}
 	return found
 }
@@ -97,7 +84,7 @@ func (f *finder) salvage(g *Gap) (saved []Span, err error) {
 // untilHeader is how much of b, where a frame began at a position, comes before the next header that can still be told.
 func untilHeader(b []byte, pos message.Position) int {
 	for i := HeaderSize; i+HeaderSize <= len(b); i++ {
-		if bytes.HasPrefix(b[i+atMagic:], frameMark) && readHeader(b[i:]).Position == pos+message.Position(i) {
+		if hasMark(b[i:]) && readHeader(b[i:]).Position == pos+message.Position(i) {
 			return i
 		}
 	}
@@ -111,6 +98,12 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 		return nil
 	}
 	all := remnants(b[HeaderSize:], pos+HeaderSize)
+	bases := map[message.Position]bool{} // that a member's check has confirmed; true once they are saved
+	for _, r := range all {
+		if r.Member {
+			bases[r.Base] = false
+		}
+	}
 	seen, garbled, next := why != "", 0, pos+HeaderSize // seen: damage, so far
 	for i, r := range all {
 		mistimed := why == "" && r.Position < h.end() && r.StoreTime != h.Time // one of the two is wrong
@@ -118,14 +111,19 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 		seen = seen || mistimed || r.Position != next
 		next = r.span().To
 		_, noRecord := message.RecordSize(b[next-pos:])
+		_, isBase := bases[r.Position]
+		proven, followed := isBase || r.Member, noRecord == nil || i+1 < len(all) && all[i+1].Position == next
 		switch {
-		case r.CheckBody() != nil || mistimed && !confirmed:
+		case r.CheckBody() != nil || !proven && mistimed && !confirmed:
 			seen = true
-		case r.garbled():
+		case !proven && r.garbled():
 			garbled++
-		case r.comesAgain(), uint64(r.QueueOffset) > uint64(r.Position/leastRecord): // the log never had so many
-		case noRecord == nil, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
-			whole = append(whole, r)
+		case r.comesAgain(), uint64(r.QueueOffset) > uint64(r.Position/packed.MinBytes): // the log never had so many
+		case r.Member && !bases[r.Base]: // a header may overwrite the base
+		case proven, followed, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
+			if whole = append(whole, r); isBase {
+				bases[r.Position] = true
+			}
 		}
 	}
 	// Where several are garbled, that may be how a producer writes them.
@@ -151,7 +149,7 @@ func (f *finder) inOrder(records []remnant, from message.Position) (ok bool, err
 		q := queue{string(r.Topic), r.QueueID}
 		if before := last[q]; before != nil {
 			step := int64(r.QueueOffset - before.QueueOffset)
-			ok = ok && step > 0 && step <= 1+int64(r.Position-before.span().To)/leastRecord
+			ok = ok && step > 0 && step <= 1+int64(r.Position-before.span().To)/packed.MinBytes
 		}
 		return q
 	}
@@ -208,9 +206,13 @@ func (g *Gap) slots(from, to message.Position) (slots []message.Position) {
 func (g *Gap) doubtOthers(payload []byte, pos message.Position) {
 	for _, r := range remnants(payload, pos) {
 		if len(g.savedIn(r.Position, r.Position+1)) == 0 && r.CheckBody() == nil {
-			b := payload[r.Position+doubtAt-pos:][:1]
+			at := r.Position + doubtAt
+			if r.Member {
+				at = r.Position + packed.CheckAt
+			}
+			b := payload[at-pos:][:1]
 			b[0] |= doubt
-			g.patches = append(g.patches, patch{r.Position + doubtAt, b})
+			g.patches = append(g.patches, patch{at, b})
 		}
 	}
 }

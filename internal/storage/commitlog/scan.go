@@ -153,8 +153,13 @@ func (s *scanner) frame(off int64) (f Frame, why string, unsupported bool, err e
 	return f, "", false, nil
 }
 
-// frameMark begins each frame behind its length: magic and version.
-var frameMark = []byte{'M', 'Q', version}
+// frameMark begins each frame behind its length.
+var frameMark = []byte{'M', 'Q'}
+
+// hasMark says whether a header has the magic and a known version.
+func hasMark(header []byte) bool {
+	return bytes.HasPrefix(header[atMagic:], frameMark) && (header[atVersion] == version || header[atVersion] == packedVersion)
+}
 
 // nextFrame looks for a valid frame that begins at or behind off, wherever that is. found is false at the segment's end.
 func (s *scanner) nextFrame(off int64) (f Frame, found bool, err error) {
@@ -194,7 +199,7 @@ func (s *scanner) nextHeader(b []byte, off int64) (at int64, plausible bool) {
 			break
 		}
 		place := off + int64(i)
-		if _, why := checkHeader(b[i:], s.seg.start+message.Position(place), s.seg.size-place); why == "" {
+		if _, why := checkHeader(b[i:], s.seg.start+message.Position(place), s.seg.size-place); why == "" && hasMark(b[i:]) {
 			return int64(i), true
 		}
 		i++

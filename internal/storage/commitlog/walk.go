@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -72,9 +73,9 @@ func (v *verifier) walk(s *segment, from message.Position, fn func(file string, 
 // remainsBytes is how much [Gap.Remains] advances at once; it is more than any frame that a log takes by default.
 const remainsBytes = 32 << 20
 
-// Remains calls fn with what lies in a gap of the log in a directory: b begins at a position, its first n bytes are new, and what follows them, as much
-// again, comes once more with the next call. So whatever begins in the n bytes can be read to its end. Where a file is missing there are zeros.
-func (g *Gap) Remains(dir string, fs vfs.FS, fn func(b []byte, n int, at message.Position)) (err error) {
+// Remains calls fn with what lies in a gap of the log in a directory: b begins at a position, and b[from:to] is new. The bytes around that are enough to
+// read whatever begins in it. Where a file is missing there are zeros.
+func (g *Gap) Remains(dir string, fs vfs.FS, fn func(b []byte, at message.Position, from, to int)) (err error) {
 	v := &verifier{fs: fs}
 	if err := v.list(dir); err != nil {
 		return fmt.Errorf("read log %s: %w", dir, err)
@@ -85,8 +86,9 @@ func (g *Gap) Remains(dir string, fs vfs.FS, fn func(b []byte, n int, at message
 		}
 	}()
 	f := finder{segs: v.segs, size: v.SegmentBytes}
-	for at := g.From; at < g.To; at += remainsBytes {
-		b := make([]byte, min(g.To-at, 2*remainsBytes))
+	for next := g.From; next < g.To; next += remainsBytes {
+		at := max(g.From, next-packed.MaxDistance)
+		b := make([]byte, min(g.To, next+2*remainsBytes)-at)
 		for read := 0; read < len(b); {
 			pos := at + message.Position(read)
 			part := min(len(b)-read, int(f.size-int64(pos)%f.size))
@@ -95,7 +97,7 @@ func (g *Gap) Remains(dir string, fs vfs.FS, fn func(b []byte, n int, at message
 			}
 			read += part
 		}
-		fn(b, min(len(b), remainsBytes), at)
+		fn(b, at, int(next-at), min(len(b), int(next-at)+remainsBytes))
 	}
 	return nil
 }

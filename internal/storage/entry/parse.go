@@ -102,3 +102,6 @@ func (c Raw) Parse() (Command, error) {
 	}
 	return command, nil
 }
+
+// FormatPacked is the data format that packed records need.
+const FormatPacked = 15

@@ -46,7 +46,8 @@ type Msg struct {
 	Omitted bool
 	// Gone is set when the message was stored but counts for nothing, because its topic was deleted meanwhile.
 	Gone   bool
-	byName bool // Target was out of date
+	byName bool  // Target was out of date
+	shift  int32 // by how much the records before it in the batch are smaller in the log
 	// Offset is set at admission.
 	Offset message.QueueOffset
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -153,39 +154,38 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 // errWalked ends a walk.
 var errWalked = errors.New("enough was read")
 
-// unproven is what is left of a damaged part without the records that prove to be whole: those that have their place and their body, and behind which the
-// next one begins, or a run of commands that can be read. If nothing follows, the damage may have begun in the record's properties, which prove nothing.
+// unproven is what is left of a damaged part without the records that prove to be whole: those that have their place and their body, and that a packed
+// record's check confirms, or behind which the next one begins, or a run of commands that can be read. If nothing follows, the damage may have begun in
+// the record's properties, which prove nothing.
 func unproven(d commitlog.Damage) (bad []commitlog.Span) {
-	var l Losses
-	from, seen := 0, false // seen: where the damage is
-	add := func(to int) {
+	var all []packed.Remnant
+	bases := map[message.Position]bool{}
+	for r := range packed.Remnants(d.Bytes, d.From, 0, len(d.Bytes)) {
+		if all = append(all, *r); r.Member {
+			bases[r.Base] = true
+		}
+	}
+	from, seen := d.From, false // seen: where the damage is
+	add := func(to message.Position) {
 		if to > from {
-			bad = append(bad, commitlog.Span{From: d.From + message.Position(from), To: d.From + message.Position(to)})
+			bad = append(bad, commitlog.Span{From: from, To: to})
 		}
 	}
-	for i := 0; i+minRecord <= len(d.Bytes); {
-		n := l.remains(d.Bytes[i:], d.From+message.Position(i))
-		if n == 0 {
-			i++
-			continue
+	for i := range all {
+		r := &all[i]
+		whole := r.CheckBody() == nil
+		seen = seen || !whole || r.Position != from && r.Position != d.From+commitlog.HeaderSize
+		if whole && (r.Member || bases[r.Position] || i+1 < len(all) && all[i+1].Position == r.End() || soundCommands(d.Bytes[r.End()-d.From:])) {
+			add(r.Position)
+			from = r.End()
 		}
-		whole := l.record.CheckBody() == nil
-		seen = seen || !whole || i != from && i != commitlog.HeaderSize
-		if next := d.Bytes[i+n:]; whole && (len(next) >= minRecord && l.remains(next, d.From+message.Position(i+n)) > 0 || soundCommands(next)) {
-			add(i)
-			from = i + n
-		}
-		i += n
 	}
-	if d.Bytes == nil || !seen && soundCommands(d.Bytes[from:]) { // it is in what nothing proves
+	if d.Bytes == nil || !seen && soundCommands(d.Bytes[from-d.From:]) { // it is in what nothing proves
 		return []commitlog.Span{d.Span}
 	}
-	add(len(d.Bytes))
+	add(d.From + message.Position(len(d.Bytes)))
 	return bad
 }
-
-// minRecord is less than any record has.
-const minRecord = message.RecordPositionAt + 8
 
 // damaged takes a damaged part, of which some spans are bad and the rest are whole records.
 func (l *Losses) damaged(d commitlog.Damage, bad []commitlog.Span) {
@@ -193,20 +193,20 @@ func (l *Losses) damaged(d commitlog.Damage, bad []commitlog.Span) {
 		l.Gap()
 		return
 	}
-	at := d.From
-	for _, s := range bad {
-		for at < s.From {
-			at += message.Position(l.remains(d.Bytes[at-d.From:], at))
-			l.whole()
+	at := 0
+	wholeUntil := func(end int) {
+		for r := range packed.Remnants(d.Bytes, d.From, at, end) {
+			l.whole(&r.Record)
 		}
+	}
+	for _, s := range bad {
+		from, to := int(s.From-d.From), int(s.To-d.From)
+		wholeUntil(from)
 		l.Gap()
-		l.Remains(d.Bytes[s.From-d.From:], int(s.To-s.From), s.From)
-		at = s.To
+		l.Remains(d.Bytes, d.From, from, to)
+		at = to
 	}
-	for at < d.To {
-		at += message.Position(l.remains(d.Bytes[at-d.From:], at))
-		l.whole()
-	}
+	wholeUntil(len(d.Bytes))
 }
 
 // soundFrame says whether what is in a frame can be what was written: every record is at its place and has its body, and every command can be read.
@@ -214,16 +214,15 @@ func soundFrame(f commitlog.Frame) bool {
 	if f.Kind != commitlog.KindMessages {
 		return true
 	}
-	run, at := f.Payload, f.Position+commitlog.HeaderSize
+	records := packed.NewReader(f.Payload)
 	var r message.Record
 	for range f.Count {
-		n, err := r.Parse(run)
-		if err != nil || r.Position != at || r.CheckBody() != nil {
+		at := f.Position + commitlog.HeaderSize + message.Position(records.Offset())
+		if records.Parse(&r) != nil || r.Position != at || r.CheckBody() != nil {
 			return false
 		}
-		run, at = run[n:], at+message.Position(n)
 	}
-	return soundCommands(run)
+	return soundCommands(records.Rest())
 }
 
 // soundCommands says whether every command of a run can be read.

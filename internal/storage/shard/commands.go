@@ -43,11 +43,8 @@ func (s *Shard) foldCommand(at At, c entry.Raw) error {
 		return fmt.Errorf("%w: its entry at position %d has a command of kind %d, which this version does not know. Nothing was changed; "+
 			"start the version that wrote it, or a later one", ErrNewer, at.Position, byte(c.Kind))
 	}
-	if s.opts.Raise != nil && c.Kind.Format() > s.raised {
-		if err := s.opts.Raise(c.Kind.Format()); err != nil {
-			return err
-		}
-		s.raised = c.Kind.Format()
+	if err := s.raise(c.Kind.Format()); err != nil {
+		return err
 	}
 	for _, v := range views {
 		if err := v.FoldCommand(at, c); err != nil {
@@ -110,4 +107,16 @@ func (s *Shard) passOverRecord(at message.Position, why error) {
 	s.opts.Queues.Lost()
 	s.opts.Log.Error("a message in the log cannot be read and is passed over: it is lost, those before and behind it are there",
 		"position", int64(at), "error", why)
+}
+
+// raise notes that the log has something of a data format.
+func (s *Shard) raise(format int) error {
+	if s.opts.Raise == nil || format <= s.raised {
+		return nil
+	}
+	if err := s.opts.Raise(format); err != nil {
+		return err
+	}
+	s.raised = format
+	return nil
 }

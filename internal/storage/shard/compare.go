@@ -1,11 +1,11 @@
 package shard
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
@@ -43,7 +43,7 @@ func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 			if keys = keys[k:]; b.Msgs[i].Omitted {
 				continue
 			}
-			what := s.difference(b, i, &msgs[0], f.Payload[b.Position(i)-f.Position-commitlog.HeaderSize:])
+			what := s.difference(b, i, &msgs[0])
 			if s.opts.Keys != nil && !slices.EqualFunc(own, hashes[:msgs[0].keys], func(k Key, h uint64) bool { return k.Hash == h }) {
 				what = "its keys"
 			}
@@ -57,11 +57,11 @@ func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 }
 
 // difference names what the log says otherwise of message i of a batch, if anything.
-func (s *Shard) difference(b *Batch, i int, logged *seenMsg, record []byte) string {
+func (s *Shard) difference(b *Batch, i int, logged *seenMsg) string {
 	m, r, at := &b.Msgs[i], &s.tail.record, At{}
 	switch {
-	case at.parse(r, record) != nil || m.Size != logged.size:
-		return "its size"
+	case at.parse(r, logged.record) != nil || !bytes.Equal(b.Record(i), logged.record):
+		return "its size or its bytes"
 	case m.Offset != logged.offset || r.Position != b.Position(i) || r.StoreTime != b.Time && !b.KeepsTimes:
 		return "its offset, position or time"
 	case m.Tag != logged.tag:

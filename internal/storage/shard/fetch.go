@@ -29,7 +29,7 @@ func (a *Admission) Read(b *Batch, pos message.Position) ([]byte, error) {
 		}
 	}
 	s := a.shard
-	if !b.fetched && s.fetching.Load() < maxFetches && !s.inMemory(pos) {
+	if !b.fetched && s.fetching.Load() < maxFetches && !s.log.ResidentRecord(pos) {
 		return nil, ErrCold
 	}
 	record, err := s.readRecord(a.record[:0], pos)
@@ -47,7 +47,7 @@ func (s *Shard) fetch(b *Batch, needs []message.Position) {
 	s.closing.Go(func() {
 		defer s.fetching.Add(-1)
 		slices.Sort(needs)
-		cold := slices.DeleteFunc(slices.Compact(needs), s.inMemory)
+		cold := slices.DeleteFunc(slices.Compact(needs), s.log.ResidentRecord)
 		for room := s.maxFrame(); len(cold) > 0 && room > 0; cold = cold[1:] {
 			if record, err := s.readRecord(nil, cold[0]); err == nil { // else the tail says what is wrong
 				b.earlier = append(b.earlier, earlier{cold[0], record})
@@ -58,20 +58,11 @@ func (s *Shard) fetch(b *Batch, needs []message.Position) {
 	})
 }
 
-// inMemory says whether the record at a position can be read without the disk.
-func (s *Shard) inMemory(pos message.Position) bool {
-	if !s.log.Resident(pos, 4) {
-		return false
-	}
-	head, err := s.log.Read(nil, pos, 4)
-	return err == nil && s.log.Resident(pos, int(binary.BigEndian.Uint32(head)))
-}
-
 // readRecord reads the record at a position, which must be that of one, into dst.
 func (s *Shard) readRecord(dst []byte, pos message.Position) ([]byte, error) {
-	head, err := s.log.Read(dst, pos, 4)
+	head, err := s.log.ReadRecord(dst, pos, 4)
 	if err != nil {
 		return nil, err
 	}
-	return s.log.Read(dst, pos, int(binary.BigEndian.Uint32(head[len(dst):])))
+	return s.log.ReadRecord(dst, pos, int(binary.BigEndian.Uint32(head[len(dst):])))
 }

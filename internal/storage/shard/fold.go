@@ -1,12 +1,10 @@
 package shard
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
-	"github.com/metaqio/metaq/message"
 )
 
 // apply folds a committed entry. It is called by the tail's holder, in log order.
@@ -144,7 +142,6 @@ func (s *Shard) foldKeys(at At, b *Batch) {
 func (s *Shard) foldOdd(at At, b *Batch, i int, counts bool) error {
 	m := &b.Msgs[i]
 	record := b.Record(i)
-	stampOne(record, b, i) // the batch's own copy still has its holes
 	m.byName = !counts
 	counts, err := s.foldRecord(at, record, counts, s.unbatched)
 	m.Gone = !counts
@@ -174,13 +171,4 @@ func (s *Shard) foldRecord(at At, record []byte, counts bool, watchers []Watcher
 		}
 	}
 	return true, nil
-}
-
-func stampOne(r []byte, b *Batch, i int) {
-	be, m := binary.BigEndian, &b.Msgs[i]
-	be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
-	be.PutUint64(r[message.RecordPositionAt:], uint64(b.Position(i)))
-	if !b.KeepsTimes {
-		be.PutUint64(r[m.TimeAt:], uint64(b.Time))
-	}
 }

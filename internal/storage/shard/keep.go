@@ -188,7 +188,7 @@ func (k *keeper) keep(pos message.Position, size int32) error {
 func (k *keeper) stays(at entry.Place) bool {
 	var err error
 	for wait := 10 * time.Millisecond; ; wait *= 10 { // most such errors are over soon
-		k.record, err = k.s.log.Read(k.record[:0], at.Position, int(at.Size))
+		k.record, err = k.s.log.ReadRecord(k.record[:0], at.Position, int(at.Size))
 		if err == nil || errors.Is(err, commitlog.ErrDamaged) || wait > time.Second {
 			break
 		}

@@ -2,13 +2,13 @@ package shard
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
@@ -63,13 +63,14 @@ func DescribeLost(list []Lost) string {
 // is left of others. Offsets have no gaps, so what is missing between two messages of a queue is known for certain; before its first and behind its last one it
 // is told by what can still be read of the damaged bytes.
 type Losses struct {
-	topics map[string]map[int32]*follow
-	begins bool // the log has its first entry, so that each queue begins at 0
-	gaps   [][]Lost
-	room   message.QueueOffset // more messages than the gaps had room for: what a damaged offset says may be anything
-	blank  int                 // bytes of the gaps in which no record can be told
-	record message.Record
-	saved  []commitlog.Span // the messages in the newest gap that count, as far as they are still to come
+	topics  map[string]map[int32]*follow
+	begins  bool // the log has its first entry, so that each queue begins at 0
+	gaps    [][]Lost
+	room    message.QueueOffset // more messages than the gaps had room for: what a damaged offset says may be anything
+	blank   int                 // bytes of the gaps in which no record can be told
+	record  message.Record
+	records packed.Reader
+	saved   []commitlog.Span // the messages in the newest gap that count, as far as they are still to come
 }
 
 // follow is how far a queue has come.
@@ -114,22 +115,24 @@ func (l *Losses) Entry(f *commitlog.Frame) {
 		for at := range f.Saved() {
 			l.saved = append(l.saved, at)
 		}
-		l.Remains(f.Payload, len(f.Payload), f.Position+commitlog.HeaderSize)
+		l.Remains(f.Payload, f.Position+commitlog.HeaderSize, 0, len(f.Payload))
 		return
 	}
 	if f.Kind != commitlog.KindMessages {
 		return
 	}
-	run := f.Payload
+	l.records.Reset(f.Payload)
 	for range f.Count {
-		n, err := l.record.ParseIndexed(run)
+		record, err := l.records.Next()
+		if err == nil {
+			_, err = l.record.ParseIndexed(record)
+		}
 		if err != nil {
 			return // the entry is as it was written
 		}
-		run = run[n:]
-		l.whole()
+		l.whole(&l.record)
 	}
-	commands := entry.NewReader(run)
+	commands := entry.NewReader(l.records.Rest())
 	for c, ok := commands.Next(); ok; c, ok = commands.Next() {
 		if c.Kind != entry.KindDeleteTopic {
 			continue
@@ -160,9 +163,8 @@ func (l *Losses) deleted(topic string) {
 	}
 }
 
-// whole takes the record that was read last, which is whole: what is between it and the one before in its queue is missing.
-func (l *Losses) whole() {
-	r := &l.record
+// whole takes a record that is whole: what is between it and the one before in its queue is missing.
+func (l *Losses) whole(r *message.Record) {
 	q := l.queue(r.Topic, r.QueueID)
 	switch {
 	case len(l.gaps) > 0 && r.QueueOffset < q.next: // the queue was made anew, or the message before this one counted for nothing
@@ -206,40 +208,23 @@ func (l *Losses) Gap() int {
 	return len(l.gaps) - 1
 }
 
-// Remains looks for messages that began in the first n bytes of b, which lies at a position in the newest gap.
-func (l *Losses) Remains(b []byte, n int, at message.Position) {
-	l.room += 1 + message.QueueOffset(n/minRecord)
-	for i := 0; i < n && i+minRecord <= len(b); {
-		size := l.remains(b[i:], at+message.Position(i))
-		if size == 0 {
-			i++
-			l.blank++
-			continue
-		}
-		q := l.queue(l.record.Topic, l.record.QueueID)
-		i += size
-		if len(l.saved) == 0 || l.saved[0].From != l.record.Position {
-			q.claims = append(q.claims, claim{gap: len(l.gaps) - 1, offset: l.record.QueueOffset})
+// Remains looks for messages that began in b[from:to]. b lies at a position, and that part of it in the newest gap.
+func (l *Losses) Remains(b []byte, at message.Position, from, to int) {
+	l.room += 1 + message.QueueOffset((to-from)/packed.MinBytes)
+	l.blank += to - from
+	for r := range packed.Remnants(b, at, from, to) {
+		l.blank -= int(min(r.End(), at+message.Position(to)) - r.Position)
+		q := l.queue(r.Topic, r.QueueID)
+		if len(l.saved) == 0 || l.saved[0].From != r.Position {
+			q.claims = append(q.claims, claim{gap: len(l.gaps) - 1, offset: r.QueueOffset})
 			continue
 		}
 		l.saved = l.saved[1:]
-		if step := l.record.QueueOffset - q.next; q.next < 0 || step >= 0 && step < l.room { // else its offset says nothing of others
-			l.whole()
+		if step := r.QueueOffset - q.next; q.next < 0 || step >= 0 && step < l.room { // else its offset says nothing of others
+			l.whole(&r.Record)
 			q.gap-- // which goes on behind it
 		}
 	}
-}
-
-// remains reads what is left of a record at a place, and returns its size; 0 if there is none.
-func (l *Losses) remains(b []byte, at message.Position) int {
-	if message.Position(binary.BigEndian.Uint64(b[message.RecordPositionAt:])) != at {
-		return 0
-	}
-	n, err := l.record.Parse(b)
-	if err != nil {
-		return 0
-	}
-	return n
 }
 
 // settle tells of the queues of a topic behind whose last message a gap lies.
@@ -248,7 +233,7 @@ func (l *Losses) settle(topic string) {
 		if id < 0 || id >= 1<<16 || strings.ContainsFunc(topic, func(r rune) bool { return r <= ' ' || r > '~' }) {
 			continue // its name is what was damaged
 		}
-		to, most := message.QueueOffset(0), message.QueueOffset(len(q.claims)+l.blank/91) // no record is smaller
+		to, most := message.QueueOffset(0), message.QueueOffset(len(q.claims)+l.blank/packed.MinBytes) // no record is smaller
 		for _, c := range q.claims {
 			if q.next < 0 || c.offset < q.next+most {
 				to = max(to, c.offset+1)

@@ -64,7 +64,7 @@ func TestMissingMessagesAreNamed(t *testing.T) {
 					raw := append(make([]byte, commitlog.HeaderSize), f.Payload...)
 					damage(raw)
 					losses.Gap()
-					losses.Remains(raw, len(raw), f.Position)
+					losses.Remains(raw, f.Position, 0, len(raw))
 					continue
 				}
 				losses.Entry(&f)

@@ -51,23 +51,12 @@ func (b *Batch) omissionAt(i int) (at int, found bool) {
 
 // Position is where the record of message i, or its substitute, is in the log. REQUIRES: the batch is done, or being folded.
 func (b *Batch) Position(i int) message.Position {
-	if len(b.omitted) == 0 {
-		return b.Base + message.Position(b.Msgs[i].Start)
+	m := &b.Msgs[i]
+	if m.Omitted {
+		by, _ := b.Omitted(i)
+		return by.Position
 	}
-	return b.shifted(i)
-}
-
-// shifted is Position in a batch with omissions.
-func (b *Batch) shifted(i int) message.Position {
-	start := message.Position(b.Msgs[i].Start)
-	k, found := b.omissionAt(i)
-	if found {
-		return b.omitted[k].by.Position
-	}
-	if k > 0 {
-		start -= message.Position(b.omitted[k-1].cut)
-	}
-	return b.Base + start
+	return b.Base + message.Position(m.Start-m.shift)
 }
 
 // cut is how many bytes of the records are left out.
@@ -76,17 +65,6 @@ func (b *Batch) cut() int {
 		return int(b.omitted[n-1].cut)
 	}
 	return 0
-}
-
-// copyRecords copies the records that are to be stored, and returns their size.
-func (b *Batch) copyRecords(dst []byte) int {
-	n, from := 0, int32(0)
-	for i := range b.omitted {
-		m := &b.Msgs[b.omitted[i].msg]
-		n += copy(dst[n:], b.Records[from:m.Start])
-		from = m.Start + m.Size
-	}
-	return n + copy(dst[n:], b.Records[from:])
 }
 
 // locate finds the substitute of omission i. REQUIRES: everything before it is laid out.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -122,21 +123,24 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 	}
 	now := s.opts.Now()
 	term := s.node.Term()
-	at := commitlog.HeaderSize
-	count := 0
+	var packer *packed.Packer
+	if s.opts.Packs != nil && (len(batches) > 1 || len(batches[0].Msgs) > 1) && s.opts.Packs() {
+		packer = &s.tail.packer
+		defer packer.Reset()
+	}
+	count, reserved := 0, len(frame)
+	frame = frame[:commitlog.HeaderSize]
 	for _, b := range batches {
-		b.Base, b.Time = pos+message.Position(at), now
+		b.Base, b.Time = pos+message.Position(len(frame)), now
 		count += b.stored()
-		n := b.copyRecords(frame[at:])
-		stamp(frame[at:at+n], b)
-		at += n
+		frame = b.appendRecords(frame, packer)
 	}
 	for _, b := range batches {
-		at += copy(frame[at:], b.Commands)
+		frame = append(frame, b.Commands...)
 	}
 	h := commitlog.Header{
 		Kind: commitlog.KindMessages, Count: uint32(count), Term: term, Index: index, Position: pos, Time: now, Size: len(frame),
-		Group: uint32(pos - promise),
+		Group: uint32(pos - promise), Packed: len(frame) < reserved,
 	}
 	if s.opts.Durability == Async {
 		if h.Flags = commitlog.FlagAsync; slices.ContainsFunc(batches, func(b *Batch) bool { return b.Sync }) {
@@ -148,25 +152,38 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 	return nil
 }
 
-// stamp fills the holes of a batch's records, which lie in the frame.
-func stamp(records []byte, b *Batch) {
+// appendRecords fills the holes of a batch's records, and appends those that are stored to the frame. packer may be nil.
+func (b *Batch) appendRecords(frame []byte, packer *packed.Packer) []byte {
+	if len(b.Msgs) == 0 {
+		return append(frame, b.Records...)
+	}
 	be := binary.BigEndian
-	cut, left := int32(0), 0 // what was left out so far
+	var from, shift int32 // classic neighbours are copied in one piece
+	omitted := 0
 	for i := range b.Msgs {
 		m := &b.Msgs[i]
 		if m.Omitted {
-			b.locate(left)
-			cut, left = cut+m.Size, left+1
+			b.locate(omitted)
+			frame = append(frame, b.Records[from:m.Start]...)
+			from, shift, omitted = m.Start+m.Size, shift+m.Size, omitted+1
 			continue
 		}
-		start := m.Start - cut
-		r := records[start : start+m.Size]
+		r := b.Records[m.Start : m.Start+m.Size]
+		m.shift = shift
 		be.PutUint64(r[message.RecordQueueOffsetAt:], uint64(m.Offset))
-		be.PutUint64(r[message.RecordPositionAt:], uint64(b.Base)+uint64(start))
+		be.PutUint64(r[message.RecordPositionAt:], uint64(b.Base)+uint64(m.Start-shift))
 		if !b.KeepsTimes {
 			be.PutUint64(r[m.TimeAt:], uint64(b.Time))
 		}
+		if packer == nil || m.Watched { // views keep such records for long, and lose fewer to damage if each stands alone
+			continue
+		}
+		frame, from = append(frame, b.Records[from:m.Start]...), m.Start
+		if with, ok := packer.Pack(frame, r); ok {
+			from, shift, frame = m.Start+m.Size, shift+m.Size-int32(len(with)-len(frame)), with
+		}
 	}
+	return append(frame, b.Records[from:]...)
 }
 
 // takeBack undoes what admit and propose did, the newest first.

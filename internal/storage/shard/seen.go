@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -13,11 +15,12 @@ import (
 // seen is what folding has to know of a frame's records. It comes from the frame alone, so that recovery can look at the next
 // frames while this one is folded.
 type seen struct {
-	msgs   []seenMsg
-	topics [][]byte // of runs of messages
-	hashes []uint64 // of the messages' keys
-	rest   []byte   // the commands behind the records
-	err    error
+	msgs    []seenMsg
+	records packed.Reader
+	topics  [][]byte // of runs of messages
+	hashes  []uint64 // of the messages' keys
+	rest    []byte   // the commands behind the records
+	err     error
 
 	record Record // the last one that was parsed; its unique key is that of the newest
 	topic  uint64 // what the hashes of its keys have in common
@@ -30,7 +33,8 @@ type seen struct {
 // seenMsg is a message of a frame.
 type seenMsg struct {
 	offset  message.QueueOffset
-	size    int32 // of the record
+	record  []byte // in the classic encoding
+	at      int32  // where it is stored in the payload
 	tag     int32
 	queueID int32
 	keys    int32 // how many of the hashes are its
@@ -48,11 +52,22 @@ func (s *Shard) look(f *commitlog.Frame) any {
 }
 
 func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
-	n.msgs, n.topics, n.hashes, n.rest, n.err, n.keyAt = n.msgs[:0], n.topics[:0], n.hashes[:0], f.Payload, nil, 0
-	if f.Kind != commitlog.KindMessages {
-		return
+	n.begin(f.Payload)
+	if f.Kind == commitlog.KindMessages {
+		n.records.Reset(f.Payload)
+		n.addAll(f, int(f.Count), keys)
 	}
-	for i := 0; i < int(f.Count) && n.err == nil; i++ {
+}
+
+// begin forgets the records that were looked at.
+func (n *seen) begin(rest []byte) {
+	clear(n.msgs)
+	n.msgs, n.topics, n.hashes, n.rest, n.err, n.keyAt = n.msgs[:0], n.topics[:0], n.hashes[:0], rest, nil, 0
+}
+
+// addAll looks at so many records, or up to one that cannot be read.
+func (n *seen) addAll(f *commitlog.Frame, count int, keys KeyIndex) {
+	for i := 0; i < count && n.err == nil; i++ {
 		n.err = n.add(keys)
 	}
 	if n.err != nil {
@@ -62,11 +77,11 @@ func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
 
 // add looks at the next record.
 func (n *seen) add(keys KeyIndex) error {
-	size, err := message.RecordSize(n.rest)
+	at, another := n.records.Offset(), false
+	b, err := n.records.Next()
 	if err != nil {
 		return err
 	}
-	b, another := n.rest[:size], false
 	if !n.again(b) {
 		if another, err = n.parse(b, keys); err != nil {
 			return err
@@ -76,9 +91,9 @@ func (n *seen) add(keys KeyIndex) error {
 	if keys != nil {
 		n.hashes = keys.Hashes(n.hashes, n.topic, &n.record.Labels)
 	}
-	n.rest = n.rest[size:]
+	n.rest = n.records.Rest()
 	n.msgs = append(n.msgs, seenMsg{
-		offset: message.QueueOffset(binary.BigEndian.Uint64(b[message.RecordQueueOffsetAt:])), tag: n.tag, size: int32(size),
+		offset: message.QueueOffset(binary.BigEndian.Uint64(b[message.RecordQueueOffsetAt:])), tag: n.tag, record: b, at: int32(at),
 		queueID: int32(binary.BigEndian.Uint32(b[message.RecordQueueIDAt:])), keys: int32(len(n.hashes) - before), another: another,
 	})
 	return nil
@@ -132,6 +147,11 @@ func (s *Shard) foldLog(e raftlog.Entry) error {
 	}
 	n := f.Seen.(*seen)
 	defer s.looks.Put(n)
+	if f.Packed {
+		if err := s.raise(entry.FormatPacked); err != nil {
+			return err
+		}
+	}
 	s.state.Lock()
 	defer s.state.Unlock()
 	if err := s.foldSeen(f, n); err != nil {
@@ -140,12 +160,11 @@ func (s *Shard) foldLog(e raftlog.Entry) error {
 	commands := n.rest
 	if n.err != nil {
 		var err error
-		if commands, err = s.foldBehind(*f, n); err != nil {
+		if commands, err = s.foldBehind(f, n); err != nil {
 			return err
 		}
 	}
 	s.Stats.Messages.Add(int64(f.Count))
-	s.Stats.Bytes.Add(int64(len(f.Payload) - len(commands)))
 	at := At{Index: f.Index, Time: f.Time, Position: f.Position}
 	cut, _, err := s.foldCommands(at, commands)
 	if err != nil {
@@ -169,11 +188,10 @@ func (s *Shard) foldLost(e raftlog.Entry) error {
 	s.state.Lock()
 	defer s.state.Unlock()
 	s.opts.Queues.Lost()
-	payload := f.Position + commitlog.HeaderSize
 	for at, r := range f.Saved() { // each as if it had a frame of its own
 		one := &commitlog.Frame{
 			Header:  commitlog.Header{Kind: commitlog.KindMessages, Count: 1, Index: f.Index, Time: r.StoreTime, Position: at.From - commitlog.HeaderSize},
-			Payload: f.Payload[at.From-payload : at.To-payload],
+			Payload: message.AppendRecord(nil, r),
 		}
 		if err := s.foldSeen(one, s.look(one).(*seen)); err != nil {
 			return err
@@ -185,19 +203,16 @@ func (s *Shard) foldLost(e raftlog.Entry) error {
 
 // foldBehind folds the records of a frame behind one that cannot be read, and returns the commands. If that does not even say its size, there is no telling
 // where the next one begins: the rest of the entry is lost.
-func (s *Shard) foldBehind(f commitlog.Frame, n *seen) (commands []byte, err error) {
-	for n.err != nil {
+func (s *Shard) foldBehind(f *commitlog.Frame, n *seen) (commands []byte, err error) {
+	for left := int(f.Count); n.err != nil; {
 		s.passOverRecord(f.Position+message.Position(len(f.Payload)-len(n.rest))+commitlog.HeaderSize, n.err)
-		size, err := message.RecordSize(n.rest)
-		if err != nil {
+		if len(n.records.Rest()) == len(n.rest) {
 			return nil, nil
 		}
-		rest := n.rest[size:]
-		f.Position += message.Position(len(f.Payload) - len(rest))
-		f.Count -= uint32(len(n.msgs) + 1)
-		f.Payload = rest
-		n = s.look(&f).(*seen)
-		if err := s.foldSeen(&f, n); err != nil {
+		left -= len(n.msgs) + 1
+		n.begin(n.records.Rest())
+		n.addAll(f, left, s.opts.Keys)
+		if err := s.foldSeen(f, n); err != nil {
 			return nil, err
 		}
 	}
@@ -220,7 +235,7 @@ func (s *Shard) readFrame(e raftlog.Entry) (commitlog.Frame, error) {
 // foldSeen folds the records of a frame. REQUIRES: state held.
 func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
 	at := At{Index: f.Index, Time: f.Time}
-	topics, hashes, rest := n.topics, n.hashes, f.Payload
+	topics, hashes, bytes := n.topics, n.hashes, 0
 	var topic []byte
 	watched := false
 	for i := range n.msgs {
@@ -229,12 +244,12 @@ func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
 			topic, topics = topics[0], topics[1:]
 			watched = s.watches(topic)
 		}
-		at.Position, at.Size = f.Position+message.Position(len(f.Payload)-len(rest))+commitlog.HeaderSize, m.size
+		at.Position, at.Size = f.Position+commitlog.HeaderSize+message.Position(m.at), int32(len(m.record))
 		t := s.opts.Queues.Target(topic, m.queueID)
-		counts := t != nil && t.Append(m.offset, at.Position, m.size, m.tag)
+		counts := t != nil && t.Append(m.offset, at.Position, at.Size, m.tag)
 		if !counts || watched {
 			var err error
-			if counts, err = s.foldRecord(at, rest[:m.size], counts, s.records); err != nil {
+			if counts, err = s.foldRecord(at, m.record, counts, s.records); err != nil {
 				return err
 			}
 		}
@@ -243,8 +258,9 @@ func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
 				s.opts.Keys.Append(h, at)
 			}
 		}
-		hashes, rest = hashes[m.keys:], rest[m.size:]
+		hashes, bytes = hashes[m.keys:], bytes+len(m.record)
 	}
+	s.Stats.Bytes.Add(int64(bytes))
 	return nil
 }
 

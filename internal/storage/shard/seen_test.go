@@ -81,7 +81,7 @@ func compareSeen(t *testing.T, first, second []byte) {
 		return
 	}
 	want, got := alone.msgs[0], both.msgs[1]
-	want.another = !bytes.Equal(alone.topics[0], both.topics[0])
+	want.another, want.at = !bytes.Equal(alone.topics[0], both.topics[0]), int32(len(both.msgs[0].record))
 	require.Equal(t, want, got, "%q behind %q", second, first)
 	require.Equal(t, alone.hashes, both.hashes[len(both.hashes)-int(got.keys):], "%q behind %q", second, first)
 }

@@ -72,6 +72,8 @@ type Options struct {
 	Send func(raftlog.Message)
 	// Raise, if set, notes in the data folder that the log needs a format. It is called before such a command is folded: a leader has written it.
 	Raise func(format int) error
+	// Packs, if set, says whether new entries may have packed records. The data folder has their format then.
+	Packs func() bool
 	// Boot is as in [raftlog.Options]; on the machine's disk, the kernel tells it.
 	Boot string
 	// Manual leaves elections and time to the caller (Tick, Campaign), for deterministic tests.

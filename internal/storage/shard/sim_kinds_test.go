@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -220,15 +221,13 @@ func (c *simCommands) count(n *node) error {
 		if f.Kind != commitlog.KindMessages {
 			return nil
 		}
+		records := packed.NewReader(f.Payload)
 		for range f.Count {
-			var r message.Record
-			size, err := r.Parse(f.Payload)
-			if err != nil {
+			if err := records.Parse(new(message.Record)); err != nil {
 				return err
 			}
-			f.Payload = f.Payload[size:]
 		}
-		commands := entry.NewReader(f.Payload)
+		commands := entry.NewReader(records.Rest())
 		for raw, ok := commands.Next(); ok; raw, ok = commands.Next() {
 			c.seen[raw.Kind]++
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/message"
 )
@@ -24,6 +25,7 @@ type tail struct {
 	read      []byte // of entries that are folded from the log
 	record    Record // that is being folded: the views would make each one escape
 	admission Admission
+	packer    packed.Packer
 	compared  seen // see compareFolds
 }
 

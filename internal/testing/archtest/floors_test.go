@@ -32,7 +32,7 @@ var floors = []room{
 	{path: "internal/base/bounded", floor: -2},
 	{path: "internal/base/textfile", floor: -1},
 
-	{path: "message", floor: 0},
+	{path: "message", floor: -1},
 	{path: "internal/base/units", floor: 0},
 	{path: "internal/transport/certificate", floor: 0},
 	{path: "internal/transport/proxies", floor: 0},
@@ -66,6 +66,7 @@ var floors = []room{
 	{path: "internal/testing/guards", floor: 9, onlyBy: "nobody"},    // tests only
 
 	{path: "internal/base/compress", floor: 1},
+	{path: "internal/base/packed", floor: 0},
 	{path: "internal/base/place", floor: 1},
 	{path: "internal/base/orderkey", floor: 1},
 	{path: "client/internal/namespace", floor: 1},
@@ -234,8 +235,8 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":            {"message", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
-	"client/internal/*": {"message", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
+	"client":            {"message", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client/internal/*": {"message", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
 	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 

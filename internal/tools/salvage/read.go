@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
@@ -74,20 +75,19 @@ func (f *Folder) behind(fork takeover.Fork, from message.Position, fn func(c *co
 }
 
 func parse(frame commitlog.Frame) (*content, error) {
-	c, rest := &content{Header: frame.Header}, frame.Payload
+	c, records := &content{Header: frame.Header}, packed.NewReader(frame.Payload)
 	if frame.Kind != commitlog.KindMessages {
 		return c, nil
 	}
 	c.messages = make([]salvaging.Message, frame.Count)
 	for i := range c.messages {
 		m := &c.messages[i]
-		n, err := m.Record.Parse(rest)
-		if err != nil {
+		if err := records.Parse(&m.Record); err != nil {
 			return nil, err
 		}
-		m.Entry, m.Number, rest = entryOf(frame.Header), i, rest[n:]
+		m.Entry, m.Number = entryOf(frame.Header), i
 	}
-	commands := entry.NewReader(rest)
+	commands := entry.NewReader(records.Rest())
 	for raw, ok := commands.Next(); ok; raw, ok = commands.Next() {
 		command, err := raw.Parse()
 		if err != nil {

@@ -101,6 +101,25 @@ func (s *Socket) Write(b []byte) (n int, errno syscall.Errno) {
 	return transfer(unix.SYS_SENDTO, int(s.fd), b)
 }
 
+// WriteMore is Write for bytes that a further write follows at once, so that they need no packet of their own.
+func (s *Socket) WriteMore(b []byte) (n int, errno syscall.Errno) {
+	return transferWith(unix.SYS_SENDTO, int(s.fd), b, unix.MSG_MORE)
+}
+
+// SendFile is Write for a range of a file. It waits for the disk if the page cache lacks the range.
+func (s *Socket) SendFile(fd int, offset int64, size int) (n int, errno syscall.Errno) {
+	for {
+		n, err := unix.Sendfile(int(s.fd), fd, &offset, size)
+		switch errno, _ := errors.AsType[syscall.Errno](err); {
+		case errno == syscall.EINTR:
+		case err == nil && n == 0: // the file is shorter than the range
+			return 0, syscall.EIO
+		default:
+			return max(n, 0), errno
+		}
+	}
+}
+
 // CloseWrite tells the peer that nothing more will come.
 func (s *Socket) CloseWrite() { unix.Shutdown(int(s.fd), unix.SHUT_WR) }
 
@@ -126,8 +145,12 @@ func (p *Poll) Conn(s *Socket) (net.Conn, error) {
 
 // transfer reads or writes without telling the scheduler: the descriptor never blocks. The calls for sockets skip the kernel's checks for files.
 func transfer(call uintptr, fd int, b []byte) (int, syscall.Errno) {
+	return transferWith(call, fd, b, 0)
+}
+
+func transferWith(call uintptr, fd int, b []byte, flags uintptr) (int, syscall.Errno) {
 	for {
-		n, _, errno := syscall.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
+		n, _, errno := syscall.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), flags, 0, 0)
 		switch errno {
 		case 0:
 			return int(n), 0

@@ -35,6 +35,9 @@ func MergeLimit(answer *Ext) int {
 	return min(max(limit, MergeBytes), MaxMergeBytes)
 }
 
+// FieldPacked in a pull says that the client reads packed records, each of which refers to the last classic record of the answer.
+const FieldPacked = "metaqPacked"
+
 // FieldQueues lists the queue of each member of a merged batch, and FieldOffsets in the answer the offset of each. The header of such a batch
 // names NoQueue, so that a server without the extension refuses the batch.
 const (

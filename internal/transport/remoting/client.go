@@ -51,7 +51,7 @@ type Request interface {
 // be called in a callback. Frames of calls that are made together leave together. It does not reconnect.
 type Client struct {
 	conn     net.Conn
-	vectored net.Conn // conn without wrappers that hide writev
+	vectored *net.TCPConn // conn without wrappers, if writev reaches its socket
 	o        ClientOptions
 	done     chan struct{}
 	in       incoming
@@ -86,7 +86,7 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
-	vectored := conn
+	vectored, _ := conn.(*net.TCPConn)
 	conn = eventloop.Direct(conn)
 	if o.TLS != nil {
 		config := o.TLS.Clone()
@@ -98,7 +98,7 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 			conn.Close()
 			return nil, fmt.Errorf("encrypt connection to %s: %w", addr, certificate.Explain(err))
 		}
-		conn, vectored = secure, secure
+		conn, vectored = secure, nil
 	}
 	c := &Client{conn: conn, vectored: vectored, o: o, done: make(chan struct{}), out: new(outgoing), spare: new(outgoing)}
 	c.in = incoming{buf: make([]byte, clientRead), most: o.MaxFrame, gives: o.GiveBodies}
@@ -177,7 +177,7 @@ func (c *Client) call(ctx context.Context, r Request, take func(*protocol.Comman
 		c.mu.Unlock()
 		return nil, err
 	}
-	c.out.add(r, opaque, 0)
+	c.add(r, opaque, 0)
 	c.flush()
 	c.readFor(ctx, ch)
 	if len(ch) > 0 { // to look at ctx.Done would start its timer
@@ -206,7 +206,7 @@ func (c *Client) Oneway(r Request) error {
 		return err
 	}
 	c.opaque++
-	c.out.add(r, c.opaque, protocol.FlagOneway)
+	c.add(r, c.opaque, protocol.FlagOneway)
 	c.flushSoon()
 	return nil
 }
@@ -228,7 +228,7 @@ func (c *Client) GoWithin(limit time.Duration, r Request, fn func(*protocol.Comm
 		fn(nil, err)
 		return
 	}
-	c.out.add(r, opaque, 0)
+	c.add(r, opaque, 0)
 	c.tick()
 	c.flushSoon()
 	c.turns.take()

@@ -37,9 +37,11 @@ type placedBody struct {
 
 func (o *outgoing) size() int { return len(o.bytes) + o.bodyBytes }
 
-func (o *outgoing) add(r Request, opaque, flag int32) {
+// add appends a request to what waits. mu is held.
+func (c *Client) add(r Request, opaque, flag int32) {
+	o := c.out
 	g, ok := r.(GatherRequest)
-	if !ok {
+	if !ok || c.vectored == nil {
 		o.bytes = r.AppendRequest(o.bytes, opaque, flag)
 		return
 	}

@@ -374,7 +374,7 @@ func (c *core) due(s *Session) (at int64, reason error) {
 		return noTime, nil
 	case s.held && c.srv.asking.Load(): // others wait for the memory
 		return s.sentAt + int64(min(c.opts.MaxOutTime, scarceOutTime)), ErrSlowReader
-	case s.held:
+	case s.held, s.files != nil: // a range keeps a deleted file on the disk
 		return s.sentAt + int64(c.opts.MaxOutTime), ErrSlowReader
 	}
 	at, reason = s.activeAt+int64(c.opts.IdleTimeout), ErrIdle
@@ -429,7 +429,8 @@ func (c *core) checkLate() int64 {
 func (c *core) leave(s *Session) {
 	s.gone = true
 	c.bufs.putOut(s.Out)
-	s.Out, s.outAt, s.walked, s.later = nil, 0, 0, nil
+	s.files.close()
+	s.Out, s.outAt, s.walked, s.later, s.files = nil, 0, 0, nil, nil
 	c.srv.count(-int64(s.counted))
 	s.counted = 0
 	c.release(s)

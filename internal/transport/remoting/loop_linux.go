@@ -260,22 +260,28 @@ func (l *loop) send(s *Session) {
 	}
 	l.countAnswers(s)
 	if s.Pending() > 0 {
-		var n int
+		var n, fileBytes int
 		var errno syscall.Errno
-		if s.tls == nil {
+		switch {
+		case s.files != nil:
+			n, fileBytes, errno = l.writeWithFiles(s)
+		case s.tls == nil:
 			n, errno = s.sock.Write(s.Out[s.outAt:])
-		} else {
+		default:
 			n, errno = l.writeTLS(s)
 		}
 		switch {
-		case errno == eventloop.Again:
-		case errno != 0 && !s.eof && !s.ended: // what it sent before it went, such as last commits, is still to be read
-			n = len(s.Out) - s.outAt
-		case errno != 0:
-			l.end(s, broke(errno), true)
-			return
+		case errno == eventloop.Again && n+fileBytes == 0:
+		case errno != 0 && errno != eventloop.Again:
+			if s.eof || s.ended || s.files != nil && errno != syscall.EPIPE && errno != syscall.ECONNRESET { // after a file's error, a frame stays unfinished
+				l.end(s, broke(errno), true)
+				return
+			}
+			s.files.close() // what the peer sent before it went, such as last commits, is still to be read
+			n, s.files = len(s.Out)-s.outAt, nil
+		case s.files != nil && s.files.loading && n+fileBytes == 0:
 		default:
-			l.pass.bytesOut += int64(n)
+			l.pass.bytesOut += int64(n + fileBytes)
 			s.activeAt, s.sentAt = l.now, l.now
 		}
 		s.wrote(&l.core, n)
@@ -310,7 +316,7 @@ func (l *loop) after(s *Session) {
 	if s.endAt != 0 {
 		l.nextLate = min(l.nextLate, s.endAt)
 	}
-	if err := l.poll.Want(&s.sock.Socket, l.reading(s), pending > 0); err != nil {
+	if err := l.poll.Want(&s.sock.Socket, l.reading(s), pending > 0 && (s.files == nil || !s.files.loading)); err != nil {
 		l.end(s, fmt.Errorf("%w: %w", ErrBroken, err), true)
 	}
 }

@@ -18,3 +18,5 @@ func (*loop) run() {}
 func (*Server) detach(net.Conn, *listener) (*Session, error) { return nil, errNoLoop }
 
 func (s *Session) abandon() {}
+
+func (*sessionSocket) open() bool { return false }

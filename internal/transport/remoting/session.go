@@ -33,6 +33,7 @@ type Session struct {
 
 	counted int // what of the pending bytes the server's total contains
 
+	files *ranges     // nil unless answers in Out lack parts
 	large *largeFrame // nil unless in begins with one
 
 	later []func() // what Later was given
@@ -84,7 +85,7 @@ func (s *Session) Listener() string { return s.listener.name }
 func (s *Session) HalfClosed() bool { return s.eof || s.ended }
 
 // Pending is the number of bytes that the peer has not taken yet. Only for the worker.
-func (s *Session) Pending() int { return len(s.Out) - s.outAt + s.queued }
+func (s *Session) Pending() int { return len(s.Out) - s.outAt + s.queued + s.files.pending() }
 
 // Touched says that Out of a session is going to be appended to that was not served in this pass. It costs next to
 // nothing when repeated. Only for the worker, and only from Begin to Flush or in Closed.

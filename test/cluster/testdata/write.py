@@ -43,6 +43,19 @@ def prepare_branches(host: str) -> None:
             assert json.loads(conn.recv(4096)[8:])["code"] == result
 
 
+def send_batch(host: str) -> None:
+    """Sends one batch of three messages to the topic packed (SEND_BATCH_MESSAGE), whose last two are packed."""
+    body = b""
+    for i in range(3):
+        text, properties = f"packed {i}".encode(), f"UNIQ_KEY\x01key-{i}\x02TAGS\x01tag\x02".encode()
+        body += struct.pack(">5I", 22 + len(text) + len(properties), 0, 0, i, len(text)) + text + struct.pack(">H", len(properties)) + properties
+    fields = {"a": "writer", "b": "packed", "c": "TBW102", "d": "1", "e": "0", "f": "0", "g": str(SOURCE_TIME), "h": "0", "m": "true", "n": "broker-a"}
+    header = json.dumps({"code": 320, "flag": 0, "language": "JAVA", "opaque": 1, "version": 513, "extFields": fields}).encode()
+    with socket.create_connection((host, PORT)) as conn:
+        conn.sendall(struct.pack(">II", 4 + len(header) + len(body), len(header)) + header + body)
+        assert json.loads(conn.recv(4096)[8:])["code"] == 0
+
+
 def receive_by_grpc(host: str, attempt: str) -> None:
     """Receives one message of spread for the group fifo, for 12 hours (ReceiveMessage)."""
 
@@ -128,7 +141,7 @@ def add_imports(program: str, host: str, folder: Path) -> None:
 
 
 def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12 and 14, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12, 14 and 15, keeps the administrator's password, and returns the session."""
     host = hosts[0]
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
@@ -156,6 +169,11 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
     if number >= 14:
         run("topic create numbered --queues 1")
         use_kafka(hosts)
+    if number >= 15:
+        run("topic create packed --queues 1 --broker broker-a")
+        run("cluster config packed-records=on")
+        time.sleep(5)  # until all nodes pack
+        send_batch(host)
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()

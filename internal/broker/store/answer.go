@@ -1,0 +1,99 @@
+package store
+
+import (
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+const (
+	// minRun is from how many bytes on records that may be neighbours are worth a search for a run.
+	minRun = 2 << 10
+	// minLoan is from how many bytes on a system call of its own is cheaper than copying.
+	minLoan = 32 << 10
+	// maxPackedSize is about the classic size of the largest usual member.
+	maxPackedSize = 1536
+)
+
+// Answer says in which other forms than a copy of classic records a connection takes them.
+type Answer struct {
+	Members bool // packed records, see [packed.Stream]
+	Lends   bool // ranges of files
+
+	Loans []PlacedLoan // the result; their receiver has to close them
+}
+
+// PlacedLoan belongs at an index of the bytes of an answer.
+type PlacedLoan struct {
+	*commitlog.Loan
+	At int
+}
+
+// AppendAnswer is a hot AppendRecords that leaves neighbouring records as they are stored, as far as the connection allows. The first record is always
+// appended, in the classic encoding.
+func (s *Store) AppendAnswer(dst []byte, entries []queue.Entry, a *Answer) ([]byte, error) {
+	log, out, ok := s.Shard.Log(), dst, true
+	done := 0 // entries before it are appended
+	for i := 0; i < len(entries) && ok; {
+		n := a.neighbours(entries[i:])
+		some := entries[i : i+max(n, 1)]
+		var run commitlog.Run
+		if n > 0 {
+			run = log.FindRun(n, func(k int) (message.Position, int) { return some[k].Position, int(some[k].Size) }, a.Members)
+		}
+		if run.Count == 0 {
+			i += len(some)
+			continue
+		}
+		if out, ok = gather(log, out, entries[done:i+run.First]); ok {
+			out, ok = a.appendRun(log, out, run, int(some[run.First].Size), len(out) == len(dst))
+		}
+		i += run.First + run.Count
+		done = i
+	}
+	if ok {
+		out, ok = gather(log, out, entries[done:])
+	}
+	if !ok {
+		for _, loan := range a.Loans {
+			loan.Close()
+		}
+		a.Loans = nil
+		return dst, ErrCold
+	}
+	return out, nil
+}
+
+// neighbours is how many of the first entries may lie one behind the other; 0 if a run of them would gain nothing.
+func (a *Answer) neighbours(entries []queue.Entry) (n int) {
+	bytes := int(entries[0].Size)
+	if !a.Members && (!a.Lends || bytes <= maxPackedSize) {
+		return 0
+	}
+	for n = 1; n < len(entries); n++ {
+		if step := entries[n].Position - entries[n-1].Position; step <= 0 || step > message.Position(entries[n-1].Size) {
+			break
+		}
+		bytes += int(entries[n].Size)
+	}
+	if bytes < minLoan && (!a.Members || n == 1 || bytes < minRun) {
+		return 0
+	}
+	return n
+}
+
+// appendRun appends or lends a run whose first record has a size.
+func (a *Answer) appendRun(log *commitlog.Log, dst []byte, run commitlog.Run, size int, begins bool) (_ []byte, ok bool) {
+	if !begins {
+		size = 0
+	}
+	if a.Lends && run.Bytes-size >= minLoan {
+		if loan := log.Lend(run.Position+message.Position(size), run.Bytes-size); loan != nil {
+			a.Loans, run.Bytes = append(a.Loans, PlacedLoan{loan, len(dst) + size}), size
+		}
+	}
+	if run.Bytes == 0 {
+		return dst, true
+	}
+	return log.AppendRun(dst, run)
+}

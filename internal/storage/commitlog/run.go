@@ -1,0 +1,108 @@
+package commitlog
+
+import (
+	"github.com/metaqio/metaq/internal/base/packed"
+	"github.com/metaqio/metaq/message"
+)
+
+// Run is records that lie one behind the other, so that a client can get their bytes as they are stored.
+type Run struct {
+	First, Count int // among those that FindRun was given
+	Position     message.Position
+	Bytes        int
+}
+
+// FindRun returns the first run among n ascending records, of which at gives the position and the classic size. It begins with a classic record, and
+// may have members if the client reads a [packed.Stream]. Count is 0 if the records have none in memory. Any goroutine.
+func (l *Log) FindRun(n int, at func(i int) (message.Position, int), members bool) (run Run) {
+	if l.Damaged() != nil {
+		return run
+	}
+	from, _ := at(0)
+	last, size := at(n - 1)
+	l.view(from, last+message.Position(size), func(mem []byte) {
+		var m packed.Measurer
+		base := message.Position(0)
+		for i := range n {
+			pos, size := at(i)
+			if int(pos-from) >= len(mem) || run.Count > 0 && pos != run.Position+message.Position(run.Bytes) {
+				return
+			}
+			stored, before := mem[pos-from:], m.Classic
+			switch member := packed.IsMember(stored); {
+			case member && run.Count == 0:
+				continue
+			case member && (!members || pos-message.Position(packed.Distance(stored)) != base), !m.Next(stored), m.Classic-before != size:
+				return
+			case !member:
+				if base = pos; run.Count == 0 {
+					run.First, run.Position = i, pos
+				}
+			}
+			run.Count, run.Bytes = m.Records, m.Stored
+		}
+	})
+	return run
+}
+
+// view calls read with the beginning of a range, as far as that lies in the mapped ring or in the page cache of one segment; or not at all.
+func (l *Log) view(from, to message.Position, read func(mem []byte)) {
+	if l.ring.view(from, to, read) || l.readable(from, 1) != nil {
+		return
+	}
+	s, err := l.pin(from)
+	if err != nil {
+		return
+	}
+	defer func() { _ = s.release() }() // nothing was written
+	begin, end := int64(from-s.start), int64(min(to, s.end(), l.Written())-s.start)
+	if begin < end {
+		if m := s.residentMap(begin, end-begin); m != nil {
+			m.Read(func(mem []byte) { read(mem[begin:end]) })
+		}
+	}
+}
+
+// AppendRun appends the bytes of a run, if they are in memory. Any goroutine.
+func (l *Log) AppendRun(dst []byte, r Run) (_ []byte, ok bool) {
+	dst, err := l.readResident(dst, r.Position, r.Bytes)
+	return dst, err == nil
+}
+
+// A Loan is committed bytes in the file of a segment, which stays open until Close, also if retention deletes it. Any goroutine may use it.
+type Loan struct {
+	log          *Log
+	segment      *segment
+	fd           int
+	offset, size int64
+}
+
+// Lend lets the kernel send bytes of one frame from the page cache. It returns nil if they are not there. Any goroutine.
+func (l *Log) Lend(pos message.Position, n int) *Loan {
+	s, err := l.pin(pos)
+	if err != nil {
+		return nil
+	}
+	loan := &Loan{log: l, segment: s, offset: int64(pos - s.start), size: int64(n)}
+	f, err := s.open()
+	if err != nil || pos+message.Position(n) > min(s.end(), l.Written()) || !loan.Resident() {
+		loan.Close()
+		return nil
+	}
+	loan.fd = int(f.Fd())
+	return loan
+}
+
+// Range says where the bytes are.
+func (o *Loan) Range() (fd int, offset, size int64) { return o.fd, o.offset, o.size }
+
+// Resident says whether the page cache has the bytes, or had them a moment ago.
+func (o *Loan) Resident() bool { return o.segment.residentMap(o.offset, o.size) != nil }
+
+// Load reads the bytes into the page cache again. It waits for the disk.
+func (o *Loan) Load() {
+	o.log.Fetch(1, func(int) (message.Position, int) { return o.segment.start + message.Position(o.offset), int(o.size) }, 0)
+}
+
+// Close ends the loan.
+func (o *Loan) Close() { _ = o.segment.release() } // nothing was written
