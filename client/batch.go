@@ -25,10 +25,10 @@ type pulled struct {
 }
 
 // Parse implements fetch.Reader. It leaves out the messages that only had the hash of a wanted tag, and the retries of other broadcast members.
-func (l *lane) Parse(records *packed.Stream, count int) ([]Delivery, error) {
-	msgs, kept := make([]Delivery, count), 0
+func (l *lane) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error) {
+	kept := 0
 	retries, dead := l.place.Retries(), message.IsDLQTopic(l.place.Key.Topic)
-	for i := range count {
+	for i := range msgs {
 		r, err := records.Next()
 		if err != nil {
 			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)

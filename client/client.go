@@ -10,10 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
@@ -28,6 +30,7 @@ type Client struct {
 	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
 	abort   context.CancelFunc
 	running sync.WaitGroup
+	reuses  atomic.Bool // a Puller has had the option ReuseMemory
 
 	mu        sync.Mutex
 	producers map[string]*Producer
@@ -39,6 +42,14 @@ type Client struct {
 	past      Stats         // of those that are closed
 	closing   bool          // no group is joined any more
 	closed    bool          // the handlers have ended: nothing is made any more
+}
+
+// answerMemory allocates a large answer. Memory that can be reused has a rounded size, which would be a waste without ReuseMemory.
+func (c *Client) answerMemory(size int) []byte {
+	if c.reuses.Load() {
+		return buffers.Get(size)
+	}
+	return make([]byte, size)
 }
 
 // DefaultPort is that of name servers, for addresses without one.
@@ -61,7 +72,7 @@ func New(servers string, opts ...Option) (*Client, error) {
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.links = cluster.NewLinks(cluster.Options{
-		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked, GiveBodies: true},
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked, AnswerMemory: c.answerMemory},
 		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Groups: c.groups,
 	})
 	c.ctx = c.links.Context()

@@ -23,11 +23,11 @@ var readers = map[protocol.ConsumeType]struct {
 	name    string
 	foreign []string
 }{
-	protocol.ConsumePassively: {"Consumer", []string{"ManualCommit", "Invisible", "Renew"}},
+	protocol.ConsumePassively: {"Consumer", []string{"ManualCommit", "ReuseMemory", "Invisible", "Renew"}},
 	protocol.ConsumeActively:  {"Puller", []string{"Ordered", "BalanceByServer", "MaxAttempts", "Workers", "StuckAfter", "Grace", "Invisible", "Renew"}},
 	protocol.ConsumePop: {"Receiver", []string{
 		"Broadcast", "ProgressFile", "ProgressOnServer", "FromLast", "FromTime", "FromOwn", "BalanceBy", "BalanceByServer", "MaxAttempts", "Workers",
-		"StuckAfter", "Grace", "ManualCommit", "CommitEvery", "BufferTotal",
+		"StuckAfter", "Grace", "ManualCommit", "CommitEvery", "BufferTotal", "ReuseMemory",
 	}},
 }
 

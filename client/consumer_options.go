@@ -33,6 +33,7 @@ type consumerOptions struct {
 	byServer       bool
 	commit         time.Duration
 	manual         bool
+	reuses         bool
 	stuck          time.Duration
 	grace          time.Duration
 	invisible      time.Duration
@@ -179,6 +180,13 @@ func CommitEvery(d time.Duration) ConsumerOption {
 // ManualCommit has a [Puller] commit only when [Puller.Commit] is called.
 func ManualCommit() ConsumerOption {
 	return named("ManualCommit", func(o *consumerOptions) { o.manual = true })
+}
+
+// ReuseMemory lets a [Puller] reuse the memory of what [Puller.Poll] has given, bodies included, as soon as that counts as done: with the next Poll,
+// Commit or Close, and with [ManualCommit] only with Commit. The caller copies what it keeps for longer, and calls these from one goroutine.
+// That saves most of the work of the garbage collector.
+func ReuseMemory() ConsumerOption {
+	return named("ReuseMemory", func(o *consumerOptions) { o.reuses = true })
 }
 
 // StuckAfter is how long a handler may run before that is logged, once, with the message's id: default 15 min. It is not interrupted.

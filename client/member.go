@@ -127,7 +127,10 @@ func (m *member) assemble() (err error) {
 	m.retries = &retry.Sender{Member: m.remote, MaxAttempts: o.attempts, Ordered: o.ordered, Broadcast: o.broadcast}
 	m.fetcher = &fetch.Fetcher[Delivery]{
 		Member: m.remote, Offset: func(d *Delivery) int64 { return d.Offset }, Messages: o.buffer, Bytes: o.bufferBytes, Span: o.span, Total: o.total,
-		SendsSubscription: m.kind == protocol.ConsumeActively, Commits: o.progressServer && o.broadcast,
+		SendsSubscription: m.kind == protocol.ConsumeActively, Commits: o.progressServer && o.broadcast, Reuses: o.reuses,
+	}
+	if o.reuses {
+		m.c.reuses.Store(true)
 	}
 	return nil
 }

@@ -172,7 +172,7 @@ type Sent struct {
 	Spooled bool
 }
 
-// Delivery is a message that was received. Its bytes may be kept, and must not be changed.
+// Delivery is a message that was received. Its bytes may be kept, except with [ReuseMemory], and must not be changed.
 type Delivery struct {
 	Queue
 	Body   []byte

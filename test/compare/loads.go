@@ -50,18 +50,19 @@ func (l load) String() string { return l.name }
 
 var (
 	ownAndKafka = []string{"metaq-sync", "kafka", "metaq-async"}
+	readers     = []string{"kafka", "metaq-async", "metaq-reuse"}
 	javaClients = []string{"java-kafka", "java-async", "java-rocketmq"}
 )
 
 var loads = []load{
 	{
 		name: "together-1k", title: "1 KiB: four producers and a consumer", producers: 4, consume: meanwhile, size: 1024,
-		targets: slices.Concat(ownAndKafka, javaClients, []string{"kafka-async", "kafka-flush", "kafka-3", "metaq-3-sync"}),
+		targets: slices.Concat(ownAndKafka, javaClients, []string{"metaq-reuse", "kafka-async", "kafka-flush", "kafka-3", "metaq-3-sync"}),
 	},
-	{name: "together-100", title: "100 bytes: four producers and a consumer", producers: 4, consume: meanwhile, size: 100, targets: ownAndKafka},
+	{name: "together-100", title: "100 bytes: four producers and a consumer", producers: 4, consume: meanwhile, size: 100, targets: append([]string{"metaq-sync"}, readers...)},
 	{name: "pipelined-1k", title: "1 KiB: four producers", producers: 4, size: 1024, targets: append([]string{"kafka-async"}, ownAndKafka...)},
-	{name: "backlog-1k", title: "1 KiB: one consumer reads a backlog", producers: 4, consume: afterwards, size: 1024, targets: []string{"kafka", "kafka-async", "metaq-async"}},
-	{name: "backlog-100", title: "100 bytes: one consumer reads a backlog", producers: 4, consume: afterwards, size: 100, targets: ownAndKafka[1:]},
+	{name: "backlog-1k", title: "1 KiB: one consumer reads a backlog", producers: 4, consume: afterwards, size: 1024, targets: append([]string{"kafka-async"}, readers...)},
+	{name: "backlog-100", title: "100 bytes: one consumer reads a backlog", producers: 4, consume: afterwards, size: 100, targets: readers},
 	{
 		name: "json-1k", title: "1 KiB of JSON with LZ4: four producers and a consumer", producers: 4, consume: meanwhile, size: 1024, compressed: true,
 		targets: ownAndKafka[1:],

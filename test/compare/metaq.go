@@ -76,12 +76,13 @@ func createTopic(ctx context.Context, j job) error {
 type metaqTopic struct {
 	name, servers string
 	options       []client.Option
+	pulling       []client.ConsumerOption
 	groups        int
 }
 
-func openMetaQ(config *tls.Config) func(context.Context, job) (topic, error) {
+func openMetaQ(config *tls.Config, pulling ...client.ConsumerOption) func(context.Context, job) (topic, error) {
 	return func(ctx context.Context, j job) (topic, error) {
-		t := &metaqTopic{name: j.topic, servers: strings.Join(j.server.addrs, ",")}
+		t := &metaqTopic{name: j.topic, servers: strings.Join(j.server.addrs, ","), pulling: append(pulling, client.FromFirst())}
 		if config != nil {
 			t.options = append(t.options, client.WithTLS(config))
 		}
@@ -98,7 +99,7 @@ func (t *metaqTopic) consume(ctx context.Context, r *reader) (err error) {
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
 	t.groups++
-	p, err := c.Puller(fmt.Sprint(group, t.groups), client.FromFirst())
+	p, err := c.Puller(fmt.Sprint(group, t.groups), t.pulling...)
 	if err != nil {
 		return err
 	}

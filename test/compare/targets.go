@@ -6,6 +6,8 @@ import (
 	"crypto/tls"
 	"slices"
 	"strings"
+
+	"github.com/metaqio/metaq/client"
 )
 
 // A target is a server in one configuration, and the client that drives it.
@@ -72,6 +74,7 @@ var targets = []target{
 	{name: "kafka-async", system: metaQ, start: startForKafka("async"), drive: library(openKafka), keyed: true},
 	{name: "kafka-sync", system: metaQ, start: startForKafka("sync"), drive: library(openKafka), keyed: true},
 	{name: "metaq-async", system: metaQ, start: startMetaQ(1, "async"), drive: ownClient, keyed: true},
+	{name: "metaq-reuse", system: metaQ, start: startMetaQ(1, "async"), drive: library(openMetaQ(nil, client.ReuseMemory())), loads: []string{"together", "backlog"}},
 	{name: "kafka-flush", system: kafka, start: startKafka(1, "log.flush.interval.messages=1"), drive: library(openKafka), loads: headlineOnly, jvm: true},
 	{name: "java-kafka", system: kafka, start: startKafka(1), drive: driveJavaKafka, client: kafkaJava, loads: asyncLoads, jvm: true, shares: "kafka"},
 	{name: "java-async", system: metaQ, start: startMetaQ(1, "async"), drive: driveJavaRocketMQ, client: rocketMQJava, loads: asyncLoads},
@@ -107,11 +110,15 @@ type goal struct {
 
 var goals = append([]goal{
 	{"Producers and a consumer, 1 KiB", "together-1k", "metaq-async", "kafka", 1.3, false},
-	{"The same, 100 bytes", "together-100", "metaq-async", "kafka", 1.2, false},
+	{"The same, with ReuseMemory", "together-1k", "metaq-reuse", "kafka", 1.3, false},
+	{"Producers and a consumer, 100 bytes", "together-100", "metaq-async", "kafka", 1.2, false},
+	{"The same, with ReuseMemory", "together-100", "metaq-reuse", "kafka", 1.2, false},
 	{"Pipelined sends, 1 KiB", "pipelined-1k", "metaq-async", "kafka", 1.4, false},
 	{"The same, only MetaQ syncs", "pipelined-1k", "metaq-sync", "kafka", 1, false},
 	{"Reading a backlog, 1 KiB", "backlog-1k", "metaq-async", "kafka", 1, false},
-	{"The same, 100 bytes", "backlog-100", "metaq-async", "kafka", 1, false},
+	{"The same, with ReuseMemory", "backlog-1k", "metaq-reuse", "kafka", 1, false},
+	{"Reading a backlog, 100 bytes", "backlog-100", "metaq-async", "kafka", 1, false},
+	{"The same, with ReuseMemory", "backlog-100", "metaq-reuse", "kafka", 1, false},
 	{"Kafka's Go client, with a consumer, 1 KiB", "together-1k", "kafka-async", "kafka", 1, false},
 	{"Three nodes, with a consumer, 1 KiB, only MetaQ syncs", "together-1k", "metaq-3-sync", "kafka-3", 3, false},
 	{"Producers with keys, and a consumer", "ordered", "metaq-async", "kafka", 0, false},

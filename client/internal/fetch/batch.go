@@ -2,9 +2,11 @@ package fetch
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/packed"
 	"github.com/metaqio/metaq/message"
 )
@@ -20,6 +22,10 @@ type Batch[M any] struct {
 	left  atomic.Int64     // messages that are not done
 	done  []atomic.Uint64  // a bit for each message; not in the message, which the application may copy meanwhile
 	bits  [1]atomic.Uint64 // done of a small batch
+
+	// With Fetcher.Reuses:
+	buffers buffers.Set
+	memory  *[]M // of Messages
 }
 
 // Item is one message of a batch.
@@ -70,16 +76,17 @@ func (q *Queue[M]) measure(b *Batch[M], answer []byte) (taken packed.Extent, _ e
 	return taken, nil
 }
 
-// parse puts the messages of an answer into a batch. given says that the answer's memory is not used again.
-func (q *Queue[M]) parse(b *Batch[M], answer []byte, given bool) error {
+// parse puts the messages of an answer into a batch. given is the answer's memory if that is not used again.
+func (q *Queue[M]) parse(b *Batch[M], answer, given []byte) error {
 	taken, err := q.measure(b, answer)
 	if err != nil {
 		return err
 	}
-	if !given || taken.Stored < len(answer) { // a shortened answer would keep more memory than is counted
-		answer = slices.Clone(answer[:taken.Stored])
+	if taken.Stored < len(answer) { // a shortened answer would keep more memory than is counted
+		answer, given = answer[:taken.Stored], nil
 	}
-	if b.Messages, err = q.reader.Parse(packed.NewStream(answer, taken.Properties), taken.Records); err != nil {
+	answer, properties := q.f.allocate(b, answer, given, taken)
+	if b.Messages, err = q.reader.Parse(b.Messages, packed.NewStream(answer, properties)); err != nil {
 		return err
 	}
 	b.bytes, b.done = int64(taken.Classic), b.bits[:]
@@ -89,4 +96,33 @@ func (q *Queue[M]) parse(b *Batch[M], answer []byte, given bool) error {
 	}
 	b.left.Store(int64(len(b.Messages)))
 	return nil
+}
+
+// allocate gives a batch zero messages, and returns memory that it may keep: the answer, and space for the properties of packed records.
+func (f *Fetcher[M]) allocate(b *Batch[M], answer, given []byte, of packed.Extent) (kept, properties []byte) {
+	if !f.Reuses {
+		if b.Messages = make([]M, of.Records); given == nil {
+			answer = slices.Clone(answer)
+		}
+		return answer, make([]byte, 0, of.Properties)
+	}
+	if b.memory, _ = f.unused.Get().(*[]M); b.memory == nil || cap(*b.memory) < of.Records || cap(*b.memory) > 8*of.Records {
+		b.memory = new(make([]M, 1<<bits.Len(uint(max(of.Records, 1)-1))))
+	}
+	if b.Messages = (*b.memory)[:of.Records]; given == nil {
+		answer = append(b.buffers.Take(len(answer))[:0], answer...)
+	} else {
+		b.buffers.Adopt(given)
+	}
+	*b.memory = b.Messages
+	return answer, b.buffers.Take(of.Properties)[:0]
+}
+
+// release reuses the memory of a batch that is done.
+func (f *Fetcher[M]) release(b *Batch[M]) {
+	if b.memory != nil {
+		clear(*b.memory)
+		f.unused.Put(b.memory)
+		b.buffers.Release()
+	}
 }

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/client/internal/group"
@@ -20,7 +21,10 @@ type Fetcher[M any] struct {
 	SendsSubscription bool // with each pull, also where the broker knows it from a heartbeat
 	// Commits has each pull carry the committed offset. Without that, a new leader would store the offset of the pull as the progress of a broadcast member.
 	Commits bool
+	// Reuses has the memory of a batch reused once all its messages are done.
+	Reuses bool
 
+	unused sync.Pool    // of *[]M
 	owned  atomic.Int64 // queues that are ours, or about to be
 	paused atomic.Bool
 	joint  joinedPulls[M]
@@ -28,8 +32,8 @@ type Fetcher[M any] struct {
 
 // Reader is the consumer of one queue. Its methods are called by goroutines that read connections, and must not wait.
 type Reader[M any] interface {
-	// Parse decodes so many stored records, and returns the messages that are wanted. It may keep the memory of the records.
-	Parse(records *packed.Stream, count int) ([]M, error)
+	// Parse decodes a record for each of some zero messages, and returns the first of these with those that are wanted. They may refer to the records.
+	Parse(into []M, records *packed.Stream) ([]M, error)
 	// Deliver takes a batch that is not empty.
 	Deliver(*Batch[M])
 	// Committed is the offset that the member's progress has, or else the one at which the queue was taken.

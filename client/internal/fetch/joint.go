@@ -74,10 +74,10 @@ func answeredTogether[M any](pulls []nextPull[M], answer *protocol.Command, err 
 		} else if q, after, bad := protocol.CutPulledQueue(rest); bad == nil && q.Index == i {
 			rest = after
 			p.misses.Store(0)
-			p.take(q.Code, q.Next, q.Records, false) // a slow queue must not keep the memory of the others
+			p.take(q.Code, q.Next, q.Records, nil) // a slow queue must not keep the memory of the others
 		} else {
 			p.alone.Store(min(p.misses.Add(1)-1, maxAlone))
-			p.take(protocol.RespPullNotFound, p.from, nil, false) // a long poll follows, unless the queue was lost, paused or moved meanwhile
+			p.take(protocol.RespPullNotFound, p.from, nil, nil) // a long poll follows, unless the queue was lost, paused or moved meanwhile
 		}
 	}
 }

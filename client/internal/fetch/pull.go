@@ -122,7 +122,7 @@ func (p nextPull[M]) answered(k *cluster.Link, answer *protocol.Command, err err
 			time.AfterFunc(backoff.Idle, p.Pull)
 		}
 	default:
-		p.take(answer.Code, h.NextBeginOffset, answer.Body, answer.BodyGiven)
+		p.take(answer.Code, h.NextBeginOffset, answer.Body, answer.Given)
 	}
 }
 
@@ -143,7 +143,7 @@ func (p nextPull[M]) readPulled(k *cluster.Link, answer *protocol.Command, h *pr
 }
 
 // take takes the result of a pull, and pulls again.
-func (p nextPull[M]) take(code int32, next int64, records []byte, given bool) {
+func (p nextPull[M]) take(code int32, next int64, records, given []byte) {
 	if code == protocol.RespPullOffsetMoved {
 		p.moved(p.epoch, next)
 		return

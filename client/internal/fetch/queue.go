@@ -90,6 +90,7 @@ func (q *Queue[M]) Done(b *Batch[M], from, to int) {
 	for len(q.batches) > 0 && q.batches[0].left.Load() <= 0 {
 		q.count -= len(q.batches[0].Messages)
 		q.bytes -= q.batches[0].bytes
+		q.f.release(q.batches[0])
 		q.batches[0] = nil
 		q.batches = q.batches[1:]
 	}

@@ -56,7 +56,7 @@ func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Lease, error) 
 		return nil, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	body := cmd.Body
-	if !cmd.BodyGiven {
+	if cmd.Given == nil {
 		body = slices.Clone(body)
 	}
 	count, err := group.CountRecords(body)

@@ -16,22 +16,36 @@ type Set []*[]byte
 
 // Take returns a slice with arbitrary content, which is valid until Release.
 func (s *Set) Take(size int) []byte {
-	class := bits.Len(uint(max(size, 1) - 1))
-	if class > maxClass {
-		return make([]byte, size)
-	}
-	b, ok := pools[class].Get().(*[]byte)
-	if !ok {
-		b = new(make([]byte, 1<<class))
-	}
+	b := get(size)
 	*s = append(*s, b)
 	return (*b)[:size]
+}
+
+// Get is Take for a slice whose owner is not known yet. [Set.Adopt] has it reused.
+func Get(size int) []byte { return (*get(size))[:size] }
+
+// Adopt adds a slice that nobody else will use.
+func (s *Set) Adopt(b []byte) { *s = append(*s, new(b[:cap(b)])) }
+
+func classOf(size int) int { return bits.Len(uint(max(size, 1) - 1)) }
+
+func get(size int) *[]byte {
+	class := classOf(size)
+	if class > maxClass {
+		return new(make([]byte, size))
+	}
+	if b, ok := pools[class].Get().(*[]byte); ok {
+		return b
+	}
+	return new(make([]byte, 1<<class))
 }
 
 // Release has all slices reused, and empties the set. Without it they are garbage.
 func (s *Set) Release() {
 	for _, b := range *s {
-		pools[bits.Len(uint(len(*b)-1))].Put(b)
+		if class := classOf(len(*b)); class <= maxClass && len(*b) == 1<<class {
+			pools[class].Put(b)
+		}
 	}
 	clear(*s)
 	*s = (*s)[:0]

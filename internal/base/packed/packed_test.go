@@ -120,7 +120,7 @@ func FuzzDamagedBytes(f *testing.F) {
 			require.LessOrEqual(t, int(r.End()-start), len(stored))
 		}
 		var m Measurer
-		for s := NewStream(stored, 0); ; {
+		for s := NewStream(stored, nil); ; {
 			if _, err := s.Next(); err != nil {
 				break
 			}
@@ -146,7 +146,7 @@ func TestAStreamHasTheFieldsOfItsRecords(t *testing.T) {
 		require.True(t, m.Next(stored[m.Stored:]))
 	}
 	require.Equal(t, []int{300, len(slices.Concat(classic...)), 1299}, []int{m.Records, m.Classic, int(m.Offset)})
-	s := NewStream(stored, m.Properties)
+	s := NewStream(stored, nil)
 	for _, record := range classic {
 		var want message.Record
 		_, err := want.Parse(record)
@@ -157,7 +157,7 @@ func TestAStreamHasTheFieldsOfItsRecords(t *testing.T) {
 		require.Equal(t, &want, got)
 	}
 	require.Len(t, s.properties, m.Properties)
-	_, err := NewStream(stored[len(classic[0]):], 0).Next()
+	_, err := NewStream(stored[len(classic[0]):], nil).Next()
 	require.ErrorIs(t, err, ErrMalformed, "a member comes first")
 }
 
@@ -202,7 +202,7 @@ func BenchmarkBatchOf96(b *testing.B) {
 			}
 		},
 		"stream": func() {
-			s := NewStream(stored, 96*106)
+			s := NewStream(stored, dst)
 			for range classic {
 				s.Next()
 			}

@@ -47,9 +47,9 @@ type Stream struct {
 	first, own message.Record // the base, and the last member
 }
 
-// NewStream begins a stream, with memory for so many bytes of the members' properties.
-func NewStream(stored []byte, properties int) *Stream {
-	return &Stream{rest: stored, properties: make([]byte, 0, properties)}
+// NewStream begins a stream, whose members' properties are appended to a slice.
+func NewStream(stored, properties []byte) *Stream {
+	return &Stream{rest: stored, properties: properties}
 }
 
 // Next returns the next record, whose slices stay valid. A member has the BodyCRC and the BornHost of its base.

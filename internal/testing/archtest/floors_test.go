@@ -235,8 +235,8 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":            {"message", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
-	"client/internal/*": {"message", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
+	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client/internal/*": {"message", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
 	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/filter", "internal/filter/sql"},
 }
 

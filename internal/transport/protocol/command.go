@@ -51,10 +51,10 @@ type Command struct {
 	// OpaqueMissing says that a decoded JSON header had no opaque. A server then
 	// gives it a number of its own.
 	OpaqueMissing bool
-	// BodyGiven says that the memory of a decoded frame is not used again, so its receiver may keep Body.
-	BodyGiven bool
-	Ext       Ext
-	Body      []byte
+	// Given is the memory of a decoded frame, if that is not used again, so that the receiver may keep Body.
+	Given []byte
+	Ext   Ext
+	Body  []byte
 }
 
 // IsResponse tells whether c answers a request.

@@ -35,8 +35,8 @@ type ClientOptions struct {
 	// OnRequest gets the requests of the server, on the reading goroutine: it must not wait for anything that is to be
 	// read. cmd is valid until it returns. What it returns is sent as the answer, unless it is nil or cmd is one-way.
 	OnRequest func(c *Client, cmd *protocol.Command) *protocol.Command
-	// GiveBodies reads each large answer into memory of its own, which its callback may keep: see [protocol.Command.BodyGiven].
-	GiveBodies bool
+	// AnswerMemory, when set, allocates a frame for each large answer, which its callback may keep: see [protocol.Command.Given].
+	AnswerMemory func(size int) []byte
 	// Dial makes the connection: default a net.Dialer's.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -101,7 +101,7 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 		conn, vectored = secure, nil
 	}
 	c := &Client{conn: conn, vectored: vectored, o: o, done: make(chan struct{}), out: new(outgoing), spare: new(outgoing)}
-	c.in = incoming{buf: make([]byte, clientRead), most: o.MaxFrame, gives: o.GiveBodies}
+	c.in = incoming{buf: make([]byte, clientRead), most: o.MaxFrame, allocate: o.AnswerMemory}
 	c.drained.L = &c.mu
 	c.turns.own = make(chan struct{}, 1)
 	c.turns.take()

@@ -67,15 +67,15 @@ func (t *turns) look() {
 
 // incoming is what has been read and is still to be dealt with. It belongs to whoever reads.
 type incoming struct {
-	buf     []byte
-	kept    int
-	most    int    // bytes of a frame
-	gives   bool   // see ClientOptions.GiveBodies
-	shared  []byte // the usual buffer, while buf is that of one frame
-	given   bool   // the last read ended such a frame
-	answers protocol.Decoder
-	called  bool  // the last answer was a Call's
-	err     error // nothing more comes
+	buf      []byte
+	kept     int
+	most     int              // bytes of a frame
+	allocate func(int) []byte // see ClientOptions.AnswerMemory
+	shared   []byte           // the usual buffer, while buf is that of one frame
+	given    bool             // the last read ended such a frame
+	answers  protocol.Decoder
+	called   bool  // the last answer was a Call's
+	err      error // nothing more comes
 }
 
 // frame decodes the frame that begins at a byte; nil when it is not whole.
@@ -87,7 +87,9 @@ func (in *incoming) frame(at int) (frame []byte, cmd *protocol.Command, err erro
 	}
 	frame = b[:size:size]
 	if cmd, err = in.answers.Decode(frame); err == nil {
-		cmd.BodyGiven = in.shared != nil
+		if cmd.Given = nil; in.shared != nil {
+			cmd.Given = in.buf
+		}
 	}
 	return frame, cmd, err
 }
@@ -111,7 +113,7 @@ func (in *incoming) fill(conn net.Conn) bool {
 func (in *incoming) drop(used int) {
 	buf, rest := in.buf, in.buf[used:in.kept]
 	size := 0
-	if in.gives {
+	if in.allocate != nil {
 		size, _ = protocol.FrameSize(rest, in.most) // frame reports the error
 	}
 	switch {
@@ -120,7 +122,7 @@ func (in *incoming) drop(used int) {
 	case in.shared != nil:
 		buf, in.shared, in.given = in.shared, nil, true
 	case size >= minGiven && size > len(rest):
-		buf, in.shared = make([]byte, size), buf
+		buf, in.shared = in.allocate(size), buf
 	case len(rest) == len(buf), in.kept == len(buf) && len(buf) < clientReadMax:
 		buf = make([]byte, 2*len(buf))
 	case len(buf) > clientReadMax && used > 0 && len(rest) <= clientReadMax/2:

@@ -26,7 +26,7 @@ func (r *lending) AppendHead(dst []byte, opaque, flag int32) ([]byte, Borrowed) 
 
 func TestLentBodiesArriveAndGivenOnesStay(t *testing.T) {
 	overDrivers(t, func(t *testing.T, d driverCase) {
-		c := start(t, d, Options{}).client(func(o *ClientOptions) { o.GiveBodies = true })
+		c := start(t, d, Options{}).client(func(o *ClientOptions) { o.AnswerMemory = func(size int) []byte { return make([]byte, size) } })
 		sizes := []int{1, MinBorrowed, minGiven - 100, minGiven, 3, clientReadMax + 1, 2 * clientReadMax, 5, 100 << 10}
 		bodyOf := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, sizes[i%len(sizes)]) }
 		var lent, given atomic.Int64
@@ -34,7 +34,7 @@ func TestLentBodiesArriveAndGivenOnesStay(t *testing.T) {
 		for i := range kept {
 			c.Go(&lending{protocol.Command{Code: codeEcho, Body: bodyOf(i)}, &lent}, func(answer *protocol.Command, err error) {
 				if err == nil {
-					if kept[i] = bytes.Clone(answer.Body); answer.BodyGiven {
+					if kept[i] = bytes.Clone(answer.Body); answer.Given != nil {
 						kept[i] = answer.Body
 						given.Add(1)
 					}
