@@ -104,10 +104,16 @@ func pollTime(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), math.MaxInt32)) * time.Millisecond
 }
 
+// A consumer whose pulls are so small needs many passes when so many messages wait in a queue.
+const smallPull, smallPullBytes, farBehind = 64, 64 << 10, 256
+
 // Pulled implements broker.Conn.
 func (c *conn) Pulled(to broker.Reply, got *pulling.Pulled) error {
 	out := c.buffer(to)
 	at := len(out)
+	if !to.Detached && got.Count > 0 && got.Count <= smallPull && got.Max-got.Next > farBehind && got.Bytes() < smallPullBytes {
+		c.Behind()
+	}
 	forms := store.Answer{Members: to.Tag&tagPacked != 0, Lends: !to.Detached && c.link == nil && c.SendsFiles()}
 	out, err := got.AppendAs(appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result), &forms)
 	switch {

@@ -17,6 +17,13 @@ const ownRead = 8 << 10
 // muchUnread is how much of a frame a session may have while others are paused: more is something that would have to wait too.
 const muchUnread = 32 << 10
 
+// A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. After [Session.Behind], so many passes read so little
+// of each session.
+const shortPasses, shortRead = 4, 16 << 10
+
+// Behind says that the peer will ask again at once, and can only catch up in more passes. Only for the worker.
+func (s *Session) Behind() { s.core.shortPasses = shortPasses + 1 }
+
 // room returns where the next read of s may put its bytes: b[kept:]. It is in the driver's buffer, or behind a long
 // unfinished frame, whose buffer grows as its bytes arrive and never because of the length that it claims.
 func (c *core) room(s *Session) (b []byte, kept int) {
@@ -25,6 +32,9 @@ func (c *core) room(s *Session) (b []byte, kept int) {
 		n := len(c.buf)
 		if c.srv.pausing.Load() || c.opts.Memory != nil && c.opts.Memory.Scarce() { // who brings much is to be paused before that is in memory
 			n = min(n, 2*muchUnread)
+		}
+		if c.shortPasses > 0 {
+			n = min(n, shortRead)
 		}
 		return c.buf[:n], copy(c.buf, s.in)
 	}

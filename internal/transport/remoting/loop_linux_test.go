@@ -3,11 +3,13 @@
 package remoting
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"net/netip"
 	"os"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"unsafe"
@@ -177,4 +179,34 @@ func TestARoundGivesEachSessionOneTurn(t *testing.T) {
 		got = append(got, o)
 	}
 	require.Equal(t, []int32{0, 0, 0, 1, 2, 11, 21, 3, 12, 13, 14, 15}, got)
+}
+
+func TestPassesAreShortForAWhileAfterAPeerIsBehind(t *testing.T) {
+	var mu sync.Mutex
+	var first []int // what is served in each pass before the short ones end
+	ts := start(t, driverCases[0], Options{}, func(shared *testShared) {
+		shared.serve = func(s *Session, c *protocol.Command) {
+			mu.Lock()
+			defer mu.Unlock()
+			if c.Code == codeEcho {
+				s.Behind()
+			} else if left := s.core.shortPasses; left > 0 {
+				first = append(first, make([]int, max(shortPasses+1-left-len(first), 0))...)
+				first[shortPasses-left] += len(c.Body)
+			}
+			s.Out = c.Reply(0, "").Append(s.Out)
+		}
+	})
+	conn := exchange(t, ts.dial(), codeEcho, nil)
+	_, err := conn.Write(bytes.Repeat(request(codeNever, 2, make([]byte, 1000)), 300))
+	require.NoError(t, err)
+	r := &frameReader{conn: conn}
+	for range 300 {
+		_, err := r.next()
+		require.NoError(t, err)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	require.LessOrEqual(t, slices.Max(first), shortRead)
+	require.Less(t, len(first), 300_000/shortRead)
 }
