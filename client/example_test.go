@@ -319,6 +319,25 @@ func ExamplePuller() {
 }
 
 // A puller may read certain queues, from any place on, whoever else does.
+func ExampleReuseMemory() {
+	c, end := demo()
+	defer end()
+	put(c, "rows", "a", "b", "c")
+	p, err := c.Puller("counter", client.Subscribe("rows", ""), client.FromFirst(), client.ReuseMemory())
+	check(err)
+	var kept []string
+	for len(kept) < 3 {
+		rows, err := p.Poll(context.Background(), 1000)
+		check(err)
+		for _, d := range rows {
+			kept = append(kept, string(d.Body)) // a copy, because the next Poll reuses d and its body
+		}
+	}
+	slices.Sort(kept)
+	fmt.Println(kept)
+	// Output: [a b c]
+}
+
 func ExamplePuller_Assign() {
 	c, end := demo()
 	defer end()

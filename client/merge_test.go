@@ -313,6 +313,41 @@ func TestMergedSendsAreStoredAsSingleOnesAndInOrder(t *testing.T) {
 	}
 }
 
+func TestMergedBatchesGrowAsFarAsTheServerSays(t *testing.T) {
+	for setting, limit := range map[string]int{"1MiB": protocol.MaxMergeBytes, "40KiB": 40 << 10} {
+		srv := metaqtest.Start(t, metaqtest.Setting("max-message-bytes", setting))
+		srv.CreateTopic("T", 2)
+		var largest, packed atomic.Int64
+		p := must(quiet(t, srv.Addr(), tapped(func(c *protocol.Command) {
+			if _, merged := c.Ext.Get(protocol.FieldMerge); merged {
+				largest.Store(max(largest.Load(), int64(len(c.Body))))
+				if flag, _ := c.Ext.Get("f"); string(flag) != "0" {
+					packed.Add(1)
+				}
+			}
+		})).Producer(client.Compress(client.LZ4, 2000)))
+		want := map[string]int{}
+		for round := 0; largest.Load() <= protocol.MergeBytes || packed.Load() == 0; round++ {
+			require.Less(t, round, 100, "the largest batch has %d bytes, and %d have compressed members", largest.Load(), packed.Load())
+			for i := range 600 {
+				body := strings.Repeat(fmt.Sprint(i%10), 1000+2000*(i/500))
+				want[body]++
+				p.SendAsync(t.Context(), toT(body), nil)
+			}
+			require.NoError(t, p.Flush(within(t)))
+		}
+		require.LessOrEqual(t, largest.Load(), int64(limit))
+		for l := puller(t, quiet(t, srv.Addr()), "G", client.Subscribe("T", ""), client.FromFirst(), client.ReuseMemory()); len(want) > 0; {
+			for _, d := range must(l.Poll(within(t), 70)) {
+				require.Positive(t, want[string(d.Body)])
+				if want[string(d.Body)]--; want[string(d.Body)] == 0 {
+					delete(want, string(d.Body))
+				}
+			}
+		}
+	}
+}
+
 func TestNothingIsMergedWhereAMessageHasAFateOfItsOwn(t *testing.T) {
 	for _, attribute := range []string{"dedup=unique-key", "limit.messages=1000000", "limit.size=1KiB", "cleanup.policy=COMPACTION"} {
 		srv := metaqtest.Start(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
-// FormatVersion is the newest version of the data folder that this program knows. A new folder has format 1, until something is written to it that
+// FormatVersion is the newest version of the data folder that this program knows. A folder begins with format 1, until something is written to it that
 // needs more: see DataDir.Raise. docs/formats/README.md says what each version adds.
 const FormatVersion = 15
 

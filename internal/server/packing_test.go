@@ -96,8 +96,8 @@ func TestEveryReaderGetsThePackedMessagesThatWereSent(t *testing.T) {
 			t.Fatalf("message %d was sent as %+v, and read as %s with %s and %d bytes at %d/%d", flag, s, id, tag, len(body), queue, offset)
 		}
 	}
-	for round := range 2 {
-		puller, err := c.client().Puller(fmt.Sprint("G", round), client.FromFirst(), client.Subscribe("T", ""))
+	for round, memory := range []client.ConsumerOption{client.BufferTotal(256 << 10), client.ReuseMemory(), client.BufferTotal(256 << 20)} {
+		puller, err := c.client().Puller(fmt.Sprint("G", round), client.FromFirst(), client.Subscribe("T", ""), memory)
 		require.NoError(t, err)
 		for left := len(messages); left > 0; {
 			got, err := puller.Poll(t.Context(), 1000)

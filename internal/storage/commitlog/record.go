@@ -30,6 +30,7 @@ func (l *Log) ReadRecord(dst []byte, pos message.Position, n int) ([]byte, error
 		return dst, fmt.Errorf("position %d of %s: %w", pos, l.pathOf(pos), err)
 	}
 	l.MarkDamaged(Span{pos, pos + 1})
+	l.opts.Log.Error("the disk has damaged a packed message: consumers do not get it", "file", l.pathOf(pos), "position", int64(pos))
 	return dst, fmt.Errorf("%w: position %d of %s: %w", ErrDamaged, pos, l.pathOf(pos), err)
 }
 

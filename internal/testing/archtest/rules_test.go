@@ -29,7 +29,7 @@ func house(lines ...string) (pkgs []pkg) {
 func TestFloorsRule(t *testing.T) {
 	for _, c := range []struct{ name, lines, problem string }{
 		{"down", "message:|internal/storage/kv: message", ""},
-		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (floor 0) imports internal/storage/kv (floor 1)"},
+		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (floor -1) imports internal/storage/kv (floor 1)"},
 		{"same floor", "internal/storage/kv: internal/storage/commitlog|internal/storage/commitlog:", "imports point down only"},
 		{"views", "internal/storage/view/topic: internal/storage/view/group|internal/storage/view/group:", "views never know each other"},
 		{"a feature and the store", "internal/broker/store:|internal/broker/sending: internal/broker/store", ""},

@@ -23,6 +23,8 @@
 // is not read until it has taken half; then it is closed. Large answers wait until all peers together have taken enough
 // ([Session.Room]), and who brings more than can be stored waits too ([Session.Pause]). Lines in the log that peers can cause are throttled.
 //
+// An answer on a loop without TLS may leave parts to ranges of files ([Session.PutWithFiles]), which the kernel sends from the page cache.
+//
 // [Client] is one connection: calls that wait, calls that call back, one-way requests, and the server's own requests.
 // Calls made together leave in one write. A call that finds nobody reading reads its answer itself. It does not reconnect.
 //

@@ -21,8 +21,8 @@ public final class RocketMQLoad extends Load {
         producer.setInstanceName("producer-" + number);
         producer.setSendMsgTimeout(30_000);
         producer.setAutoBatch(true);
-        producer.batchMaxBytes(Long.getLong("bytes", 128 << 10));
-        producer.batchMaxDelayMs(Integer.getInteger("delay", 5));
+        producer.batchMaxBytes(128 << 10);
+        producer.batchMaxDelayMs(5);
         producer.start();
         SendCallback callback = new SendCallback() {
             @Override
