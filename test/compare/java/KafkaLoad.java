@@ -24,7 +24,8 @@ public final class KafkaLoad extends Load {
 
     @Override
     void consume(String servers, String topic, IntConsumer arrived) {
-        Map<String, Object> settings = Map.of("bootstrap.servers", servers, "auto.offset.reset", "earliest", "max.poll.records", 4096, "receive.buffer.bytes", -1);
+        Map<String, Object> settings =
+            Map.of("bootstrap.servers", servers, "auto.offset.reset", "earliest", "max.poll.records", 4096, "receive.buffer.bytes", -1);
         try (KafkaConsumer<byte[], byte[]> consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer())) {
             consumer.assign(consumer.partitionsFor(topic).stream().map(p -> new TopicPartition(topic, p.partition())).toList());
             while (true) {
