@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/pprof"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -64,7 +66,9 @@ func (o SignalOptions) loop(ch <-chan os.Signal, done <-chan struct{}, cancel co
 		case <-done:
 			return
 		case <-limit:
-			o.Log.Error("stopping took too long, ending now", "limit", o.Grace.String())
+			var stacks strings.Builder
+			_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a builder takes all
+			o.Log.Error("stopping took too long, ending now", "limit", o.Grace.String(), "goroutines", stacks.String())
 			o.Exit(1)
 			return
 		case sig := <-ch:
