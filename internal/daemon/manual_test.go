@@ -20,7 +20,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
 		"import-stalled", "backup-age", "removal-stalled", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
-		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures",
+		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 	}
 	for _, page := range doctest.Pages(t) {
 		for _, word := range page.Spans() {
