@@ -111,16 +111,17 @@ func (n *Node) awaitOverdueMark(ctx context.Context, log progress) {
 }
 
 // tellMarks serves hearMarks of another node while this one leads in a term.
-func (n *Node) tellMarks(conn net.Conn, g *greeting) {
+func (n *Node) tellMarks(conn net.Conn, g *greeting, log progress, who func() broker.Leader) {
 	defer conn.Close()
 	defer context.AfterFunc(n.ctx, func() { conn.Close() })()
 	keepalive := n.hold / 2 // the other node gives a silent leader up after hold
 	if g.Replica {
 		keepalive = time.Minute // only to notice a closed stream
 	}
-	for mark := make([]byte, 8); n.b.Leader().Term == g.Term; {
-		moved, changed := n.b.Shard().Progressed(), n.b.Leader().Changed
-		binary.BigEndian.PutUint64(mark, uint64(n.b.Shard().Applied()))
+	mark := make([]byte, 8)
+	for leader := who(); leader.Here && leader.Term == g.Term; leader = who() { // a leader that steps down keeps its term
+		moved := log.Progressed()
+		binary.BigEndian.PutUint64(mark, uint64(log.Applied()))
 		conn.SetWriteDeadline(time.Now().Add(n.hold))
 		if _, err := conn.Write(mark); err != nil {
 			return
@@ -133,7 +134,7 @@ func (n *Node) tellMarks(conn net.Conn, g *greeting) {
 				return
 			}
 		case <-period.After(keepalive):
-		case <-changed:
+		case <-leader.Changed:
 		case <-n.ctx.Done():
 			return
 		}

@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"io"
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -44,5 +47,28 @@ func TestAMarkIsOverdueOnlyBehindAGrowingLog(t *testing.T) {
 		log.moved <- struct{}{}
 		begun := time.Now()
 		require.Equal(t, r.hold, (<-overdue).Sub(begun))
+	})
+}
+
+// Otherwise the stream of an idle log keeps its node from stopping for up to a minute.
+func TestMarksEndWhenTheLeaderStepsDownInItsTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		changed, told := make(chan struct{}), make(chan []byte)
+		var leader atomic.Pointer[broker.Leader]
+		leader.Store(&broker.Leader{ID: 1, Term: 7, Here: true, Changed: changed})
+		own, other := net.Pipe()
+		n := &Node{hold: defaultHold, ctx: t.Context()}
+		go n.tellMarks(own, &greeting{Term: 7, Replica: true}, new(growingLog), func() broker.Leader { return *leader.Load() })
+		go func() { marks, _ := io.ReadAll(other); told <- marks }()
+		synctest.Wait()
+		leader.Store(&broker.Leader{Term: 7})
+		close(changed)
+		synctest.Wait()
+		select {
+		case marks := <-told:
+			require.Len(t, marks, 8)
+		default:
+			t.Fatal("the stream goes on")
+		}
 	})
 }
