@@ -227,8 +227,11 @@ func consumeKafka(ctx context.Context, a *actor) error {
 			}
 		}
 		commit, cancel := a.call()
-		_ = k.CommitUncommittedOffsets(commit) // the next poll repeats it
-		cancel()
+		err := k.CommitUncommittedOffsets(commit)          // the next poll repeats it
+		if cancel(); errors.Is(err, kerr.UnknownTopicID) { // a node that was cut off has named an earlier topic, and franz-go never takes a new ID
+			k.AllowRebalance()
+			return err
+		}
 	}
 	return nil
 }
