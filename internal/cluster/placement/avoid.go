@@ -5,26 +5,29 @@ import "slices"
 // Avoid is the layout without the replicas that it would add, compared with an old one, to nodes that are down: nobody could copy them. Each goes to a node
 // that is up, if possible one in a zone with room, then one that had it, and else the one with the fewest shards. It stays where there is none.
 func (l Layout) Avoid(old Layout, down func(node string) bool) Layout {
-	l = l.Clone()
+	if l = l.Clone(); len(l.Shards) == 0 {
+		return l
+	}
+	b := newBalancer(l, l.Shards[0].Nodes)
 	for i := 1; i < min(len(l.Shards), len(old.Shards)); i++ {
 		s, had := &l.Shards[i], old.Shards[i].Nodes
-		z := l.zoning(l.Shards[0].Nodes)
 		load := func(node string) int {
 			if slices.Contains(had, node) {
 				return -1
 			}
-			return l.keeps(node)
+			return b.keeps[node]
 		}
 		for j, node := range s.Nodes {
-			free := slices.DeleteFunc(slices.Clone(l.Shards[0].Nodes), func(n string) bool { return down(n) || slices.Contains(s.Nodes, n) })
+			free := slices.DeleteFunc(slices.Clone(b.nodes), func(n string) bool { return down(n) || slices.Contains(s.Nodes, n) })
 			if !down(node) || slices.Contains(had, node) || len(free) == 0 {
 				continue
 			}
-			crowded := func(n string) bool { return !z.admits(without(s.Nodes, node), n) }
+			crowded := func(n string) bool { return !b.zoning.admits(without(s.Nodes, node), n) }
 			if admitted := slices.DeleteFunc(slices.Clone(free), crowded); len(admitted) > 0 {
 				free = admitted
 			}
-			if s.Nodes[j] = slices.MinFunc(free, by(load)); s.Preferred == node {
+			b.place(s, slices.Replace(slices.Clone(s.Nodes), j, j+1, slices.MinFunc(free, by(load))))
+			if s.Preferred == node {
 				s.Preferred = s.Nodes[j]
 			}
 		}

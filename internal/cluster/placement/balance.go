@@ -17,14 +17,13 @@ func (l Layout) Balance(nodes []string) Layout {
 		s.Nodes = slices.DeleteFunc(s.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
 	}
 	l.Shards[0].Nodes = nodes
-	l.spreadLeads(nodes)
+	b := newBalancer(l, nodes)
+	b.spreadLeads()
 	l.spareVotes()
-	z := l.zoning(nodes)
 	for i := 1; i < len(l.Shards); i++ {
-		l.fill(&l.Shards[i], nodes, z)
+		b.fill(&l.Shards[i])
 	}
-	relieve := func(node string) bool { return l.shed(node, l.keeps(node)-1, new(without(nodes, node)), z) }
-	for slices.ContainsFunc(slices.SortedStableFunc(slices.Values(nodes), by(func(n string) int { return -l.keeps(n) })), relieve) {
+	for b.relieve() {
 	}
 	for _, s := range l.Shards {
 		slices.Sort(s.Nodes)
@@ -32,22 +31,43 @@ func (l Layout) Balance(nodes []string) Layout {
 	return l
 }
 
-func (l Layout) leads(node string) (n int) {
-	for _, s := range l.Shards {
-		if s.Preferred == node {
-			n++
-		}
-	}
-	return n
+// balancer changes the shards of a layout, and counts how many each node leads and keeps.
+type balancer struct {
+	shards       []Shard
+	nodes        []string
+	zoning       zoning
+	leads, keeps counts
 }
 
-func (l Layout) keeps(node string) (n int) {
+type counts map[string]int
+
+func (c counts) of(node string) int { return c[node] }
+
+func newBalancer(l Layout, nodes []string) *balancer {
+	b := &balancer{l.Shards, nodes, l.zoning(nodes), counts{}, counts{}}
 	for _, s := range l.Shards {
-		if slices.Contains(s.Nodes, node) {
-			n++
+		b.leads[s.Preferred]++
+		for _, node := range s.Nodes {
+			b.keeps[node]++
 		}
 	}
-	return n
+	return b
+}
+
+func (b *balancer) prefer(s *Shard, node string) {
+	b.leads[s.Preferred]--
+	b.leads[node]++
+	s.Preferred = node
+}
+
+func (b *balancer) place(s *Shard, nodes []string) {
+	for _, node := range s.Nodes {
+		b.keeps[node]--
+	}
+	for _, node := range nodes {
+		b.keeps[node]++
+	}
+	s.Nodes = nodes
 }
 
 func by(load func(node string) int) func(a, b string) int {
@@ -59,56 +79,80 @@ func without(nodes []string, some ...string) []string {
 }
 
 // spreadLeads gives leads to the nodes that have the fewest, if possible to one that needs no copy for it.
-func (l Layout) spreadLeads(nodes []string) {
-	idlest := func(s *Shard) string { return slices.MinFunc(slices.Concat(s.Nodes, nodes), by(l.leads)) }
-	for i := range l.Shards {
-		if s := &l.Shards[i]; !slices.Contains(nodes, s.Preferred) {
-			s.Preferred = idlest(s)
+func (b *balancer) spreadLeads() {
+	idlest := func(s *Shard) string { return slices.MinFunc(slices.Concat(s.Nodes, b.nodes), by(b.leads.of)) }
+	for i := range b.shards {
+		if s := &b.shards[i]; !slices.Contains(b.nodes, s.Preferred) {
+			b.prefer(s, idlest(s))
 		}
 	}
 	for moved := true; moved; {
 		moved = false
-		for i := range l.Shards {
-			if s := &l.Shards[i]; l.leads(s.Preferred) > l.leads(idlest(s))+1 {
-				s.Preferred, moved = idlest(s), true
+		for i := range b.shards {
+			s := &b.shards[i]
+			if node := idlest(s); b.leads[s.Preferred] > b.leads[node]+1 {
+				b.prefer(s, node)
+				moved = true
 			}
 		}
 	}
 }
 
 // fill gives a shard the right number of nodes, with its preferred one.
-func (l Layout) fill(s *Shard, nodes []string, z zoning) {
-	kept := []string{s.Preferred}
-	for _, node := range slices.SortedStableFunc(slices.Values(without(s.Nodes, s.Preferred)), by(l.keeps)) {
-		if z.admits(kept, node) {
+func (b *balancer) fill(s *Shard) {
+	load, kept := by(b.keeps.of), []string{s.Preferred}
+	for _, node := range slices.SortedStableFunc(slices.Values(without(s.Nodes, s.Preferred)), load) {
+		if b.zoning.admits(kept, node) {
 			kept = append(kept, node)
 		}
 	}
-	s.Nodes = slices.DeleteFunc(append(without(s.Nodes, s.Preferred), s.Preferred), func(node string) bool { return !slices.Contains(kept, node) })
+	b.place(s, slices.DeleteFunc(append(without(s.Nodes, s.Preferred), s.Preferred), func(node string) bool { return !slices.Contains(kept, node) }))
 	for len(s.Nodes) > Replicas {
-		s.Nodes = without(s.Nodes, slices.MaxFunc(without(s.Nodes, s.Preferred), by(l.keeps)))
+		b.place(s, without(s.Nodes, slices.MaxFunc(without(s.Nodes, s.Preferred), load)))
 	}
-	for len(s.Nodes) < min(Replicas, len(nodes)) {
-		free := slices.DeleteFunc(without(nodes, s.Nodes...), func(node string) bool { return !z.admits(s.Nodes, node) })
-		s.Nodes = append(s.Nodes, slices.MinFunc(free, by(l.keeps)))
+	for len(s.Nodes) < min(Replicas, len(b.nodes)) {
+		free := slices.DeleteFunc(without(b.nodes, s.Nodes...), func(node string) bool { return !b.zoning.admits(s.Nodes, node) })
+		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(free, load)))
 	}
 }
 
+// relieve takes shards from the fullest nodes for as long as a node with two fewer can get one, and says whether it has moved any.
+func (b *balancer) relieve() (moved bool) {
+	for open := b.nodes; len(open) > 0; {
+		node, untried := slices.MaxFunc(open, by(b.keeps.of)), open
+		if b.keeps[node] <= b.keeps[slices.MinFunc(open, by(b.keeps.of))]+1 {
+			break
+		}
+		if untried = without(untried, node); b.shed(node, b.keeps[node]-1, &untried) {
+			moved = true
+		} else {
+			open = untried // the nodes that were tried lead to no node with room, for a smaller limit either
+		}
+	}
+	return moved
+}
+
 // shed moves a follower from a node to one that keeps fewer shards than limit, if need be by way of others, and says whether it could.
-func (l Layout) shed(from string, limit int, untried *[]string, z zoning) bool {
-	for _, to := range slices.SortedStableFunc(slices.Values(*untried), by(l.keeps)) {
-		i := slices.IndexFunc(l.Shards, func(s Shard) bool {
-			return s.Preferred != from && slices.Contains(s.Nodes, from) && !slices.Contains(s.Nodes, to) && z.admits(without(s.Nodes, from), to)
-		})
+func (b *balancer) shed(from string, limit int, untried *[]string) bool {
+	var followed []*Shard
+	var others [][]string // of each of those
+	for i := range b.shards {
+		if s := &b.shards[i]; s.Preferred != from && slices.Contains(s.Nodes, from) {
+			followed, others = append(followed, s), append(others, without(s.Nodes, from))
+		}
+	}
+	for _, to := range slices.SortedStableFunc(slices.Values(*untried), by(b.keeps.of)) {
+		i := slices.IndexFunc(others, func(nodes []string) bool { return !slices.Contains(nodes, to) && b.zoning.admits(nodes, to) })
 		if i < 0 || !slices.Contains(*untried, to) {
 			continue
 		}
-		before, hasRoom := l.Shards[i].Nodes, l.keeps(to) < limit
-		*untried, l.Shards[i].Nodes = without(*untried, to), append(without(before, from), to) // first, so that further moves respect its zone
-		if hasRoom || l.shed(to, limit, untried, z) {
+		s, before, hasRoom := followed[i], followed[i].Nodes, b.keeps[to] < limit
+		*untried = without(*untried, to)
+		b.place(s, append(slices.Clone(others[i]), to)) // first, so that further moves respect its zone
+		if hasRoom || b.shed(to, limit, untried) {
 			return true
 		}
-		l.Shards[i].Nodes = before
+		b.place(s, before)
 	}
 	return false
 }

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -22,9 +23,7 @@ func TestShardsStayEvenlySpreadAsNodesComeAndGo(t *testing.T) {
 				require.Subset(t, nodes, s.Nodes)
 				require.Contains(t, s.Nodes, s.Preferred)
 			}
-			for _, load := range []func(string) int{l.leads, l.keeps} {
-				require.LessOrEqual(t, load(slices.MaxFunc(nodes, by(load))), load(slices.MinFunc(nodes, by(load)))+1, "%+v", l)
-			}
+			requireEven(t, l, nodes)
 		}
 	}
 }
@@ -37,4 +36,38 @@ func TestGrowingMovesLittle(t *testing.T) {
 		"broker-c: on a, c, e instead of a, b, c; led by c",
 	}, three.Changes(three.Balance([]string{"a", "b", "c", "d", "e"})))
 	require.Equal(t, []string{"orders", "orders-2"}, Layout{}.Grow("orders", 2).Names())
+}
+
+func requireEven(t *testing.T, l Layout, nodes []string) {
+	t.Helper()
+	b := newBalancer(l, nodes)
+	for _, load := range []counts{b.leads, b.keeps} {
+		require.LessOrEqual(t, load[slices.MaxFunc(nodes, by(load.of))], load[slices.MinFunc(nodes, by(load.of))]+1, "%+v", l)
+	}
+}
+
+func TestSixtyFourNodesShareManyShardsEvenly(t *testing.T) {
+	l := Layout{}.Grow("broker-a", 256)
+	require.Equal(t, []string{"broker-z", "broker-27"}, l.Names()[25:27])
+	for _, nodes := range []int{8, 63, 64, 60} {
+		l = place(l, inZones("", strings.Repeat("abcd", 16)[:nodes]))
+		requireEven(t, l, l.Shards[0].Nodes)
+	}
+}
+
+func BenchmarkPlacementOf256Shards(b *testing.B) {
+	for name, zones := range map[string]string{"no zones": strings.Repeat("a", 64), "three zones": strings.Repeat("abc", 22)[:64], "uneven zones": strings.Repeat("aabc", 16)} {
+		for _, before := range []int{0, 32, 63} {
+			l := Layout{}.Grow("broker-a", 256)
+			if before > 0 {
+				l = place(l, inZones("", zones[:before]))
+			}
+			b.Run(fmt.Sprint(name, " from ", before, " nodes to 64"), func(b *testing.B) {
+				b.ReportAllocs()
+				for b.Loop() {
+					place(l, inZones("", zones))
+				}
+			})
+		}
+	}
 }

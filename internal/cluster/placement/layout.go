@@ -84,15 +84,15 @@ func (l Layout) Names() (names []string) {
 }
 
 // Grow is the layout with n shards at least; new ones are on no node yet. They are named after the first: broker-a is followed by broker-b,
-// orders by orders-2.
+// broker-z by broker-27, and orders by orders-2.
 func (l Layout) Grow(first string, n int) Layout {
 	l = l.Clone()
 	for i := len(l.Shards); len(l.Shards) < n; i++ {
 		name := first
-		if stem, ok := strings.CutSuffix(first, "-a"); ok {
+		if stem, lettered := strings.CutSuffix(first, "-a"); lettered && 'a'+i <= 'z' {
 			name = fmt.Sprintf("%s-%c", stem, 'a'+i)
 		} else if i > 0 {
-			name = fmt.Sprintf("%s-%d", first, i+1)
+			name = fmt.Sprintf("%s-%d", stem, i+1)
 		}
 		l = l.With(name)
 	}
