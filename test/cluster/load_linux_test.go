@@ -53,6 +53,8 @@ type load struct {
 	running sync.WaitGroup
 	java    io.Writer // its input, if it polls routes as by default
 	polled  chan bool // it answers each byte: whether it got a route
+	// keysMove says that routes may lack a shard during a failover, so that senders choose other queues.
+	keysMove bool
 
 	mu       sync.Mutex // guards the following
 	promised map[place]string
@@ -309,7 +311,7 @@ func (l *load) check(g group) {
 			require.GreaterOrEqual(t, a.offset, next[a.queue], "the order of %s in %v", name, a.queue)
 			next[a.queue] = a.offset + 1
 		}
-		require.True(t, len(next) == 1 || name == goPlain || name == javaPlain || name == httpOnce, "%s has changed its queue: %v", name, next)
+		require.True(t, len(next) == 1 || l.keysMove || name == goPlain || name == javaPlain || name == httpOnce, "%s has changed its queue: %v", name, next)
 	}
 	for _, n := range g {
 		n.lead()
