@@ -17,7 +17,7 @@ import (
 var tasks = []struct{ title, commands string }{
 	{"Start:", "demo help server"},
 	{"Work with messages:", "dead-letter group message offset timer topic txn"},
-	{"Operate:", "alarm backup breaker cluster doctor health limit"},
+	{"Operate:", "alarm archive backup breaker cluster doctor health limit"},
 	{"Sign in and manage access:", "access audit context login logout"},
 	{"Request and approve topics and groups:", "application apply approve environment"},
 	{"Move data and definitions:", "definitions export import"},

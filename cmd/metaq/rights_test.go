@@ -99,6 +99,8 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "definitions export", rules: "Cluster:*=get"},
 	{line: "audit", rules: "Cluster:*=get"},
 	{line: "alarm list", rules: "Cluster:*=get"},
+	{line: "archive status", rules: "Cluster:*=get"},
+	{line: "archive topics", rules: "Cluster:*=get"},
 	{line: "application list", rules: "Cluster:*=get"},
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/alarmcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/approvalcmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/archivecmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/backupcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/benchcmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
@@ -46,6 +47,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		approvalcmd.NewApplication(),
 		approvalcmd.NewApply(),
 		approvalcmd.NewApprove(),
+		archivecmd.New(),
 		accesscmd.NewAudit(),
 		backupcmd.New(),
 		benchcmd.New(),

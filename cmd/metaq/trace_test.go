@@ -123,3 +123,13 @@ func TestC016MessageTraceCommand(t *testing.T) {
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr, "missing")
 }
+
+func TestATraceHasTheServersRecordWithoutALogin(t *testing.T) {
+	t.Parallel()
+	l := startLive(t)
+	var sent []admin.Sent
+	l.json("message send -t T --body x", &sent)
+	stdout, stderr := l.both("message trace " + sent[0].ID)
+	require.NotContains(t, stderr, "left out")
+	require.Contains(t, stdout, "stored")
+}

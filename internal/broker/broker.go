@@ -15,6 +15,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/archiveread"
+	"github.com/metaqio/metaq/internal/broker/archiving"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/breaker"
@@ -47,6 +49,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/key"
@@ -91,6 +94,8 @@ type Options struct {
 	Config Config
 	// Budget is that of the node's disk reads, which its shards share. Nil: the broker has one of its own.
 	Budget *budget.Budget
+	// ArchiveCache is that of the node. Nil: the broker has one of its own.
+	ArchiveCache *archiveread.Cache
 	// Node is the degradation and the held sends of the node. Nil: the broker has its own.
 	Node *throttle.Node
 	// IndexMemory is how many bytes of queue index stay in memory; 64 MiB when zero.
@@ -125,6 +130,7 @@ type Broker struct {
 	Breakers *breaker.Service
 	Spooled  *spooled.Service
 	Branches *branches.Service
+	Archive  *archiving.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -208,10 +214,12 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
 	b.overrides, b.settings, b.prepared, b.producers = override.New(), setting.New(), branch.New(), producer.New()
 	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows, b.prepared, b.producers}
+	catalog := archive.New()
+	b.pops.Archived = catalog.Before
 	so.Keys, so.Folded, so.Paused = b.keys, b.folded, b.node.BackgroundPaused
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, CheckFormat: o.CheckFormat, Applied: b.applied,
-		IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
+		Archive: catalog, ArchiveCache: o.ArchiveCache, IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
 	})
 	return rec, err
 }
@@ -252,15 +260,16 @@ func (b *Broker) assemble(o *Options) {
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})
 	b.retention = retention.New(st, reg, b.Clients, m)
+	b.Archive = archiving.New(st, reg, b.retention)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.scheduled, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
+		Letters: b.letters, Scheduled: b.scheduled, Archive: b.Archive.Health, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
 		Timers: b.delays, Transactions: b.transactions, Retention: b.retention, Retries: b.retries, Letters: b.letters, Windows: b.windows, Audit: b.Audit,
-		Branches: b.Branches, Records: b.Records,
+		Branches: b.Branches, Records: b.Records, Archive: b.Archive,
 	}
 }
 
@@ -344,7 +353,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run}
+	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run}
 }
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.
@@ -375,6 +384,7 @@ func (b *Broker) Close() error {
 	if b.ownNode {
 		b.node.Close()
 	}
+	b.store.Archived.Close()
 	b.pool.Close()
 	b.readers.Close()
 	b.consumers.Close()

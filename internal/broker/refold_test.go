@@ -112,6 +112,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 			_, _ = b.Commit(ctx, tester, &pulling.CommitRequest{Group: []byte(g), Topic: []byte(name), QueueID: rng.Int32N(4), Offset: message.QueueOffset(rng.Int64N(300))})
 		case 7:
 			x.cold(t, ctx)
+			require.NoError(t, b.store.Do(ctx, randomArchiving(b, rng)))
 		case 8:
 			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
 			require.NoError(t, b.ChangeSettings(ctx, "", b.Settings(), map[setting.Key]string{{Scope: "kv/N", Name: name}: "", {Scope: "kv/N", Name: "last"}: name}))
@@ -436,4 +437,25 @@ func dropped(t *testing.T, frames []commitlog.Frame) (start message.Position) {
 		}
 	}
 	return start
+}
+
+// randomArchiving is a step in the life of objects that exist only in the catalog.
+func randomArchiving(b *Broker, rng *rand.Rand) entry.Command {
+	const topic = "Archived"
+	s, planned := b.store.Archive.Of(topic), slices.Sorted(maps.Keys(b.store.Archive.Planned()))
+	switch step := rng.IntN(10); {
+	case s == nil || len(planned) == 0:
+		return &entry.PlanObject{Topic: topic, Name: fmt.Sprint(rng.Uint64())}
+	case step < 5:
+		return &entry.AddObject{Series: s.ID, Object: entry.Object{
+			Name: planned[0], Bytes: 100, Messages: 1, First: s.Last + 1, Last: s.Last + 1, Ends: []entry.QueueAt{{Offset: message.QueueOffset(s.Next + 1)}},
+		}}
+	case step < 7:
+		return &entry.ExpireObjects{Series: s.ID, From: s.Live, Before: s.Live + 1, Bytes: 100, Messages: 1}
+	case step == 7:
+		return &entry.ForgetObjects{Series: s.ID, Before: s.Live, Orphan: planned[0]}
+	case step == 8:
+		return &entry.DisownObjects{}
+	}
+	return &entry.DeleteTopic{Name: topic}
 }

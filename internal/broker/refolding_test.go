@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/group"
@@ -55,7 +56,7 @@ func (r *refold) open(t *testing.T) {
 	require.NoError(t, err)
 	r.queues = queue.New(5000)
 	offsets := offset.New()
-	r.views = []shard.View{r.queues, topic.New(), group.New(), offsets, timer.New(), txn.New(), pop.New(offsets), setting.New(), owner.New(), override.New(), record.New(), dedup.New(), branch.New(), producer.New(), r.queues.Records(), key.New(slog.New(slog.DiscardHandler))}
+	r.views = []shard.View{r.queues, topic.New(), group.New(), offsets, timer.New(), txn.New(), pop.New(offsets), setting.New(), owner.New(), override.New(), record.New(), dedup.New(), branch.New(), producer.New(), r.queues.Records(), archive.New(), key.New(slog.New(slog.DiscardHandler))}
 	have := map[string]bool{}
 	for _, v := range r.views {
 		have[path.Base(reflect.TypeOf(v).Elem().PkgPath())] = true

@@ -24,7 +24,7 @@ func (n *Node) surveySpace(ctx context.Context, next placement.Layout) *diskspac
 		p.Nodes[s.address] = node
 		for _, name := range next.Names() {
 			r := s.replica(name)
-			node.Open[name], p.LogBytes[name] = len(r.Voters) > 0, max(p.LogBytes[name], r.Applied-r.LogStart)
+			node.Open[name], p.LogBytes[name] = len(r.Voters) > 0, max(p.LogBytes[name], r.Applied-r.LogStart-r.Saved)
 		}
 	}
 	return p

@@ -72,6 +72,7 @@ type replicaState struct {
 	Applied  int64    `json:"applied"` // position
 	LogStart int64    `json:"logStart"`
 	LogEnd   int64    `json:"logEnd"`
+	Saved    int64    `json:"saved,omitempty"` // bytes, by compressed segments
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
 	Outgoing []uint64 `json:"outgoing"`
@@ -109,6 +110,7 @@ func (r *Replica) state() (s replicaState) {
 		now := sh.Status()
 		s.Term, s.Leader, s.InDoubt, s.Applied, s.Full = now.Term, now.Leader, now.InDoubt, int64(sh.Applied()), sh.Full()
 		s.LogStart, s.LogEnd = int64(sh.Log().Start()), int64(sh.Log().Tail())
+		s.Saved = sh.Log().SavedBytes()
 		s.Refusing = r.node.opts.Refusing != nil && r.node.opts.Refusing()
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
 		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing

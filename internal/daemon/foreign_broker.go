@@ -88,7 +88,7 @@ var brokerConf = slices.Concat(
 	not("only routes are open to clients without a key", "authenticationWhitelist", "authorizationWhitelist"),
 
 	// Where messages go and how long they stay.
-	unless(isEmpty, "this version has no tiered storage, so messages would be gone after retention-time", "messageStorePlugIn"),
+	unless(isEmpty, "there are no plug-ins, so messages would be gone after retention-time; use the setting archive", "messageStorePlugIn"),
 	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
 	not("Apache's data files are not read", "readOnlyCommitLogStorePaths"),
 	not(becauseAnyHour, deleteWhen, "diskMaxUsedSpaceRatio", "deleteFileBatchMax",

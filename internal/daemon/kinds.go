@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -247,6 +248,34 @@ func duration(field func(*Settings) *time.Duration, low, high time.Duration) bin
 		}
 		return d, nil
 	}, units.FormatDuration).between(units.FormatDuration(low), units.FormatDuration(high))
+}
+
+// compressAge is a duration, auto or off.
+func compressAge() binding {
+	return bind("text", func(s *Settings) *time.Duration { return &s.CompressAfter }, func(v string) (time.Duration, error) {
+		switch d, err := units.ParseDuration(v); {
+		case strings.EqualFold(v, "auto"):
+			return CompressAuto, nil
+		case strings.EqualFold(v, "off"), strings.EqualFold(v, "false"): // YAML reads off as false
+			return 0, nil
+		case err != nil || d < time.Second:
+			return 0, fmt.Errorf("%.60q is not auto, off, or a duration of at least 1s", v)
+		default:
+			return d, nil
+		}
+	}, func(d time.Duration) string {
+		return cmp.Or(map[time.Duration]string{CompressAuto: "auto", 0: "off"}[d], units.FormatDuration(d))
+	})
+}
+
+// archiveAddress refuses secrets, which would be shown with the settings. The server checks the rest.
+func archiveAddress() binding {
+	return bind("text", func(s *Settings) *string { return &s.Archive }, func(v string) (string, error) {
+		if _, rest, isURL := strings.Cut(v, "://"); isURL && strings.Contains(rest, "@") {
+			return "", errors.New("has a user or keys: give them in the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		}
+		return v, nil
+	}, same)
 }
 
 func level() binding {

@@ -68,6 +68,11 @@ type Settings struct {
 	RetentionFollowerWait  time.Duration
 
 	// Retention.
+	CompressAfter     time.Duration // 0 = never, or CompressAuto
+	Archive           string
+	ArchiveGrace      time.Duration
+	ArchiveCacheBytes int64
+
 	RetentionTime  time.Duration
 	CompactionLag  time.Duration
 	RetentionBytes int64 // 0 = no limit
@@ -191,3 +196,9 @@ const (
 	PackingOn   Packing = "on"
 	PackingOff  Packing = "off"
 )
+
+// CompressAuto is the value auto of compress-after.
+const CompressAuto time.Duration = -1
+
+// Archive is the name of the setting.
+const Archive = "archive"

@@ -194,8 +194,26 @@ var Table = append([]Setting{
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionTime }, time.Minute, 20*365*24*time.Hour),
 	}, {
 		Name: "retention-bytes", Group: "Retention", Default: "0", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Log size above which the oldest segments are deleted.",
+		Help:    "Size of a shard's log on the disk above which the oldest segments are deleted.",
 		binding: size(func(s *Settings) *int64 { return &s.RetentionBytes }, 0, 1<<60),
+	}, {
+		Name: "compress-after", Group: "Retention", Default: "auto", Unit: "`auto`, `off` or a duration", Reloadable: true,
+		Help: "Age at which a log segment is [compressed](archive.md#compressed-segments). That needs data format 17. A duration raises the format once all nodes " +
+			"read it. `auto` is one hour if the data have that format, as those of a new server or cluster do.",
+		binding: compressAge(),
+	}, {
+		Name: Archive, Group: "Retention", Reloadable: true,
+		Help: "Where topics keep messages [longer than the log](archive.md): `s3://BUCKET/PREFIX`, `https://HOST/BUCKET/PREFIX`, " +
+			"or the absolute path of a folder that all nodes share.",
+		binding: archiveAddress(),
+	}, {
+		Name: "archive-grace", Group: "Retention", Default: "168h", Reloadable: true,
+		Help:    "Time for which the objects of deleted topics, expired objects and orphans stay in the archive. An older backup may lack archived messages.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.ArchiveGrace }, time.Second, 20*365*24*time.Hour),
+	}, {
+		Name: "archive-cache-bytes", Group: "Retention", Default: "128MiB", Unit: "bytes", Reloadable: true,
+		Help:    "Memory for what a node has read from the archive. Each queue that is replayed needs about 3 MiB.",
+		binding: size(func(s *Settings) *int64 { return &s.ArchiveCacheBytes }, 8*mib, 1<<40),
 	}, {
 		Name: "compaction-lag", Group: "Retention", Default: "15m", Reloadable: true, RocketMQ: []string{"compactionScheduleInternal"},
 		Help:    "Minimum age of a message before compaction may remove it (topics with `cleanup.policy=COMPACTION`).",

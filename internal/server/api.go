@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -41,6 +42,7 @@ func (n *Server) openAPI() {
 		}
 	}
 	n.router = leader.New(o)
+	admin.Owner = func(topic string) string { return n.approval.Owner(approval.Topic, topic) }
 	n.manage = manage.New(n.router, admin)
 	if n.cluster != nil {
 		n.openRemoval()

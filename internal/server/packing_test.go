@@ -52,14 +52,14 @@ func positionOf(t *testing.T, s client.Sent) message.Position {
 func TestANewServerPacksAndAnOldOneWhenItIsTold(t *testing.T) {
 	t.Parallel()
 	fresh := startConfigured(t, nil, "")
-	require.Equal(t, entry.FormatPacked, fresh.format())
+	require.GreaterOrEqual(t, fresh.format(), entry.FormatPacked)
 	require.True(t, fresh.packs())
 	fresh.restart("")
 	require.True(t, fresh.packs())
 	fresh.restart("packed-records=off")
 	require.False(t, fresh.packs())
 
-	old := startConfigured(t, nil, "packed-records=off")
+	old := startConfigured(t, nil, "packed-records=off\ncompress-after=off")
 	require.False(t, old.packs())
 	old.restart("")
 	require.False(t, old.packs())

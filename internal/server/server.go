@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,7 +21,9 @@ import (
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/base/usage"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/archiveread"
 	"github.com/metaqio/metaq/internal/broker/budget"
+	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/throttle"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
@@ -68,6 +69,8 @@ type Options struct {
 	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
 	Listen func(network, address string) (net.Listener, error)
 	Dial   wire.DialFunc // reaches other nodes and name servers: default a net.Dialer's
+	// OpenArchive takes the place of folders and S3 for the setting archive.
+	OpenArchive func(address string) config.Bucket
 	// Usage measures the process for the console. It is nil where the process is more than this server.
 	Usage *usage.Meter
 	// Boot is that of shard.Options, for a Disk that is not the machine's.
@@ -79,18 +82,18 @@ type Options struct {
 
 // Server is the parts of a node.
 type Server struct {
-	opts            Options
-	listeners       daemon.ListenerSet
-	log             *slog.Logger
-	started         time.Time
-	failed          chan error // the shard can't go on
-	founded         bool       // this process has begun the server or its cluster
-	packs           atomic.Bool
-	warnedOfPacking bool
-	raise           func(format int) error // of the data folder; nil where that is only a name
-	changed         chan struct{}          // settings have changed
-	storing         chan struct{}          // taken by who stores the overrides
-	data            *daemon.DataDir        // nil where the folder is only a name
+	opts                 Options
+	listeners            daemon.ListenerSet
+	log                  *slog.Logger
+	started              time.Time
+	failed               chan error // the shard can't go on
+	founded              bool       // this process has begun the server or its cluster
+	packing, compression formatFeature
+	archive              archive
+	raise                func(format int) error // of the data folder; nil where that is only a name
+	changed              chan struct{}          // settings have changed
+	storing              chan struct{}          // taken by who stores the overrides
+	data                 *daemon.DataDir        // nil where the folder is only a name
 
 	startup  startup
 	cluster  *cluster.Node     // nil without the setting join
@@ -173,6 +176,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
 	n.memory = memory.New(o.Settings.RequestMemory())
 	n.budget, n.pacer = budget.New(budget.Options{}), pagecache.NewPacer()
+	n.archive.cache = archiveread.NewCache()
 	n.throttle = throttle.NewNode(throttle.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
 	n.closers = append(n.closers, func() error { n.throttle.Close(); return nil })
 	defer func() {
@@ -189,6 +193,9 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	if err := errors.Join(n.openCertificate(), n.openRegistrationTLS()); err != nil {
 		return nil, err
 	}
+	if _, err := n.bucketOf(o.Settings.Archive); err != nil {
+		return nil, err
+	}
 	if err := n.openSignOn(); err != nil {
 		return nil, err
 	}
@@ -201,7 +208,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		return nil, daemon.Explain(folder, err)
 	}
 	n.followSettings()
-	n.decidePacking()
+	n.decideFormats()
 	return n, nil
 }
 
@@ -296,9 +303,9 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Shard: n.replicated(shard.Options{
 			FS: n.opts.Disk, Dir: filepath.Join(data, name), Durability: durability, SyncInterval: s.SyncInterval, SegmentBytes: s.SegmentBytes,
 			RingBytes: int(s.RingBytes), CheckpointBytes: s.CheckpointBytes, CheckpointInterval: s.CheckpointInterval, CheckRate: s.CheckBytesPerSecond,
-			Cache: &n.cache, Pacer: n.pacer, Packs: n.packs.Load, Failed: func(err error) { n.failed <- err },
+			Cache: &n.cache, Pacer: n.pacer, Packs: n.packing.on.Load, Failed: func(err error) { n.failed <- err },
 		}),
-		Config: n.config(s), Budget: n.budget, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
+		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
 	if n.cluster != nil {
 		o.CheckFormat = n.cluster.CheckFormat
@@ -389,7 +396,7 @@ func (n *Server) run(ctx context.Context) error {
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
-	g.Add("packing", n.runPacking)
+	g.Add("formats", n.runFormats)
 	g.Add("expiry", n.approval.Run)
 	g.Add("resends", n.manage.RunResends)
 	g.Add("store host", n.addresses.run)
@@ -452,6 +459,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.TransactionChecks, c.RejectTransactions, c.MaxPreparedBytes = s.TransactionCheckMax, s.RejectTransactions, s.MaxPreparedBytes
 	c.TraceOn, c.ServerReset = s.TraceOn, s.ServerSideReset
 	c.ClientExpiry, c.LockLease = s.ClientExpiry, s.LockLease
+	n.configureArchive(&c, s)
 	return c
 }
 

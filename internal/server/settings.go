@@ -36,6 +36,7 @@ func (n *Server) followSettings() {
 		n.pacer.Enable(s.ColdReadBytesPerSecond == budget.Auto)
 		n.memory.SetLimit(s.RequestMemory())
 		n.cache.SetLimit(s.ColdCache())
+		n.archive.cache.SetLimit(s.ArchiveCacheBytes)
 		n.throttle.Configure(throttle.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
 		n.http.Configure(httpConfig(s.Settings))
 		n.metrics.Configure(metricsConfig(s.Settings))
@@ -100,7 +101,7 @@ func (n *Server) describeShard(shard string) (list []protocol.Setting) {
 func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.Caller) error {
 	values, err := daemon.CheckLive(changes, n.settings().Settings)
 	if err == nil {
-		err = n.prepareAuthentication(ctx, values)
+		err = n.prepare(ctx, values)
 	}
 	if err == nil {
 		err = n.overrideFor(ctx, values, by)
@@ -110,6 +111,14 @@ func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.
 	}
 	n.noteSettings(ctx, changes, by)
 	return nil
+}
+
+// prepare refuses values that are valid and would do harm, and raises the data format for them.
+func (n *Server) prepare(ctx context.Context, values map[string]string) error {
+	if err := n.prepareArchive(ctx, values); err != nil {
+		return err
+	}
+	return n.prepareAuthentication(ctx, values)
 }
 
 // invalidSettings is the refusal for a change of settings that has failed.

@@ -125,7 +125,7 @@ func TestSettingsSayWhereTheyComeFrom(t *testing.T) {
 }
 
 func TestOverridesOutliveRetentionAndTheViews(t *testing.T) {
-	const conf = "fileReservedTime=48\npacked-records=off\n"
+	const conf = "fileReservedTime=48\npacked-records=off\ncompress-after=off\n"
 	c := startConfigured(t, nil, conf)
 	format := c.format
 	require.Equal(t, 1, format())

@@ -142,7 +142,7 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 	before := n.settingsOf(only).Settings
 	values, err := daemon.CheckLive(changes, before)
 	if err == nil {
-		err = n.prepareAuthentication(ctx, values)
+		err = n.prepare(ctx, values)
 	}
 	if err != nil {
 		return "", invalidSettings(err)

@@ -150,6 +150,9 @@ func (n *node) requireRecords(name string, format int) {
 		in := func(offset int64) place { return place{queue{"broker-a", 0}, offset} }
 		require.Equal(t, map[place]string{in(0): "packed 0", in(1): "packed 1", in(2): "packed 2"}, n.read("packed"))
 	}
+	if format >= 16 {
+		require.Regexp(t, `^[1-9]\d* objects? with [1-9]\d+ messages .*all whole`, n.must("archive", "verify", "archived", "--token-file", n.path("session")))
+	}
 }
 
 // requireKafka repeats the stored batch, and looks for the stored member at the coordinator.
@@ -248,7 +251,13 @@ func unpackFolders(t *testing.T, name string, format int) (g group) {
 		if format >= 14 {
 			n.withKafka()
 		}
+		if format >= 16 {
+			unpack(t, "testdata/"+name+".archive.tar.zst", n.path("archive"))
+			n.server.Args = append(n.server.Args, "--set=archive="+n.path("archive"))
+		}
 		unpack(t, archive, n.path("data"))
+		compressed, _ := filepath.Glob(n.path("data/broker-a/log/*.zst"))
+		require.Equal(t, format >= 17, len(compressed) > 0)
 		stored, err := daemon.ReadNode(n.path("data"))
 		require.NoError(t, err)
 		require.Equal(t, format, stored.Format)

@@ -166,7 +166,9 @@ func (s *scenario) removeShard() {
 		k.finish(n)
 		s.played[name] = true
 	}
-	blocks("Imports", s.kinds["Imports"]) // its refusal hides the others
+	for _, name := range []string{"Archived messages", "Imports"} { // their refusals hide the others
+		blocks(name, s.kinds[name])
+	}
 	s.each(func(name string, k stateKind) {
 		if !s.played[name] {
 			blocks(name, k)

@@ -65,7 +65,30 @@ func stateKinds() map[string]stateKind {
 			finish: func(*node) {},
 		},
 		"Timers": timerKind(), "Half messages": halfKind(), "XA branches": branchKind(), "Leases": leaseKind(), "Dead letters": letterKind(), "Imports": importKind(),
-		"Sequences": sequenceKind(),
+		"Sequences": sequenceKind(), "Archived messages": archiveKind(),
+	}
+}
+
+func archiveKind() stateKind {
+	const topic = "audit"
+	has := func(n *node) bool {
+		var step manage.VerifyStep
+		err := n.api().Do(n.t.Context(), http.MethodPost, "/archive/verify", manage.VerifyRequest{Cursor: "0.0." + stateShard}, &step)
+		return err == nil && step.Messages > 0 && len(step.Broken) == 0
+	}
+	return stateKind{
+		topic: topic, blocks: "topic audit is archived", has: has,
+		prepare: func(n *node) {
+			n.do(http.MethodPatch, "/settings", map[string]string{"archive": n.path("archive"), "archive-grace": "1s", "compress-after": "1s"}, nil)
+			n.do(http.MethodPatch, "/topics/"+topic, manage.TopicChange{Attributes: map[string]string{"retention.time": "forever"}}, nil)
+		},
+		plant: func(n *node) {
+			for range 5 { // they fill a segment
+				n.sendTo(stateShard, topic, strings.Repeat("a", 4_000_000), 0)
+			}
+			eventually(n.t, func() error { return errorUnless(has(n), "nothing is archived") })
+		},
+		finish: func(n *node) { n.do(http.MethodDelete, "/topics/"+topic, nil, nil) },
 	}
 }
 

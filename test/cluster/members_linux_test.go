@@ -13,7 +13,7 @@ import (
 func TestANodeWithDataGrowsToThree(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t)
-	g[0].start("--set=segment-bytes=9MiB", "--set=packed-records=off") // the others take that size, and do not raise the format of old data
+	g[0].start("--set=segment-bytes=9MiB", "--set=packed-records=off", "--set=compress-after=off") // the others take that size, and do not raise the format of old data
 	g[0].awaitReady()
 	l := startLoad(g)
 	g[0].kill()

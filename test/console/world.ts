@@ -34,7 +34,7 @@ export class World {
   readonly problems: string[] = [];
   private session = "";
   private browser?: Browser;
-  private readonly folder = mkdtempSync(join(tmpdir(), "metaq-console-"));
+  readonly folder = mkdtempSync(join(tmpdir(), "metaq-console-"));
 
   async start(): Promise<void> {
     this.cluster = await Cluster.plan(this.folder);

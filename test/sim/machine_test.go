@@ -108,7 +108,7 @@ func (m *machine) start() {
 	m.running, m.off, m.recovered = p, false, false
 	o := server.Options{
 		Settings: must(server.Settings(values)), Disk: p.mount(), Listen: p.listen, Dial: p.dial, NoLoop: true, Boot: strconv.Itoa(m.boots),
-		Now: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.NewTextHandler(p, nil)),
+		OpenArchive: p.openArchive, Now: func() time.Time { return time.Now().Add(m.skew) }, Log: slog.New(slog.NewTextHandler(p, nil)),
 	}
 	o.Settings.SegmentBytes, o.Settings.RetentionBytes = segmentBytes, m.w.retention
 	go func() { p.exit(server.Run(ctx, o)) }()

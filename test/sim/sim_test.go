@@ -84,6 +84,7 @@ func enter(t *testing.T, prepare, story func(*world)) {
 	}
 	check(syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: 4 << 30, Max: 4 << 30})) // a loop that never blocks is never collected
 	cryptotest.SetGlobalRandom(t, *firstSeed)
+	fixMessageIDs(t)
 	runtime.GC() // starts the collector's goroutines
 	synctest.Test(t, func(*testing.T) {
 		w := newWorld(*firstSeed, prepare)

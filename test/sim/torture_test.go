@@ -48,7 +48,6 @@ func TestAllFeaturesTogether(t *testing.T) {
 		t.Logf("seed %d: %d s, history %08x", seed, r.Seconds, r.Torture.Digest)
 		total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
 		if again != nil {
-			// The bytes on the network differ, because the IDs that the Go client makes contain its process ID.
 			if second := again(); second.Torture == nil || second.Torture.Digest != r.Torture.Digest {
 				t.Errorf("seed %d does not repeat its history", seed)
 			}
@@ -73,6 +72,7 @@ func TestEachOperationUnderFaults(t *testing.T) {
 		"import":              {6, "import,export"},
 		"flipped byte":        {1, "flipped byte,change rules"},
 		"back up and restore": {10, "back up,retention"},
+		"archive":             {21, "archive,compression"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -94,7 +94,7 @@ func forTorture(w *world) {
 func (w *world) playTorture() {
 	report := torture.Run(context.Background(), torture.Options{
 		Seed: *firstSeed, Cluster: tortured{w}, Secret: secret, Async: w.async(), Duration: tortureTime, Log: w.logf,
-		SegmentBytes: segmentBytes, With: strings.FieldsFunc(*with, func(r rune) bool { return r == ',' }),
+		Archive: "s3://bucket", BucketFaults: w.bucketFaults(), SegmentBytes: segmentBytes, With: strings.FieldsFunc(*with, func(r rune) bool { return r == ',' }),
 	})
 	w.Torture, w.Violations = &report, append(w.Violations, report.Violations...)
 }

@@ -57,6 +57,7 @@ type world struct {
 	capacity  int64 // of each disk
 	retention int64 // the setting retention-bytes
 
+	bucket    *bucket
 	machines  map[netip.Addr]*machine
 	links     map[[2]netip.Addr]*link
 	nodes     []*machine // the members
@@ -79,7 +80,7 @@ type world struct {
 // newWorld starts a cluster and its load. prepare, unless it is nil, may change what the seed has chosen.
 func newWorld(seed uint64, prepare func(*world)) *world {
 	w := &world{
-		result: newResult(), capacity: 1 << 30, retention: retentionBytes, services: map[string]*service{},
+		bucket: newBucket(), result: newResult(), capacity: 1 << 30, retention: retentionBytes, services: map[string]*service{},
 		rng: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), digest: crc32.NewIEEE(),
 		machines: map[netip.Addr]*machine{}, links: map[[2]netip.Addr]*link{}, served: map[string]time.Time{},
 	}
@@ -87,8 +88,8 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 	w.size, w.wanted = []int{3, 3, 5}[seed%3], []int{3, 1, 3}[seed%3]
 	w.settings = map[string]string{
 		"data": folder, "cluster-secret": secret, "allow-anonymous": "true", "durability": []string{"async", "sync"}[seed%2],
-		"packed-records": []string{"auto", "auto", "off"}[seed%3],
-		"ring-bytes":     "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
+		"packed-records": []string{"auto", "auto", "off"}[seed%3], "compress-after": []string{"auto", "3s"}[seed/2%2],
+		"ring-bytes": "1MiB", "max-message-bytes": "16KiB", "sync-interval": syncInterval.String(), "checkpoint-interval": pick(w, "10s", "1m"),
 		"retention-follower-wait": "5s", "snapshot-bytes-per-second": pick(w, "256KiB", "0"),
 		"disk-max-use": "100", "transaction-check-interval": "5s", "transaction-check-max": "1000",
 		"cluster-tls-mode": "disabled", // the network loses and doubles single messages of Raft, so it has to see them

@@ -18,7 +18,7 @@ func (c *checker) checkDelivery(g *group, m *message) {
 	least, most := c.bounds(m)
 	// The removal of a shard waits for groups, but not for broadcast members that are away. Retention waits for nobody.
 	owed := len(m.copies) > 0 || least > 0 && !g.broadcast && !c.disturbed(0, forever, having(Expires))
-	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil && !c.lostRetry(g, m) && !c.passed(g, m) {
+	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil && !c.lostRetry(g, m) && !c.lostCopy(g, m, 1) && !c.passed(g, m) {
 		c.await("delivered", g, m, "%s has not handled %s, and has no dead letter of it", g, m)
 	}
 	switch {
@@ -33,6 +33,16 @@ func (c *checker) checkDelivery(g *group, m *message) {
 // lostRetry reports whether a loss may have taken the copy that a member has sent back.
 func (c *checker) lostRetry(g *group, m *message) bool {
 	return !g.leased && slices.ContainsFunc(m.find(handled, g, refused), func(e *event) bool { return c.undone(e.end, e.end+aftermath, place{}) })
+}
+
+// lostCopy reports whether retention may have deleted the retry, the dead letter or the lite topic's entry of a message that the archive keeps.
+// Unless the group reads lite topics, it has got the message so often before. The answer that began a lease may have been lost.
+func (c *checker) lostCopy(g *group, m *message, deliveries int) bool {
+	got := len(m.find(delivered, g))
+	if g.leased {
+		got++
+	}
+	return c.topic.archived() && (g.feature.name == "lite" || got >= deliveries) && c.disturbed(m.events[0].start, forever, having(Expires))
 }
 
 // replayed reports whether an operator has had the group consume again before a time.
@@ -107,7 +117,7 @@ func (c *checker) checkHandlingOrder(g *group) {
 			continue
 		}
 		if !slices.ContainsFunc(before.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) &&
-			!c.passed(g, before.message) {
+			!c.passed(g, before.message) && !c.lostCopy(g, before.message, 2) {
 			c.violate("handled in order", g, []*message{before.message, after.message}, "%s has begun %s before it had handled %s", g, after.message, before.message)
 		}
 	}

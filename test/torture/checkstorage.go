@@ -99,6 +99,8 @@ func (c *checker) checkOffsets() {
 	for _, start := range c.topic.starts {
 		if c.unclaimed += int(start.offset); !c.disturbed(0, forever, having(Expires)) {
 			c.violate("stored", nil, nil, "%s begins at %s without retention", c.topic, start)
+		} else if c.topic.archived() {
+			c.violate("stored", nil, nil, "%s begins at %s although it is kept for ever", c.topic, start)
 		}
 	}
 	for at, m := range owners {

@@ -17,6 +17,10 @@ type feature struct {
 	java bool
 	// kafka says that the feature needs Kafka's port, which the previous release lacks.
 	kafka bool
+	// recent says that the previous release lacks the feature for another reason.
+	recent bool
+	// setUp, if set, runs before all else, and says whether it has succeeded.
+	setUp func(*actor) bool
 
 	// produce sends a few messages. It is called repeatedly for each topic that has the feature.
 	produce func(*actor)

@@ -43,7 +43,7 @@ func TestOnProcesses(t *testing.T) {
 			levels := c.sampleLevels()
 			report := torture.Run(t.Context(), torture.Options{
 				Seed: seed, Cluster: c, Secret: secret, Async: c.settings["durability"] == "async", Duration: *duration, Log: c.historyLog(),
-				SegmentBytes: segmentBytes, With: strings.FieldsFunc(*with, func(r rune) bool { return r == ',' }), Upgrade: c.program != os.Getenv("METAQ_BIN"), Java: c.startJava(),
+				Archive: t.TempDir(), SegmentBytes: segmentBytes, With: strings.FieldsFunc(*with, func(r rune) bool { return r == ',' }), Upgrade: c.program != os.Getenv("METAQ_BIN"), Java: c.startJava(),
 			})
 			total.Add(report, time.Since(began).Round(time.Second))
 			if report.Violations != nil {

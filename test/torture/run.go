@@ -33,6 +33,9 @@ type Options struct {
 	SegmentBytes int
 	// With switches on the features whose names begin with one of these texts, and has each episode prefer their changes.
 	With []string
+	// Archive is a value for the setting of that name, and BucketFaults are what can happen there.
+	Archive      string
+	BucketFaults []Fault
 	// Upgrade begins the run with a rolling restart.
 	Upgrade bool
 	// Java is the input and output of java/Driver.java. Without it, no official client takes part.
@@ -67,7 +70,8 @@ func Run(ctx context.Context, o Options) Report {
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	defer r.cancel()
 	faults := r.choose()
-	if r.awaitHealth() && r.newActor("set-up", nil, nil).addService(application, "*") {
+	a := r.newActor("set-up", nil, nil)
+	if r.awaitHealth() && a.addService(application, "*") && !slices.ContainsFunc(r.enabled, func(f *feature) bool { return f.setUp != nil && !f.setUp(a) }) {
 		r.play(faults)
 	}
 	return r.report()
@@ -81,7 +85,7 @@ func (r *run) choose() []Fault {
 	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {
 		r.enabled = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool {
 			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster()) &&
-				!(f.kafka && r.options.Upgrade)
+				!((f.kafka || f.recent) && r.options.Upgrade)
 			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3))
 			return !possible || !chosen && !r.demands(f)
 		})

@@ -36,6 +36,8 @@ func (t *topic) String() string { return t.name + t.created }
 
 func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
 
+func (t *topic) archived() bool { return t.attributes["retention.time"] != "" }
+
 func (t *topic) path() string { return "/topics/" + t.name }
 
 func (t *topic) expired(at place) bool {
@@ -45,6 +47,10 @@ func (t *topic) expired(at place) bool {
 // newTopic chooses the attributes and the features of a topic.
 func (r *run) newTopic(name string) *topic {
 	t := &topic{run: r, name: name, attributes: pick(r.random, nil, nil, map[string]string{"dedup": "unique-key"}, map[string]string{"consistency": "available"})}
+	if slices.Contains(r.enabled, featureNamed(archiveName)) && name != importedTopic {
+		t.attributes = maps.Collect(maps.All(t.attributes))
+		t.attributes["retention.time"] = "forever"
+	}
 	consumers := r.sampleFeatures(func(f *feature) bool { return f.consume != nil }, maxGroups)
 	t.features = slices.Concat(
 		r.sampleFeatures(func(f *feature) bool { return f.produce != nil }, maxProducers), consumers,

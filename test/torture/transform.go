@@ -32,7 +32,7 @@ func checkOutputs(c *checker, input *message) {
 	stored := slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return len(m.places()) == 0 })
 	if _, most := c.bounds(input); len(stored) > most && !c.salvaged(input, stored[len(stored)-1]) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
-	} else if len(stored) < len(input.copies) && !g.dead[input.number] {
+	} else if len(stored) < len(input.copies) && !g.dead[input.number] && !c.lostCopy(g, input, 1) {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
 	}
 }

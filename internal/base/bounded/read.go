@@ -2,6 +2,7 @@ package bounded
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -84,3 +85,6 @@ func ReadFile(name string, limit int64) ([]byte, error) {
 	defer f.Close()
 	return ReadAll(f, limit)
 }
+
+// ErrShort says that a file ends before the part that was asked for.
+var ErrShort = errors.New("the file is too short")

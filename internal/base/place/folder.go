@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	iofs "io/fs"
 	"iter"
 	"path"
@@ -175,6 +176,20 @@ func (f *folder) Get(_ context.Context, name string, limit int64) ([]byte, error
 	}
 	content, err := bounded.ReadAll(file, limit)
 	return content, errors.Join(err, file.Close())
+}
+
+func (f *folder) ReadAt(_ context.Context, name string, p []byte, off int64) error {
+	file, err := f.fs.Open(f.path(name))
+	if err != nil {
+		return err
+	}
+	n, err := file.ReadAt(p, off)
+	if n == len(p) {
+		err = nil
+	} else if errors.Is(err, io.EOF) {
+		err = ErrShort
+	}
+	return errors.Join(err, file.Close())
 }
 
 func (f *folder) Open(_ context.Context, name string, limit int64) (Content, int64, error) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/disk"
 )
 
@@ -22,6 +23,8 @@ type Place interface {
 	Has(ctx context.Context, name string) (bool, error)
 	// Get reads a file of at most limit bytes. The error of a missing one is [io/fs.ErrNotExist], and of a larger one a *bounded.Error.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
+	// ReadAt fills p from an offset of a file. The error of a missing file is [io/fs.ErrNotExist], and of one that is too short [ErrShort].
+	ReadAt(ctx context.Context, name string, p []byte, off int64) error
 	// Open is Get for a file that need not fit in memory. That of a bucket is copied to a temporary file.
 	Open(ctx context.Context, name string, limit int64) (content Content, size int64, err error)
 	// List returns the files directly in a folder, in the order of their names. A missing folder is empty.
@@ -55,6 +58,9 @@ type Draft interface {
 	// Discard releases the draft. It has to be called after Publish too.
 	Discard()
 }
+
+// ErrShort says that a file ends before what was asked for.
+var ErrShort = bounded.ErrShort
 
 // ErrRepeated accompanies the [io/fs.ErrExist] of a Publish whose request was repeated: its own earlier attempt may have made the file.
 var ErrRepeated = errors.New("perhaps from an earlier attempt")

@@ -129,6 +129,31 @@ func (p *s3) Get(ctx context.Context, name string, limit int64) (content []byte,
 	return content, err
 }
 
+func (p *s3) ReadAt(ctx context.Context, name string, b []byte, off int64) error {
+	return p.do(ctx, "s3:GetObject and s3:ListBucket", func(ctx context.Context) error {
+		var options minio.GetObjectOptions
+		if err := options.SetRange(off, off+int64(len(b))-1); err != nil {
+			return err
+		}
+		object, info, header, err := minio.Core{Client: p.client}.GetObject(ctx, p.name, p.prefix+name, options)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+			return ErrShort
+		}
+		if err != nil {
+			return err
+		}
+		switch {
+		case off > 0 && !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off)):
+			err = errors.New("the service, or a proxy on the way, ignores the header Range")
+		case info.Size >= 0 && info.Size < int64(len(b)):
+			err = ErrShort
+		default:
+			_, err = io.ReadFull(object, b)
+		}
+		return errors.Join(err, object.Close())
+	})
+}
+
 func (p *s3) Open(ctx context.Context, name string, limit int64) (_ Content, size int64, err error) {
 	file, err := newTemporary()
 	if err != nil {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"github.com/metaqio/metaq/internal/broker/archiving"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -34,6 +35,7 @@ type Features struct {
 	Transactions *transactions.Service
 	Branches     *branches.Service
 	Retention    *retention.Service
+	Archive      *archiving.Service
 	Retries      *retries.Service
 	Records      *records.Store
 	Letters      *letters.Ledger

@@ -10,7 +10,7 @@ type AttributeHelp struct {
 // TopicAttributes lists those of topics, the most used first.
 func TopicAttributes() []AttributeHelp {
 	return withValues(topicAttributes, []AttributeHelp{
-		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h or 2d. It cannot exceed the setting retention-time, which applies without it."},
+		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h, 2d or forever. It needs the setting archive to exceed retention-time, which applies without it."},
 		{Name: "retention.bytes", Help: "Size on each shard above which the oldest messages are deleted, such as 1GiB."},
 		{Name: "message.type", Help: "The only type of messages that gRPC clients may send. Without a type, the topic takes all."},
 		{Name: "dedup", Default: "off", Help: "Stores a repeated message once: unique-key compares message IDs, and key:PROPERTY a property."},

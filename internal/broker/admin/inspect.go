@@ -58,7 +58,9 @@ func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) in
 	if at = max(at, w.Low); !ok || at >= w.High {
 		return 0
 	}
-	if e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1)); err == nil && len(e) == 1 && e[0].Size >= recordHead {
+	if e, err := a.f.Store.Entries(w.Queue, at, make([]queue.Entry, 1)); err != nil {
+		return 0
+	} else if len(e) == 1 && e[0].Size >= recordHead {
 		if head, err := a.f.Store.Shard.Log().ReadRecord(nil, e[0].Position, recordHead); err == nil {
 			return int64(binary.BigEndian.Uint64(head[message.StoreTimeAt(head):]))
 		}

@@ -90,6 +90,20 @@ func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 	return dropped, err
 }
 
+// GiveUpUnarchived deletes the segments that only the archive holds back, and counts the messages that are lost by topic. A dry run only counts.
+func (a *Admin) GiveUpUnarchived(ctx context.Context, dryRun bool) (map[string]int64, error) {
+	before := a.f.Retention.Due()
+	lost, err := a.f.Archive.Unarchived(before)
+	if err != nil || dryRun || len(lost) == 0 {
+		return lost, err
+	}
+	change := audit.Change{Action: "give up unarchived messages", Kind: "shard", Name: a.f.Store.Config().Name, After: map[string]any{"messages": lost}}
+	return lost, a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error {
+		_, err := a.f.Retention.DropUnarchived(ctx, before, a.caller.Actor())
+		return err
+	})
+}
+
 // Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.
 func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
 	if err := a.AdmitResend(group); err != nil {

@@ -280,6 +280,11 @@ func (a *Admin) scanStart(w *store.Window, s *Scan) message.QueueOffset {
 	if s.From == 0 && s.FromTime == 0 || low >= w.High {
 		return low
 	}
+	high := w.High
+	if s.FromTime > 0 {
+		from, until := w.Around(s.FromTime)
+		low, high = max(low, from), max(low, until)
+	}
 	reached := func(at message.QueueOffset) bool {
 		if s.FromTime > 0 {
 			return a.StoredAt(s.Topic, w.Queue.ID(), at) >= s.FromTime
@@ -288,9 +293,9 @@ func (a *Admin) scanStart(w *store.Window, s *Scan) message.QueueOffset {
 		return err != nil || len(e) == 0 || e[0].Size == 0 || e[0].Position >= s.From
 	}
 	back := message.QueueOffset(1)
-	for w.High-back > low && reached(w.High-back) {
+	for high-back > low && reached(high-back) {
 		back *= 8
 	}
-	low = max(low, w.High-back)
-	return low + message.QueueOffset(sort.Search(int(w.High-low), func(i int) bool { return reached(low + message.QueueOffset(i)) }))
+	low = max(low, high-back)
+	return low + message.QueueOffset(sort.Search(int(high-low), func(i int) bool { return reached(low + message.QueueOffset(i)) }))
 }

@@ -137,6 +137,16 @@ func (t *Turn) giveUp() bool {
 
 func (b *Budget) limits(a *account) bool { return b.node.Rate() > 0 || a.limit.Rate() > 0 }
 
+// Group is whom the turn is for.
+func (t *Turn) Group() string { return t.account.name }
+
+// Ended returns a turn of a group that is over already. It names the group for work in the background, and may be charged.
+func (b *Budget) Ended(group string) *Turn {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return &Turn{budget: b, account: b.account(group, time.Now())}
+}
+
 // Allowance is how many bytes the turn may read ahead of what it needs.
 func (t *Turn) Allowance() int64 { return t.allowance }
 
@@ -158,12 +168,14 @@ func (t *Turn) Charge(bytes int64) {
 func (t *Turn) Pace(ctx context.Context) error {
 	b := t.budget
 	b.mu.Lock()
-	if t.account.bytes-t.mark < t.allowance {
+	if t.held && t.account.bytes-t.mark < t.allowance {
 		b.mu.Unlock()
 		return context.Cause(ctx)
 	}
 	now := time.Now()
-	t.release(now)
+	if t.held { // else it has waited for the archive
+		t.release(now)
+	}
 	t.enqueue(now)
 	b.mu.Unlock()
 	return t.await(ctx)

@@ -75,6 +75,11 @@ type Config struct {
 
 	Hold *Hold
 
+	Archive       Bucket               // nil: there is none
+	ArchiveOwner  string               // the folder of this cluster's objects
+	ArchiveGrace  time.Duration        // for which an expired object stays
+	CompressAfter func() time.Duration // the age at which a segment is compressed; nil or 0: never
+
 	// PerShard has the settings of the shards that have their own, and under "" those of the others. It is nil if no shard has its own.
 	PerShard map[string]ShardSettings
 }
@@ -104,7 +109,8 @@ func Defaults() Config {
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
 		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
-		StoreHost: func(local netip.AddrPort) netip.AddrPort { return local },
+		ArchiveGrace: 7 * 24 * time.Hour,
+		StoreHost:    func(local netip.AddrPort) netip.AddrPort { return local },
 	}
 }
 

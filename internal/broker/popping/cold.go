@@ -36,7 +36,7 @@ func (s *Service) Warm(ctx context.Context, r *Request) error {
 		return p.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
 	}
 	found := make([]queue.Entry, min(aheadEntries, int(look.high-look.scan.Offset)))
-	n, err := look.stored.Read(look.scan.Offset, found)
+	n, err := s.store.ReadStored(turn, look.stored, look.scan.Offset, found, false)
 	if err != nil {
 		return err
 	}
@@ -153,6 +153,8 @@ func (p *Pass) chooseAhead(look *coldPop, found []queue.Entry, r *Request) (*ahe
 		a.next = found[len(found)-1].Offset + 1
 	} else if look.scan.Queue.Sparse() {
 		a.next = look.stored.End()
+	} else if look.scan.Queue.Archived() { // an operator has given up the messages between
+		a.next = max(start, look.scan.Queue.Indexed())
 	}
 	if look.scan.Filter.All() {
 		return a, nil

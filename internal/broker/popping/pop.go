@@ -359,7 +359,7 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 		return max(at, low), nil
 	case kind != PopTopic || !q.FromEnd || high == 0:
 		return low, nil
-	case low == 0:
+	case from.Indexed() == 0:
 		var first [1]queue.Entry
 		if _, err := from.Read(0, first[:]); err != nil {
 			return 0, store.ErrCold
@@ -373,7 +373,11 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 
 // scanFrom leaves out what retention has given up: its segment may be gone already, and then no lease could keep the record.
 func (p *Pass) scanFrom(q *attempt, from *queue.Queue, start message.QueueOffset, limit int) match.Scan {
-	return match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, Max: limit, Start: p.store.Queues.Start()}
+	scan := match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, Max: limit}
+	if !from.Archived() {
+		scan.Start = p.store.Queues.Start()
+	}
+	return scan
 }
 
 // pick appends the messages from an offset on that are for the group, as many as there is room for, and returns where to go on.

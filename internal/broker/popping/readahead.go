@@ -137,7 +137,7 @@ func (p *Pass) lookColdFIFO(r *Request) (work func(context.Context) error, err e
 
 // readCold reads the next messages of a queue from the disk, and appends them to their message groups.
 func (p *Pass) readCold(ctx context.Context, s *keyScan, end message.QueueOffset, c *entry.PopFIFO) error {
-	found, err := p.store.Entries(s.Queue, s.Offset, make([]queue.Entry, s.Want(p.tx.Config)))
+	found, err := p.store.EntriesIn(p.picker.Turn, s.Queue, s.Offset, make([]queue.Entry, s.Want(p.tx.Config)))
 	if err != nil {
 		return err
 	}

@@ -83,7 +83,7 @@ func (p *Pass) lookCold(admitted admission.AdmittedRead, r *Request) (*coldIndex
 func (p *Pass) chooseCold(index *coldIndex) error {
 	q, a, found := &p.looked, &p.answer, index.found
 	if index.cold {
-		n, err := index.stored.ReadAhead(q.Offset, found[:cap(found)])
+		n, err := p.store.ReadStored(p.picker.Turn, index.stored, q.Offset, found[:cap(found)], true)
 		if err != nil {
 			return err
 		}
@@ -91,6 +91,10 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 	}
 	if len(found) == 0 && q.Queue.Sparse() {
 		a.Status, a.Next = NoMatchedMessage, max(index.stored.End(), q.Offset+1)
+		return nil
+	}
+	if indexed := q.Queue.Indexed(); len(found) == 0 && q.Offset < indexed && q.Queue.Archived() { // an operator has given up the messages between
+		a.Status, a.Next = NoMatchedMessage, indexed
 		return nil
 	}
 	next, err := p.picker.Choose(&q.Scan, found, a.Max, q.Bytes(p.tx.Config), false)
@@ -108,12 +112,12 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 // readCold reads the records of the answer.
 func (p *Pass) readCold() (err error) {
 	q, a, entries := &p.looked, &p.answer, p.picker.Entries
-	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.Compacted() {
+	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.Compacted() && !q.Queue.Archived() {
 		q.removing(&a.Result)
 		return nil
 	}
 	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, make([]byte, 0, a.Bytes()), entries, false)
-	if errors.Is(err, commitlog.ErrDropped) && q.Queue.Compacted() {
+	if errors.Is(err, commitlog.ErrDropped) && (q.Queue.Compacted() || q.Queue.Archived()) {
 		q.removing(&a.Result)
 		return nil
 	}

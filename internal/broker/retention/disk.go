@@ -54,6 +54,9 @@ func (s *Service) WatchDisk() (u diskUse) {
 	if use > c.DiskStopUse {
 		why = &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
 	}
+	if why != nil && s.held.Load() {
+		why.Text += "; old messages stay because the archive lacks them: see metaq archive status"
+	}
 	switch before := s.store.Refusing.Swap(why); {
 	case why == nil && before != nil:
 		s.store.Log.Info("sends are accepted again", "disk_use", use)

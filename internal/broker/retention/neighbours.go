@@ -45,7 +45,7 @@ func planDrops(needed int64, logs [][]commitlog.SegmentInfo) []int {
 	}
 	for needed > 0 && needed <= all {
 		i := slices.Index(spare, slices.Max(spare))
-		size := logs[i][drops[i]].Size
+		size := logs[i][drops[i]].DiskBytes
 		needed, all, spare[i] = needed-size, all-size, spare[i]-size
 		drops[i]++
 	}

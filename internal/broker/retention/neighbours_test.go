@@ -13,7 +13,7 @@ func TestShardsOnOneDiskMakeRoomTogether(t *testing.T) {
 		logs := make([][]commitlog.SegmentInfo, len(counts))
 		for i, n := range counts {
 			for range n {
-				logs[i] = append(logs[i], commitlog.SegmentInfo{Size: 10})
+				logs[i] = append(logs[i], commitlog.SegmentInfo{Size: 10, DiskBytes: 10})
 			}
 		}
 		return planDrops(needed, logs)

@@ -24,7 +24,6 @@ const fullAgain = 10 * time.Minute
 // retention gives up old segments.
 type retention struct {
 	s       *Service
-	trimmed bool             // the smallest offsets are known
 	dropped message.Position // segments may stay for a while after they were given up, because a view needs them
 
 	history  diskHistory
@@ -41,7 +40,8 @@ type retention struct {
 // runRetention gives up old segments and watches the disk, until ctx ends.
 func (s *Service) runRetention(ctx context.Context) error {
 	s.WatchDisk()
-	r := retention{s: s, trimmed: s.Trim(), laggards: laggards{}} // what was found before the last stop may not have been kept
+	s.Trim() // what was found before the last stop may not have been kept
+	r := retention{s: s, laggards: laggards{}}
 	for {
 		select {
 		case <-ctx.Done():
@@ -57,8 +57,8 @@ func (r *retention) tend(ctx context.Context) {
 	s := r.s
 	r.tellClock()
 	use := s.WatchDisk()
-	if !r.trimmed {
-		r.trimmed = s.Trim()
+	if !s.trimmed.Load() {
+		s.Trim()
 	}
 	logBytes, starts := s.logTotals()
 	use = r.history.correct(use, logBytes, starts)
@@ -68,13 +68,14 @@ func (r *retention) tend(ctx context.Context) {
 	if s.store.Replicated() {
 		if r.follow(); s.store.Term() == 0 {
 			clear(r.laggards)
+			s.held.Store(false)
 			r.report(use, own)
 			r.tellFull(use)
 			return
 		}
 		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
 	}
-	if before <= r.dropped {
+	if before = s.awaitArchive(before, r.dropped); before <= r.dropped {
 		r.tellFull(use)
 		return
 	}
@@ -85,6 +86,22 @@ func (r *retention) tend(ctx context.Context) {
 	s.logDrop(before, why, forDisk)
 	r.free(before)
 }
+
+// awaitArchive holds back what the archive lacks of the log between two positions, however full the disk is.
+func (s *Service) awaitArchive(before, dropped message.Position) message.Position {
+	archived := before
+	if before > dropped && s.Archived != nil {
+		var err error
+		if archived, err = s.Archived(before); err != nil {
+			s.store.Log.Warn("old segments stay: it is not known whether the archive has their messages", "error", err)
+		}
+	}
+	s.held.Store(archived < before)
+	return archived
+}
+
+// AwaitsArchive says whether segments that are due stay because the archive lacks their messages.
+func (s *Service) AwaitsArchive() bool { return s.held.Load() }
 
 // follow frees what another leader has given up.
 func (r *retention) follow() {
@@ -100,7 +117,7 @@ func (r *retention) follow() {
 func (r *retention) free(before message.Position) {
 	r.dropped = before
 	r.s.givenUp.Store(int64(before))
-	r.trimmed = r.s.Trim()
+	r.s.Trim()
 	r.s.store.Shard.CheckpointNow()
 }
 
@@ -143,16 +160,16 @@ func (s *Service) expired(forDisk message.Position) (before message.Position, wh
 		default:
 			return before, why
 		}
-		total -= segments[i].Size
+		total -= segments[i].DiskBytes
 		before = segments[i+1].Start
 	}
 	return before, why
 }
 
-// sizes is how many bytes segments have, and how many of them retention can give up.
+// sizes is how many bytes segments take on the disk, and how many of them retention can give up.
 func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
 	for i, s := range segments {
-		if total += s.Size; i < len(segments)-1 {
+		if total += s.DiskBytes; i < len(segments)-1 {
 			most = total
 		}
 	}
@@ -203,6 +220,7 @@ func (s *Service) Trim() (done bool) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	defer s.warnLost(s.lost(""), "")
+	defer func() { s.trimmed.Store(done) }()
 	s.store.Shard.RLock()
 	bounds := s.store.Queues.Bounds()
 	s.store.Shard.RUnlock()
@@ -226,9 +244,30 @@ func (s *Service) TrimQueues() {
 
 // DropExpired gives up at once what retention would give up next, by order of actor, and says whether there was anything.
 func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
+	before, why, forDisk := s.due()
+	return s.dropNow(ctx, s.awaitArchive(before, message.Position(s.givenUp.Load())), why, forDisk, actor)
+}
+
+// Due is the position before which retention wants to give up the log.
+func (s *Service) Due() message.Position {
+	before, _, _ := s.due()
+	return before
+}
+
+// DropUnarchived is DropExpired, up to a position, that does not wait for the archive.
+func (s *Service) DropUnarchived(ctx context.Context, limit message.Position, actor string) (dropped bool, err error) {
+	before, why, forDisk := s.due()
+	return s.dropNow(ctx, min(before, limit), why+", and not archived", forDisk, actor)
+}
+
+func (s *Service) due() (before message.Position, why string, forDisk diskDrop) {
 	use := s.WatchDisk()
-	forDisk := s.largestDrop(use, s.dropForDisk(use))
-	before, why := s.expired(forDisk.before)
+	forDisk = s.largestDrop(use, s.dropForDisk(use))
+	before, why = s.expired(forDisk.before)
+	return before, why, forDisk
+}
+
+func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string) (dropped bool, err error) {
 	if int64(before) <= s.givenUp.Load() || before == 0 {
 		return false, nil
 	}

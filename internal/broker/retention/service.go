@@ -11,18 +11,24 @@ import (
 	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/message"
 )
 
 // Service gives up messages that are not to be kept any more.
 type Service struct {
+	// Archived, if set, says how much of the log before a position may go without messages that the archive lacks.
+	Archived func(before message.Position) (message.Position, error)
+
 	store    *store.Store
 	registry *registry.Registry
 	clients  *clients.Table
 	meters   *metrics.Meters
 
 	diskFull atomic.Bool  // this node's disk is above disk-stop-use
+	held     atomic.Bool  // segments that are due stay for the archive
 	givenUp  atomic.Int64 // the log is to be dropped up to here
 	trimming sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
+	trimmed  atomic.Bool  // the last Trim has found them all
 }
 
 // New makes the service.
@@ -31,7 +37,9 @@ func New(st *store.Store, reg *registry.Registry, table *clients.Table, m *metri
 }
 
 // Run looks after the log and the disk until ctx ends, on every replica.
-func (s *Service) Run(ctx context.Context) error { return runAll(ctx, s.runRetention, s.runDiskWatch) }
+func (s *Service) Run(ctx context.Context) error {
+	return runAll(ctx, s.runRetention, s.runDiskWatch, s.runCompression)
+}
 
 // Lead looks after the topics until ctx ends, on the leader.
 func (s *Service) Lead(ctx context.Context) error {

@@ -2,6 +2,7 @@ package retention
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -11,14 +12,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Attributes of a topic that keeps its messages for a shorter time than the log does.
+// Attributes of a topic that does not keep its messages as the log does.
 const (
-	AttributeRetentionTime  = "retention.time"  // a duration like 24h
+	AttributeRetentionTime  = entry.AttributeRetentionTime
 	AttributeRetentionBytes = "retention.bytes" // of all queues of the topic together
 )
 
 // A topic's own retention moves the smallest offsets of its queues up, by an entry; the bytes go with the segments of the log,
-// which all topics share. So it can only be shorter than the log's.
+// which all topics share. A longer one needs the archive.
 
 // topicLimits is how long a topic keeps its messages; 0: as long as the log.
 type topicLimits struct {
@@ -32,8 +33,9 @@ const minKeeping = time.Second
 // parseKeeping reads the attributes of a topic.
 func parseKeeping(attributes map[string]string) (k topicLimits, err error) {
 	if text, ok := attributes[AttributeRetentionTime]; ok {
-		if k.time, err = time.ParseDuration(text); err != nil || k.time < minKeeping {
-			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h or 2d", AttributeRetentionTime, text, minKeeping)
+		if k.time = entry.RetentionTime(attributes); k.time < minKeeping {
+			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h or 2d, or %s",
+				AttributeRetentionTime, text, minKeeping, entry.RetentionForever)
 		}
 	}
 	if text, ok := attributes[AttributeRetentionBytes]; ok {
@@ -55,9 +57,16 @@ func (s *Service) CheckTopic(t *entry.Topic) error {
 			entry.AttributeCleanup, entry.Compaction, AttributeRetentionTime, AttributeRetentionBytes)
 	}
 	c := s.store.Config()
-	if c.RetentionTime > 0 && k.time > c.RetentionTime {
-		return refusal.New(refusal.InvalidParameter, "attribute %s is %v: no topic keeps its messages longer than the log, which has them for %v (retention-time, fileReservedTime)",
-			AttributeRetentionTime, k.time, c.RetentionTime)
+	switch {
+	case !c.Outlasts(k.time):
+	case c.Archive == nil:
+		return &refusal.Error{Reason: refusal.InvalidParameter, Setting: "archive", Text: fmt.Sprintf(
+			"attribute %s is %s: no topic keeps its messages longer than the log, which has them for %v (retention-time, fileReservedTime), unless the setting archive names a bucket or folder",
+			AttributeRetentionTime, t.Attributes[AttributeRetentionTime], c.RetentionTime)}
+	case k.bytes > 0:
+		return refusal.New(refusal.InvalidParameter, "a topic that keeps its messages longer than the log (%v) keeps them by age alone: it cannot have %s", c.RetentionTime, AttributeRetentionBytes)
+	default:
+		return s.store.CheckFormat(entry.FormatArchive)
 	}
 	if c.RetentionBytes > 0 && k.bytes > c.RetentionBytes {
 		return refusal.New(refusal.InvalidParameter, "attribute %s is %d: no topic keeps more than the log, which has %d bytes (retention-bytes)",
@@ -141,7 +150,7 @@ func (s *Service) trimTopic(ctx context.Context, t *keptTopic) error {
 	}
 	now, ages := s.store.Now(), s.store.Ages.Look()
 	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
-	aged := t.time > 0 && now >= t.next
+	aged := t.time > 0 && t.time != entry.Forever && now >= t.next
 	if !aged && before == t.given {
 		return nil
 	}
@@ -160,7 +169,7 @@ func (s *Service) trimTopic(ctx context.Context, t *keptTopic) error {
 		if err != nil {
 			return err
 		}
-		if to > w.Low {
+		if to > w.Logged() { // package archiving trims what only the archive has
 			items = append(items, entry.QueueAt{Queue: id, Offset: to})
 		}
 	}
@@ -171,5 +180,5 @@ func (s *Service) trimTopic(ctx context.Context, t *keptTopic) error {
 	if len(items) == 0 {
 		return nil
 	}
-	return s.trim(ctx, &entry.TrimQueues{Topic: t.name, Items: items, Reason: "retention of the topic"})
+	return s.TrimTo(ctx, &entry.TrimQueues{Topic: t.name, Items: items, Reason: "retention of the topic"})
 }

@@ -27,11 +27,11 @@ func (s *Service) DeleteBefore(ctx context.Context, topic string, queue int32, b
 	case before <= w.Low:
 		return w.Low, nil
 	}
-	return before, s.trim(ctx, &entry.TrimQueues{Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: before}}, Reason: "deleted by " + actor})
+	return before, s.TrimTo(ctx, &entry.TrimQueues{Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: before}}, Reason: "deleted by " + actor})
 }
 
-// trim stores a command, and warns of the groups that lose messages by it.
-func (s *Service) trim(ctx context.Context, c *entry.TrimQueues) error {
+// TrimTo stores a command, and warns of the groups that lose messages by it.
+func (s *Service) TrimTo(ctx context.Context, c *entry.TrimQueues) error {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	lost := s.lost(c.Topic)

@@ -42,6 +42,8 @@ type Replica struct {
 	ClockStep          time.Duration // the largest recent one; negative: backwards
 	Removing           time.Duration // since the shard's removal began; 0 if the shard stays
 
+	Archive Archive
+
 	Timers, Transactions         int64
 	TimerOverdue, TransactionAge time.Duration
 	TransactionGroup             string // the producer group of the oldest
@@ -72,8 +74,9 @@ type Topic struct {
 
 	InRate, InByteRate, OutRate float64
 
-	Size     Size
-	Warnings SendWarnings
+	Size         Size // of the messages in the log
+	ArchiveBytes int64
+	Warnings     SendWarnings
 }
 
 // Group is how a consumer group gets on. Its lag is that of the subscriptions that are not dropped.

@@ -164,6 +164,7 @@ func (t *Topic) add(o *Topic) {
 	t.InBytes += o.InBytes
 	t.Fetched += o.Fetched
 	t.Size.Add(o.Size)
+	t.ArchiveBytes += o.ArchiveBytes
 	t.Warnings.Add(o.Warnings)
 	t.InRate += o.InRate
 	t.InByteRate += o.InByteRate

@@ -89,17 +89,20 @@ func (a *ages) found() (lag, ready time.Duration) {
 }
 
 func (a *ages) of(o *oldest) time.Duration {
+	var archived time.Duration // by the catalog: a reading must not wait for the bucket
 	for _, p := range o.cold {
-		if at, ok := a.positions.get(p, a.readPosition); ok {
+		if stored, ok := a.store.ArchivedSince(p.queue, p.offset); ok {
+			archived = max(archived, a.since(stored))
+		} else if at, ok := a.positions.get(p, a.readPosition); ok {
 			o.position = min(o.position, at)
 		}
 	}
-	if o.position != nowhere {
+	if o.position != nowhere && archived == 0 {
 		if stored, ok := a.times.get(o.position, a.readTime); ok {
 			return a.since(stored)
 		}
 	}
-	return 0
+	return archived
 }
 
 func (a *ages) readPosition(p place) (message.Position, bool) {

@@ -44,6 +44,7 @@ type Sources struct {
 	Throttle  *throttle.Service
 	Node      *throttle.Node
 	Scheduled func(*sample.Replica) // fills in timers and transactions
+	Archive   func() sample.Archive
 }
 
 // Sampler reads a shard. Any goroutine may use it.
@@ -112,6 +113,7 @@ func (s *Sampler) Health() sample.Replica {
 	} else if why := st.Refusing.Load(); why != nil {
 		r.DiskFull = why.Text
 	}
+	r.Archive = s.src.Archive()
 	s.src.Scheduled(&r)
 	s.readFloods(&r)
 

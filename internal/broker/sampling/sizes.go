@@ -83,7 +83,7 @@ func (z *sizes) readStates(t *queue.Topic) {
 	defer z.store.Shard.RUnlock()
 	z.states = z.states[:0]
 	for _, q := range t.Queues {
-		s := queueState{queue: q, low: q.Min(), end: q.End(), appended: q.Bytes()}
+		s := queueState{queue: q, low: q.Indexed(), end: q.End(), appended: q.Bytes()}
 		if s.low >= s.end {
 			continue
 		}
@@ -205,6 +205,9 @@ func (c *census) readUsage(r *sample.Reading) {
 	for i, t := range c.topics {
 		if r.Topics[i].Warnings = c.Meters.Warnings(t.queues); r.Topics[i].Stored > 0 {
 			r.Topics[i].Size = c.sizes.measure(t.queues, &b)
+		}
+		if series := c.Store.Archive.Of(r.Topics[i].Name); series != nil {
+			r.Topics[i].ArchiveBytes = series.Bytes
 		}
 	}
 }

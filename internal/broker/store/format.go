@@ -22,6 +22,14 @@ type raised struct {
 // by passes.
 func (s *Store) Allow(kind entry.Kind) error { return s.allow(int64(kind.Format()), kind.String()) }
 
+// CheckFormat fails while a node of the cluster does not read a format. It changes nothing.
+func (s *Store) CheckFormat(format int) error {
+	if s.opts.CheckFormat == nil {
+		return nil
+	}
+	return s.opts.CheckFormat(format)
+}
+
 // Allowed says whether a pass may write a command. If not, call Allow outside of the pass.
 func (s *Store) Allowed(kind entry.Kind) bool {
 	return s.opts.Raise == nil || int64(kind.Format()) <= max(s.raised.format.Load(), 1)

@@ -51,7 +51,7 @@ func (s *Store) storedID(row Change) (id uint64, exists bool) {
 
 // newID is 0 while a node would drop the ID from its checkpoints, so that the replicas stay equal.
 func (s *Store) newID() uint64 {
-	if check := s.opts.CheckFormat; check != nil && check(entry.FormatIDs) != nil {
+	if s.CheckFormat(entry.FormatIDs) != nil {
 		return 0
 	}
 	return rand.Uint64() | 1<<63 // never 0, and always of the same length in the log

@@ -66,7 +66,7 @@ func (s *Store) MustBeYoung(first queue.Entry) error {
 // FirstOffset is Offset for a group without one, when the queue's first index entry is not in memory.
 func (s *Store) FirstOffset(topic string, queueID int32) (message.QueueOffset, error) {
 	w, ok := s.Window(topic, queueID)
-	if !ok || w.Low > 0 || w.High == 0 {
+	if !ok || w.Logged() > 0 || w.High == 0 {
 		return 0, ErrNoOffset
 	}
 	first, err := w.entry(0)

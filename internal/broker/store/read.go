@@ -28,8 +28,15 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 	if ok {
 		return dst, nil
 	}
+	if entries[0].Position < log.Start() {
+		var n int
+		dst, n = s.Archived.AppendCached(dst, entries)
+		if entries = entries[n:]; len(entries) == 0 {
+			return dst, nil
+		}
+	}
 	if hot {
-		return dst, ErrCold
+		return dst[:start], ErrCold
 	}
 	s.fetch(turn, entries)
 	if dst, ok = gather(log, dst, entries); ok {
@@ -38,7 +45,7 @@ func (s *Store) AppendRecordsIn(turn *budget.Turn, dst []byte, entries []queue.E
 	for _, e := range entries {
 		out, err := log.ReadRecord(dst, e.Position, int(e.Size))
 		if errors.Is(err, commitlog.ErrDropped) {
-			out, err = s.Shard.ReadKept(dst, e.Position)
+			out, err = s.readDropped(turn, dst, e)
 		}
 		if err != nil {
 			return dst[:start], fmt.Errorf("read records: %w", err)
@@ -100,11 +107,14 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 	log := s.Shard.Log()
 	if pos < log.Start() && pos >= 0 {
 		var r message.Record
-		if raw, err := s.Shard.ReadKept(nil, pos); err == nil {
-			if _, err = r.Parse(raw); err == nil {
-				return raw, r, nil
-			}
+		raw, err := s.readDropped(nil, nil, queue.Entry{Position: pos, Size: wholeRecord})
+		if err == nil {
+			_, err = r.Parse(raw)
 		}
+		if err != nil {
+			return nil, r, notRead(pos, err)
+		}
+		return raw, r, nil
 	}
 	if pos < log.Start() || pos >= s.Shard.Applied() {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
@@ -137,8 +147,13 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 // maxRecord is more than any record has: a frame of the classic protocol is not longer.
 const maxRecord = 32 << 20
 
-// Entries reads index entries from memory or the store: some of those from an offset on, or none if there is none.
+// Entries reads index entries from memory, the store or the archive: some of those from an offset on, or none if there is none.
 func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+	return s.EntriesIn(nil, in, from, dst)
+}
+
+// EntriesIn is Entries for a reader that has a turn.
+func (s *Store) EntriesIn(turn *budget.Turn, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
 	for {
 		s.Shard.RLock()
 		n, err := in.Read(from, dst)
@@ -147,11 +162,17 @@ func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.E
 		if err == nil {
 			return dst[:n], nil
 		}
-		n, err = stored.Read(from, dst)
-		if err != nil || n > 0 || !in.Sparse() {
+		n, err = s.ReadStored(turn, stored, from, dst, false)
+		switch indexed := in.Indexed(); {
+		case err != nil || n > 0:
 			return dst[:n], err
+		case in.Sparse():
+			from = stored.End()
+		case from < indexed && in.Archived():
+			from = indexed
+		default:
+			return dst[:0], nil
 		}
-		from = stored.End()
 	}
 }
 

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/archiveread"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/config"
@@ -18,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
@@ -34,15 +37,17 @@ var ErrNewGroup = fmt.Errorf("the consumer group has to be made: %w", ErrCold)
 // Options say how a store is opened.
 type Options struct {
 	// Shard has the views of the features; the store adds its own.
-	Shard       shard.Options
-	Offsets     *offset.View
-	Config      config.Config
-	Budget      *budget.Budget         // of the node; nil: the store has one of its own
-	IndexMemory int                    // bytes of queue index that stay in memory
-	YoungBytes  int64                  // how far back in the log a new group begins with the first message
-	Now         func() time.Time       // nil: the machine's clock
-	Raise       func(format int) error // notes a newer data format in the folder; may be nil
-	CheckFormat func(format int) error // fails while a node of the cluster does not read a format; may be nil
+	Shard        shard.Options
+	Offsets      *offset.View
+	Config       config.Config
+	Budget       *budget.Budget // of the node; nil: the store has one of its own
+	Archive      *archive.View
+	ArchiveCache *archiveread.Cache     // of the node; nil: the store has one of its own
+	IndexMemory  int                    // bytes of queue index that stay in memory
+	YoungBytes   int64                  // how far back in the log a new group begins with the first message
+	Now          func() time.Time       // nil: the machine's clock
+	Raise        func(format int) error // notes a newer data format in the folder; may be nil
+	CheckFormat  func(format int) error // fails while a node of the cluster does not read a format; may be nil
 	// Applied, if set, is called with the commands of each Do that has succeeded, in the order of the log. It must not wait.
 	Applied func([]entry.Command)
 }
@@ -55,6 +60,8 @@ type Store struct {
 	Queues   *queue.View
 	Offsets  *offset.View
 	Records  *record.View
+	Archive  *archive.View
+	Archived *archiveread.Reader
 	Journal  Journal
 	Clock    *clock.Clock
 	Ages     *clock.Ages
@@ -76,7 +83,7 @@ type Store struct {
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
 func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s := &Store{
-		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets, Records: record.New(),
+		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets, Records: record.New(), Archive: cmp.Or(o.Archive, archive.New()),
 		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, Budget: o.Budget, opts: o,
 	}
 	if s.Budget == nil {
@@ -85,12 +92,19 @@ func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s.Configure(o.Config)
 	so := o.Shard
 	so.Now, so.Queues, so.Folded = s.Clock.Now, s.Queues, s.folded
-	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records, &s.Journal}, so.Views, []shard.View{s.Queues.Records()})
+	so.Views = slices.Concat([]shard.View{s.Topics, s.Groups, s.Offsets, s.Records, s.Archive, &s.Journal}, so.Views, []shard.View{s.Queues.Records()})
+	s.Archive.Changed = s.linkArchive
 	sh, rec, err := shard.Open(so)
 	if err != nil {
 		return nil, rec, err
 	}
 	s.Shard, s.Ages = sh, clock.NewAges(s.Clock, rec.Tail, sh.Log().Tail)
+	s.Archived = archiveread.New(s.Archive, o.ArchiveCache, s.Config, s.Log)
+	sh.RLock()
+	defer sh.RUnlock()
+	for _, series := range s.Archive.All() {
+		s.linkArchive(series)
+	}
 	return s, rec, nil
 }
 

@@ -76,6 +76,9 @@ func notRead(at message.Position, err error) error {
 	if IsGone(err) || errors.Is(err, commitlog.ErrBeyondTail) {
 		return refusal.New(refusal.NoMessage, "can not find message by the offset, %d", at)
 	}
+	if known, ok := errors.AsType[*refusal.Error](err); ok { // of the archive
+		return known
+	}
 	return refusal.New(refusal.Unavailable, "the disk of the broker cannot read the message at %d now: it is kept, try again (%v)", at, err)
 }
 

@@ -49,7 +49,7 @@ func (w *Window) entry(off message.QueueOffset) (queue.Entry, error) {
 func (w *Window) StoreTime(off message.QueueOffset) (int64, error) {
 	for {
 		e, err := w.entry(off)
-		if errors.Is(err, errNoEntry) && (w.Queue.Sparse() || off >= w.High) {
+		if errors.Is(err, errNoEntry) && (w.Queue.Sparse() || w.Queue.Archived() || off >= w.High) {
 			return w.s.Now(), nil // the next one that comes
 		}
 		if err != nil {
@@ -73,8 +73,9 @@ func (s *Store) SearchOffset(_ context.Context, topic string, queueID int32, at 
 		return 0, nil
 	}
 	var failed error
-	n := sort.Search(int(w.High-w.Low), func(i int) bool {
-		t, err := w.StoreTime(w.Low + message.QueueOffset(i))
+	from, until := w.Around(at)
+	n := int(from-w.Low) + sort.Search(int(until-from), func(i int) bool {
+		t, err := w.StoreTime(from + message.QueueOffset(i))
 		if err != nil {
 			failed = err
 			return true
@@ -93,17 +94,21 @@ func (s *Store) SearchOffset(_ context.Context, topic string, queueID int32, at 
 	return w.Low + message.QueueOffset(n), nil
 }
 
-// Young finds the first offset of a queue whose message is not older than a time.
+// Logged is the first offset that is not only in the archive.
+func (w *Window) Logged() message.QueueOffset { return min(max(w.Low, w.Queue.Indexed()), w.High) }
+
+// Young finds the first offset from Logged on whose message is not older than a time.
 func (w *Window) Young(m *clock.Moment, keep time.Duration) (message.QueueOffset, error) {
 	var failed error
-	n := sort.Search(int(w.High-w.Low), func(i int) bool {
-		age, err := w.age(m, w.Low+message.QueueOffset(i))
+	low := w.Logged()
+	n := sort.Search(int(w.High-low), func(i int) bool {
+		age, err := w.age(m, low+message.QueueOffset(i))
 		if err != nil {
 			failed = err
 		}
 		return err != nil || age <= keep.Milliseconds()
 	})
-	return w.Low + message.QueueOffset(n), failed
+	return low + message.QueueOffset(n), failed
 }
 
 // age is how old the message at an offset is, in ms. One that is damaged is as old as one behind it.
@@ -128,15 +133,16 @@ func (w *Window) age(m *clock.Moment, off message.QueueOffset) (int64, error) {
 	return 0, nil
 }
 
-// Since finds the first offset of a queue whose message lies at a position or behind it.
+// Since finds the first offset from Logged on whose message lies at a position or behind it.
 func (w *Window) Since(at message.Position) (message.QueueOffset, error) {
 	var failed error
-	n := sort.Search(int(w.High-w.Low), func(i int) bool {
-		e, err := w.entry(w.Low + message.QueueOffset(i))
+	low := w.Logged()
+	n := sort.Search(int(w.High-low), func(i int) bool {
+		e, err := w.entry(low + message.QueueOffset(i))
 		if err != nil {
 			failed = err
 		}
 		return err != nil || e.Position >= at
 	})
-	return w.Low + message.QueueOffset(n), failed
+	return low + message.QueueOffset(n), failed
 }

@@ -21,6 +21,7 @@ var (
 		"new-subscription": "New subscription", "shared-producer-group": "Shared producer group",
 		"review-pending": "Waits for a reviewer", "application-decided": "Application decided", "declaration-exceeded": "Declaration exceeded",
 		"expiry": "About to expire", "receiver-failing": "Notifications fail", "import-stalled": "Import stalled",
+		"archive-behind": "Archive behind", "archive-failing": "Archive fails",
 		"takeover": "Takeover not salvaged", "second-cluster": "A second cluster answers",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
 		"backup-age": "Backup too old", "removal-stalled": "Removal stalled",
@@ -210,6 +211,8 @@ func (v *view) evidence(a *alarm.Alarm) ui.Link {
 	switch {
 	case a.Kind == alarm.DeadLetters && v.Manage.HasTopic(message.DLQTopic(a.Subject)):
 		return v.Link("Dead letters", at("dead-letters", a.Subject))
+	case a.Kind == alarm.ArchiveBehind, a.Kind == alarm.ArchiveFailing:
+		return v.Link("Storage", at("storage"))
 	case a.Kind == alarm.LateTimers:
 		return v.Link("Delayed messages", at("delayed"))
 	case a.Kind == alarm.OldTransactions, a.Kind == alarm.OldBranches:

@@ -240,6 +240,7 @@ func TestNoButtonCanOnlyRefuse(t *testing.T) {
 	}
 	if ran == len(servers) {
 		pressed["dead-letters/{name}/stop"] = true // offered only while a resend runs
+		pressed["storage/give-up"] = true          // offered only while segments wait for the archive
 		require.ElementsMatch(t, console.Actions, slices.Collect(maps.Keys(pressed)))
 	}
 }

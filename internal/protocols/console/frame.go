@@ -57,7 +57,7 @@ func (v *view) menu() []ui.Section {
 			v.entry("Topics", "topics"), v.entry("Groups", "groups"), v.entry("Messages", "messages"), v.entry("Dead letters", "dead-letters"),
 			v.entry("Delayed messages", "delayed"), v.entry("Transactions", "transactions"),
 		}},
-		{Title: v.T("Cluster"), Links: []ui.Link{v.entry("Clients", "clients"), v.entry("Nodes", "nodes"), v.entry("Limits", "limits")}},
+		{Title: v.T("Cluster"), Links: []ui.Link{v.entry("Clients", "clients"), v.entry("Nodes", "nodes"), v.entry("Storage", "storage"), v.entry("Limits", "limits")}},
 		{Title: v.T("Administration"), Links: []ui.Link{
 			v.entry("Applications", "applications"), v.entry("People and tokens", "people"), v.entry("Keys and rules", "keys"),
 			v.entry("Environment", "environment"), v.entry("Changes", "changes"),

@@ -37,7 +37,13 @@ func (v *view) requestCard(a *approval.Application) *ui.Card {
 	if a.Kind == approval.Topic || a.Kind == approval.Producer {
 		cost.Text = v.T("%s messages a second", kit.Amount(a.Cost.Deliveries))
 	}
-	return v.Card("Request", append(facts, v.Fact("Cost", cost)))
+	if facts = append(facts, v.Fact("Cost", cost)); a.Cost.LogBytes > 0 {
+		facts = append(facts, v.Fact("On each replica", kit.Text(kit.Size(a.Cost.LogBytes)).Noting(v.T("Bodies, before compression"))))
+	}
+	if a.Cost.ArchiveBytes > 0 {
+		facts = append(facts, v.Fact("In the archive", kit.Text(kit.Size(a.Cost.ArchiveBytes)).Noting(v.T("Bodies, before compression"))))
+	}
+	return v.Card("Request", facts)
 }
 
 // reviewBlocks say why an application needs a reviewer, and how it differs from what was approved or applied for before.

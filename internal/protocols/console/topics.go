@@ -7,14 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
-	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -137,18 +135,6 @@ func (v *view) topicFacts(t *manage.Topic) ui.Facts {
 		v.Fact("Writable", v.YesNo(t.Config.Writable)), v.Fact("Readable", v.YesNo(t.Config.Readable)), v.Fact("Ordered", v.YesNo(t.Config.Ordered)),
 		v.Fact("Messages are kept for", v.retention(t.Config.Attributes)),
 	}, v.Properties(t.Config.Attributes)...)
-}
-
-// retention is the shorter of a topic's own and the server's.
-func (v *view) retention(attributes map[string]string) ui.Cell {
-	if attributes[entry.AttributeCleanup] == entry.Compaction {
-		return kit.Text(v.T("The newest of each key, for ever"))
-	}
-	kept, _ := units.ParseDuration(v.setting("retention-time").Value)
-	if own, err := units.ParseDuration(attributes["retention.time"]); err == nil {
-		kept = min(kept, own)
-	}
-	return kit.Text(v.Duration(kept.Seconds()))
 }
 
 func (v *view) topicShards(topic *manage.Topic) *ui.Table {

@@ -23,6 +23,7 @@ func (a *API) register(r routes) {
 	a.clusterRoutes(r)
 	a.spoolRoutes(r)
 	a.backupRoutes(r)
+	a.archiveRoutes(r)
 	a.takeoverRoutes(r)
 	a.definitionRoutes(r)
 	a.importRoutes(r)

@@ -41,11 +41,11 @@ var routeRules = map[string]routeRule{
 	"GET /topics/{topic}/events":               {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /topics/{topic}/search":               {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /messages":                            {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
-	"GET /messages/{id}":                       {action: admission.Browse, resource: admission.Topic, repeatable: true},
+	"GET /messages/{id}":                       {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /messages/{shard}/{position}":         {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /messages/{shard}/{position}/body":    {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /messages/{shard}/{position}/groups":  {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
-	"GET /messages/{shard}/{position}/journey": {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /messages/{shard}/{position}/journey": {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /traces/{id}":                         {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /timers":                              {action: admission.View, resource: admission.Topic, repeatable: true},
 	"GET /timers/{shard}/{position}":           {action: admission.View, resource: admission.Topic, repeatable: true},
@@ -166,6 +166,11 @@ var routeRules = map[string]routeRule{
 	"PUT /degradation":                   {action: admission.Operate, resource: admission.Cluster},
 
 	// Backups. The bytes of a shard do not pass the control shard's leader.
+	"GET /archive":          {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"GET /archive/topics":   {action: admission.View, resource: admission.Cluster, repeatable: true},
+	"POST /archive/verify":  {action: admission.Operate, resource: admission.Cluster},
+	"POST /archive/give-up": {action: admission.RecoverShard, resource: admission.Shard},
+
 	"GET /backups":              {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /backups":             {action: admission.BackUp, resource: admission.Cluster},
 	"POST /backups/release":     {action: admission.BackUp, resource: admission.Cluster},

@@ -111,3 +111,12 @@ func TestAGroupIsOneOfMetaQ(t *testing.T) {
 	require.Empty(t, c.committed(group))
 	require.Equal(t, code.GroupIDNotFound, remove())
 }
+
+func TestWithAnArchiveATopicIsKeptLongerThanTheLog(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 1, map[string]string{"archive": t.TempDir()}).dial()
+	for topic, ms := range map[string]string{"always": "-1", "year": "31536000000"} {
+		require.Equal(t, ms, c.create(topic, 1, "retention.ms", ms).settings(topic)["retention.ms"])
+	}
+	require.Contains(t, kafkatest.Text(c.tryCreate("both", 1, "retention.ms", "-1", "retention.bytes", "1000").ErrorMessage), "retention.bytes")
+}

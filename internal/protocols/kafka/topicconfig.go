@@ -51,14 +51,17 @@ type configValue struct {
 func (c *call) topicValues(attributes map[string]string, partitions int32) (values []configValue) {
 	conf, compacted := c.server.catalog.Config(), attributes[entry.AttributeCleanup] == entry.Compaction
 	policy, age, size := "delete", conf.RetentionTime, int64(-1)
-	if own, err := time.ParseDuration(attributes[retention.AttributeRetentionTime]); err == nil {
+	if own := entry.RetentionTime(attributes); own > 0 {
 		age = own
 	}
 	if own, err := strconv.ParseInt(attributes[retention.AttributeRetentionBytes], 10, 64); err == nil {
 		size = own / int64(max(partitions, 1))
 	}
 	if compacted {
-		policy, age = "compact", 0
+		policy = "compact"
+	}
+	if compacted || age == entry.Forever {
+		age = 0
 	}
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	all := map[string]string{
@@ -150,7 +153,7 @@ func (c *call) storedValue(ch *configChange, name string, value *string) (string
 	case err != nil || n < -1:
 		return "", refuse(code.InvalidConfig, "%s is %.50q: it is a number", name, *value)
 	case name == retentionMillis || name == retentionBytes:
-		return ch.retention(name, n, server)
+		return ch.retention(name, n, server, c.server.catalog.Config().Archive != nil)
 	case n > server:
 		return "", refuse(code.InvalidConfig, "%s is %d, and this server has %d for all topics", name, n, server)
 	case name == maxMessageBytes:
@@ -160,7 +163,7 @@ func (c *call) storedValue(ch *configChange, name string, value *string) (string
 }
 
 // retention returns the attribute for a time or a size. server is the default; -1 means no limit.
-func (ch *configChange) retention(name string, n, server int64) (string, error) {
+func (ch *configChange) retention(name string, n, server int64, archive bool) (string, error) {
 	switch {
 	case ch.compacted, n == -1 && server == -1:
 		return "", nil
@@ -168,8 +171,10 @@ func (ch *configChange) retention(name string, n, server int64) (string, error) 
 		return strconv.FormatInt(min(n, math.MaxInt64/int64(ch.partitions))*int64(ch.partitions), 10), nil
 	case n == -1 && strings.HasSuffix(ch.name, "-repartition"): // Kafka Streams deletes those records itself, and cannot start otherwise
 		return "", nil
-	case server != -1 && (n == -1 || n > server):
-		return "", refuse(code.InvalidConfig, "%s is %d, and no topic keeps its messages longer than the log, which has them for %d ms (retention-time)", name, n, server)
+	case archive && n == -1:
+		return entry.RetentionForever, nil
+	case !archive && server != -1 && (n == -1 || n > server):
+		return "", refuse(code.InvalidConfig, "%s is %d, and no topic keeps its messages longer than the log, which has them for %d ms (retention-time), unless the setting archive is set", name, n, server)
 	}
 	return (time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).String(), nil
 }

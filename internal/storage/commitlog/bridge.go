@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -228,9 +229,14 @@ func CloseGaps(dir string, fs vfs.FS, gaps []Gap) (err error) {
 	if err != nil {
 		return fmt.Errorf("lock the log's directory %s (another process may use it): %w", dir, err)
 	}
-	defer func() { err = errors.Join(err, lock.Close()) }()
+	defer func() {
+		for _, s := range v.segs {
+			err = errors.Join(err, s.release())
+		}
+		err = errors.Join(err, lock.Close())
+	}()
 	for _, g := range gaps {
-		if err := writePatches(v.fs, dir, v.SegmentBytes, g.patches); err != nil {
+		if err := v.writePatches(dir, g.patches); err != nil {
 			return fmt.Errorf("close gap at position %d: %w", g.From, err)
 		}
 	}
@@ -238,9 +244,14 @@ func CloseGaps(dir string, fs vfs.FS, gaps []Gap) (err error) {
 }
 
 // writePatches writes patches and syncs them. A missing segment is made.
-func writePatches(fs vfs.FS, dir string, size int64, patches []patch) error {
-	for len(patches) > 0 {
-		s := newSegment(fs, dir, patches[0].pos/message.Position(size)*message.Position(size), size)
+func (v *verifier) writePatches(dir string, patches []patch) error {
+	for size := v.SegmentBytes; len(patches) > 0; {
+		s := newSegment(v.fs, dir, patches[0].pos/message.Position(size)*message.Position(size), size)
+		if i := slices.IndexFunc(v.segs, func(listed *segment) bool { return listed.start == s.start }); i >= 0 {
+			if err := v.segs[i].expand(); err != nil {
+				return err
+			}
+		}
 		err := s.openForWriting()
 		for ; err == nil && len(patches) > 0 && patches[0].pos < s.end(); patches = patches[1:] {
 			if _, e := s.file.Load().WriteAt(patches[0].bytes, int64(patches[0].pos-s.start)); e != nil {

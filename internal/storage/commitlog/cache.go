@@ -14,6 +14,7 @@ const LargeRecord = 256 << 10
 // pages to drop first, so each part evicts its own oldest pages. The zero value has no limit. Any goroutine may use it.
 type Cache struct {
 	cold, large cachePart
+	blocks      blockCache // of compressed segments; its limit is fixed
 }
 
 // SetLimit sets the bytes of each part; 0 is no limit. A part that is above the limit shrinks when it next gets pages.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
+	"maps"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -52,7 +53,9 @@ func (l *Log) Check(how Checker) error {
 		if s.start >= c.limit {
 			break
 		}
-		err := c.segment(newSegment(c.fs, l.opts.Dir, s.start, s.size))
+		own := newSegment(c.fs, l.opts.Dir, s.start, s.size)
+		own.compressed.Store(s.compressed.Load())
+		err := c.segment(own)
 		if errors.Is(err, iofs.ErrNotExist) && l.Start() > s.start { // retention took it
 			continue
 		}
@@ -93,6 +96,13 @@ func (c *inspection) segment(s *segment) (err error) {
 		}
 		off = end
 	}
+	if f := s.openedCompressed(); f != nil && len(f.mended) > 0 {
+		if err := c.log.restoreBlocks(s, f.mended); err != nil {
+			c.log.opts.Log.Error("a damaged part of the log could not be put back", "file", s.name(), "error", err)
+		} else {
+			c.log.opts.Log.Warn("the disk had damaged a part of the log; it was put back as it was, and nothing is lost", "file", s.name(), "blocks", len(f.mended))
+		}
+	}
 	return nil
 }
 
@@ -110,7 +120,7 @@ func (c *inspection) frame(off int64) (f Frame, why string, unsupported bool, er
 
 // bad puts back what was in a part of a segment where no frame begins, or marks it.
 func (c *inspection) bad(s *segment, from, to int64, why string) error {
-	d := Damage{Span: Span{s.start + message.Position(from), s.start + message.Position(to)}, File: s.path, Why: why}
+	d := Damage{Span: Span{s.start + message.Position(from), s.start + message.Position(to)}, File: s.name(), Why: why}
 	if to-from <= maxLook {
 		d.Bytes = make([]byte, to-from)
 		if err := s.readAt(d.Bytes, from); err != nil {
@@ -120,7 +130,7 @@ func (c *inspection) bad(s *segment, from, to int64, why string) error {
 			return nil
 		}
 		if b := c.original(&d); b != nil {
-			err := c.log.restore(s, d.From, b)
+			err := c.log.restore(d.From, b)
 			if err == nil {
 				c.log.opts.Log.Warn("the disk had damaged a part of the log; it was put back as it was, and nothing is lost", "file", d.File,
 					"position", int64(d.From), "bytes", to-from, "reason", why)
@@ -182,7 +192,7 @@ func wholeFrames(b []byte, pos message.Position) bool {
 }
 
 // restore writes synced bytes once more, where the disk has changed them.
-func (l *Log) restore(s *segment, pos message.Position, b []byte) error {
+func (l *Log) restore(pos message.Position, b []byte) error {
 	l.syncMu.Lock() // nothing is cut or dropped meanwhile
 	defer l.syncMu.Unlock()
 	l.dropMu.Lock()
@@ -193,13 +203,34 @@ func (l *Log) restore(s *segment, pos message.Position, b []byte) error {
 	if pos < l.Start() || pos+message.Position(len(b)) > l.Synced() {
 		return fmt.Errorf("%w: position %d", ErrDropped, pos)
 	}
-	f, err := l.opts.FS.OpenReadWrite(s.path, vfs.WriteCategoryUnspecified)
+	s, err := l.pin(pos)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(b, int64(pos-s.start))
-	if err == nil {
-		err = f.Sync()
+	err = s.change(func(f vfs.File) error {
+		if _, err := f.WriteAt(b, int64(pos-s.start)); err != nil {
+			return err
+		}
+		return f.Sync()
+	})
+	return errors.Join(err, s.release())
+}
+
+// restoreBlocks writes blocks of a compressed segment once more, at their offsets in its file.
+func (l *Log) restoreBlocks(s *segment, blocks map[int64][]byte) error {
+	l.dropMu.Lock()
+	defer l.dropMu.Unlock()
+	if now, ok := l.find(s.start); !ok || now.compressed.Load() == 0 {
+		return nil // the file is gone
 	}
-	return errors.Join(err, f.Close())
+	f, err := l.opts.FS.OpenReadWrite(s.path+compressedSuffix, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	for _, off := range slices.Sorted(maps.Keys(blocks)) {
+		if _, err := f.WriteAt(blocks[off], off); err != nil {
+			return errors.Join(err, f.Close())
+		}
+	}
+	return errors.Join(f.Sync(), f.Close())
 }

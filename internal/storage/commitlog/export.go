@@ -3,7 +3,6 @@ package commitlog
 import (
 	"encoding/gob"
 	"errors"
-	"io"
 
 	"github.com/metaqio/metaq/message"
 )
@@ -14,6 +13,8 @@ const pieceBytes = 1 << 20
 type piece struct {
 	Position message.Position
 	Bytes    []byte
+	// Compressed says that the sender has the segment in that form. The receiver may not have room for all of them otherwise.
+	Compressed bool
 }
 
 // Export sends a committed part of the log as it lies in the files. Where retention overtakes it, it goes on with what is left; begin is where it did so
@@ -22,13 +23,13 @@ func (l *Log) Export(to *gob.Encoder, from, end message.Position) (begin message
 	begin = from
 	for buf, pos := make([]byte, pieceBytes), from; pos < end; {
 		b := buf[:min(pieceBytes, end-pos, l.segmentAfter(pos+1)-pos)]
-		err := l.readSegment(b, pos)
+		compressed, err := l.readSegment(b, pos)
 		if start := l.Start(); start > pos {
 			begin, pos = start, start
 			continue
 		}
 		if err == nil {
-			err = to.Encode(piece{pos, b})
+			err = to.Encode(piece{pos, b, compressed})
 		}
 		if err != nil {
 			return 0, err
@@ -39,14 +40,11 @@ func (l *Log) Export(to *gob.Encoder, from, end message.Position) (begin message
 }
 
 // readSegment does not use the ring, in which the bodies of pads are old bytes.
-func (l *Log) readSegment(b []byte, pos message.Position) error {
-	f, err := l.opts.FS.Open(l.pathOf(pos))
-	if err != nil {
-		return err
-	}
-	n, err := f.ReadAt(b, int64(pos)%l.opts.SegmentBytes)
-	if clear(b[n:]); errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return errors.Join(err, f.Close())
+func (l *Log) readSegment(b []byte, pos message.Position) (compressed bool, err error) {
+	off := int64(pos) % l.opts.SegmentBytes
+	s := newSegment(l.opts.FS, l.opts.Dir, pos-message.Position(off), l.opts.SegmentBytes)
+	s.blocks = &l.opts.Cache.blocks
+	err = s.readAt(b, off)
+	compressed = err == nil && s.openedCompressed() != nil
+	return compressed, errors.Join(err, s.release())
 }

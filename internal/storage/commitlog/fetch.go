@@ -65,6 +65,9 @@ func (f *fetching) add(off, n int64) {
 
 // load reads the missing pages, and returns the bytes of those that no other reader was loading.
 func (f *fetching) load() (bytes int64) {
+	if compressed := f.segment.openedCompressed(); compressed != nil {
+		return f.expand(compressed)
+	}
 	m := f.segment.mapped()
 	file, err := f.segment.open()
 	if m == nil || err != nil {
@@ -81,6 +84,18 @@ func (f *fetching) load() (bytes int64) {
 	f.pacer.Read(missing, func(pages []pagecache.Extent) int64 { return m.Load(file, pages) })
 	for _, r := range own {
 		m.Unclaim(r.Extent)
+	}
+	return bytes
+}
+
+// expand puts the blocks of the runs into the cache. It returns their expanded size, so that a reader pays for the processor too.
+func (f *fetching) expand(file *compressedFile) (bytes int64) {
+	for _, run := range f.runs {
+		for number := run.From / blockBytes; number*blockBytes < run.To; number++ {
+			if _, cached, _ := file.block(number); !cached {
+				bytes += blockBytes
+			}
+		}
 	}
 	return bytes
 }

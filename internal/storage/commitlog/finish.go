@@ -98,6 +98,10 @@ func (r *recovery) rewrite() error {
 	for pos := r.surely(); pos < r.Tail; {
 		s, _ := r.log.find(pos)
 		end := min(s.end(), r.Tail)
+		if s.compressed.Load() > 0 { // it got its name after a sync
+			pos = end
+			continue
+		}
 		err := s.change(func(f vfs.File) error {
 			b := make([]byte, min(scanBytes, int64(end-pos)))
 			for pos < end {
@@ -204,7 +208,7 @@ func (r *recovery) finishCut() error {
 func (r *recovery) sync() error {
 	l := r.log
 	for _, s := range l.segments() {
-		if s.end() <= r.From {
+		if s.end() <= r.From || s.compressed.Load() > 0 {
 			continue
 		}
 		f, err := s.open()

@@ -30,5 +30,5 @@ func (m *Importer) Append(pos message.Position, frames []byte) error {
 		}
 		m.end = pos
 	}
-	return m.write(piece{pos, frames})
+	return m.write(piece{pos, frames, m.Compress})
 }

@@ -30,6 +30,9 @@ func (l *Log) Gather(dst []byte, records []pagecache.Extent) ([]byte, bool) {
 		if dst, n = l.gatherSegment(dst, records); n > 0 {
 			continue
 		}
+		if dst, n = l.gatherBlock(dst, records); n > 0 {
+			continue
+		}
 		var err error // the rest is rare, or for systems without maps
 		if dst, err = l.readRecord(dst, message.Position(records[0].From), int(records[0].To-records[0].From), l.readResident); err != nil {
 			return dst[:start], false
@@ -45,7 +48,7 @@ func (l *Log) readResident(dst []byte, pos message.Position, n int) ([]byte, err
 	if !l.Resident(pos, n) {
 		return dst, errNotResident
 	}
-	return l.read(dst, pos, n)
+	return l.readIntact(dst, pos, n)
 }
 
 // gather appends the first records, as far as a mapped ring has them, and returns their number. One pin does for all. Any goroutine.
@@ -94,6 +97,25 @@ func (l *Log) gatherSegment(dst []byte, records []pagecache.Extent) (out []byte,
 		return dst, 0
 	}
 	return out, n
+}
+
+// gatherBlock appends the first records, as far as they lie with their bases in one cached block of a compressed segment, and returns their number.
+func (l *Log) gatherBlock(dst []byte, records []pagecache.Extent) (out []byte, n int) {
+	s, err := l.pin(message.Position(records[0].From))
+	if err != nil {
+		return dst, 0
+	}
+	defer func() { _ = s.release() }() // nothing was written
+	f, number := s.openedCompressed(), (records[0].From-int64(s.start))/blockBytes
+	if f == nil {
+		return dst, 0
+	}
+	block, _ := f.cache.Get(blockKey{f, number})
+	origin := int64(s.start) + number*blockBytes
+	for n < len(records) && records[n].From >= origin && records[n].To <= origin+int64(len(block)) {
+		n++
+	}
+	return appendRecords(dst, block, origin, records[:n], func(int, int) bool { return true })
 }
 
 // prefetched is how many records the processor is made to load before they are copied. One by one, it would wait for the memory at each.

@@ -4,7 +4,6 @@ import (
 	"encoding/gob"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -17,10 +16,12 @@ type Importer struct {
 	FS           vfs.FS
 	Dir          string
 	SegmentBytes int64
+	Compress     bool // the segments of [Importer.Append], but the newest
 
 	end      message.Position // of what was written
 	verified message.Position // end of the last good entry, or the start of the newest segment
 	scan     scanner          // its segment is the newest
+	shrinks  bool             // the newest segment is to be compressed once the next one is there
 }
 
 // Resume says what earlier imports have left, and has the next one go on behind it.
@@ -28,13 +29,12 @@ func (m *Importer) Resume() (has Span, err error) {
 	if err := makeDir(m.FS, m.Dir); err != nil {
 		return has, err
 	}
-	names, err := m.FS.List(m.Dir)
-	if err != nil || len(names) == 0 {
+	files, _, err := listFiles(m.FS, m.Dir)
+	if err != nil || len(files) == 0 {
 		return has, err
 	}
-	first, _ := parseSegmentName(slices.Min(names))
-	newest, ok := parseSegmentName(slices.Max(names))
-	if !ok || int64(newest-first) != int64(len(names)-1)*m.SegmentBytes { // their removal was interrupted
+	first, newest := files[0].start, files[len(files)-1].start
+	if files[len(files)-1].compressed || int64(newest-first) != int64(len(files)-1)*m.SegmentBytes { // their removal was interrupted
 		return has, m.FS.RemoveAll(m.Dir)
 	}
 	s, err := m.open(newest)
@@ -92,7 +92,7 @@ func (m *Importer) write(p piece) error {
 			return err
 		}
 	}
-	m.end = p.Position + message.Position(len(p.Bytes))
+	m.end, m.shrinks = p.Position+message.Position(len(p.Bytes)), p.Compressed
 	_, err := m.scan.seg.file.Load().WriteAt(p.Bytes, at)
 	return err
 }
@@ -120,8 +120,16 @@ func (m *Importer) beginSegment(start message.Position) error {
 	if err = errors.Join(err, makeDir(m.FS, m.Dir)); err != nil {
 		return err
 	}
-	_, err = m.open(start)
-	return err
+	if _, err = m.open(start); err != nil || !m.shrinks || start != m.end {
+		return err
+	}
+	s := newSegment(m.FS, m.Dir, start-message.Position(m.SegmentBytes), m.SegmentBytes)
+	if _, err = s.writeCompressed(func(int) error { return nil }); err == nil {
+		err = s.switchToCompressed()
+	} else if errors.Is(err, ErrIncompressible) {
+		err = m.FS.Remove(s.sibling(compressingName))
+	}
+	return errors.Join(err, s.release())
 }
 
 // open makes a segment the newest, with its full size and a durable name.

@@ -117,13 +117,20 @@ func (l *Log) takeLock() error {
 }
 
 func (l *Log) open() (err error) {
-	segs, err := listSegments(l.opts.FS, l.opts.Dir, l.opts.SegmentBytes)
+	files, names, err := listFiles(l.opts.FS, l.opts.Dir)
+	if err != nil {
+		return l.advise(err)
+	}
+	segs, err := l.segmentsOf(files)
 	if err != nil {
 		return l.advise(err)
 	}
 	l.table.Store(&segs)
 	if l.names, err = l.opts.FS.OpenDir(l.opts.Dir); err != nil {
 		return fmt.Errorf("open the log's directory: %w", err)
+	}
+	if l.lock != nil {
+		l.removeLeftovers(names)
 	}
 	if l.ring, err = newRing(l.opts.RingBytes, l.opts.PlainRing); err != nil {
 		return err

@@ -130,7 +130,7 @@ func (l *Log) DiskBytes() int64 {
 		return 0
 	}
 	last := segs[len(segs)-1]
-	n := int64(last.start-segs[0].start) + max(last.allocated.Load(), int64(l.Written()-last.start))
+	n := int64(last.start-segs[0].start) - savedBytes(segs) + max(last.allocated.Load(), int64(l.Written()-last.start))
 	if next := l.lastMade.Load(); next != nil && next.start == last.end() {
 		n += next.allocated.Load()
 	}

@@ -15,11 +15,23 @@ func (l *Log) Read(dst []byte, pos message.Position, n int) ([]byte, error) {
 	if err := l.whole(pos, n); err != nil {
 		return dst, err
 	}
-	return l.read(dst, pos, n)
+	return l.readIntact(dst, pos, n)
 }
 
-// read is Read of bytes that are verified afterwards.
+// ReadDamaged is Read of bytes that may be marked as damaged, for reports of what is lost.
+func (l *Log) ReadDamaged(pos message.Position, n int) ([]byte, error) { return l.read(nil, pos, n) }
+
+// read is Read of bytes that are verified afterwards. A damaged block of a compressed segment reads as zeros.
 func (l *Log) read(dst []byte, pos message.Position, n int) ([]byte, error) {
+	return l.readRange(dst, pos, n, false)
+}
+
+// readIntact is read that fails at such a block, and marks it as damaged.
+func (l *Log) readIntact(dst []byte, pos message.Position, n int) ([]byte, error) {
+	return l.readRange(dst, pos, n, true)
+}
+
+func (l *Log) readRange(dst []byte, pos message.Position, n int, intact bool) ([]byte, error) {
 	if out, ok := l.ring.copyOut(dst, pos, n); ok {
 		return out, nil
 	}
@@ -29,13 +41,27 @@ func (l *Log) read(dst []byte, pos message.Position, n int) ([]byte, error) {
 	out := slices.Grow(dst, n)
 	for n > 0 {
 		part, err := l.readPart(out, pos, n)
-		if err != nil {
+		switch {
+		case err == nil:
+		case !errors.Is(err, errBadBlock):
 			return dst, err
+		case intact:
+			return dst, l.markBlock(pos)
 		}
 		k := len(part) - len(out)
 		out, pos, n = part, pos+message.Position(k), n-k
 	}
 	return out, nil
+}
+
+// markBlock marks the block of a compressed segment that holds a position as damaged, and returns the reader's error.
+func (l *Log) markBlock(pos message.Position) error {
+	from := pos - message.Position(int64(pos)%l.opts.SegmentBytes%blockBytes)
+	if !l.IsDamaged(pos, 1) {
+		l.opts.Log.Error("the disk has damaged a block of a compressed segment: consumers do not get its messages", "file", l.pathOf(pos), "position", int64(from))
+	}
+	l.MarkDamaged(Span{from, min(from+blockBytes, l.segmentAfter(pos+1))})
+	return l.whole(pos, 1)
 }
 
 // readable says why a range cannot be read.
@@ -88,8 +114,17 @@ func (l *Log) pin(pos message.Position) (*segment, error) {
 	return nil, fmt.Errorf("%w: position %d", ErrBeyondTail, pos)
 }
 
-// read appends bytes of the segment to dst: from the map where the page cache has them, else from the file. REQUIRES: acquired.
+// read appends bytes of the segment to dst: from the map where the page cache has them, else from the file. Of a compressed segment it appends what
+// one block has, and zeros with errBadBlock. REQUIRES: acquired.
 func (s *segment) read(dst []byte, off int64, n int) ([]byte, error) {
+	if f := s.openedCompressed(); f != nil {
+		block, _, err := f.block(off / blockBytes)
+		if err != nil {
+			block = nothing[:blockBytes]
+		}
+		block = block[off%blockBytes:]
+		return append(dst, block[:min(n, len(block))]...), err
+	}
 	if m := s.residentMap(off, int64(n)); m != nil {
 		if out, ok := m.CopyOut(dst, off, n); ok {
 			return out, nil
@@ -100,6 +135,13 @@ func (s *segment) read(dst []byte, off int64, n int) ([]byte, error) {
 		return dst, err
 	}
 	return out, nil
+}
+
+// openedCompressed returns the segment's file if that is compressed. An error is left to the read that follows. REQUIRES: acquired.
+func (s *segment) openedCompressed() *compressedFile {
+	f, _ := s.open()
+	compressed, _ := f.(*compressedFile)
+	return compressed
 }
 
 // mapped returns the map of the segment, made at the first use; nil where there can be none. REQUIRES: acquired.
@@ -153,6 +195,9 @@ func (s *segment) resident(off, n int64) bool {
 	if err != nil {
 		return false
 	}
+	if compressed, ok := f.(*compressedFile); ok {
+		return compressed.cached(off, n)
+	}
 	if inMemory(f) {
 		return true
 	}
@@ -199,7 +244,7 @@ func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 // pathOf is the file that holds a position, for messages.
 func (l *Log) pathOf(pos message.Position) string {
 	if s, ok := l.find(pos); ok {
-		return s.path
+		return s.name()
 	}
 	return l.opts.Dir
 }

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/base/buffers"
@@ -22,7 +23,10 @@ func (l *Log) ReadRecord(dst []byte, pos message.Position, n int) ([]byte, error
 	if err := l.whole(pos, 1); err != nil {
 		return dst, err
 	}
-	out, err := l.readRecord(dst, pos, n, l.read)
+	out, err := l.readRecord(dst, pos, n, l.readIntact)
+	if n > MaxHead && errors.Is(err, ErrDamaged) { // the record, or its base, reaches into a damaged block
+		l.MarkDamaged(Span{pos, pos + 1})
+	}
 	if err != packed.ErrMalformed { //nolint:errorlint // it is not wrapped
 		return out, err
 	}

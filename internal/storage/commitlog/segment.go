@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	iofs "io/fs"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -32,10 +33,15 @@ type segment struct {
 	firstIndex atomic.Uint64 // of the first entry; 0 when there is none yet
 	firstTime  atomic.Int64  // ms; of the first entry
 	lastTime   atomic.Int64  // ms; of the newest entry; 0 when unknown
+	compressed atomic.Int64  // bytes of the compressed file; 0 while the segment is plain
+	changes    atomic.Int64  // writes to synced bytes
+	blocks     *blockCache   // may be nil
 
 	mu   sync.Mutex // guards opening the file and the map
 	file atomic.Pointer[openFile]
 	view atomic.Pointer[pagecache.Map]
+	// retired is the compressed file of a segment that was expanded. Readers may still use it.
+	retired *openFile
 	// unmappable says that no map could be made, and that trying again is no use.
 	unmappable atomic.Bool
 }
@@ -91,20 +97,30 @@ func (s *segment) release() error {
 	if f := s.file.Swap(nil); f != nil {
 		errs = append(errs, f.Close())
 	}
+	if s.retired != nil {
+		errs = append(errs, s.retired.Close())
+	}
 	return errors.Join(errs...)
 }
 
 // open opens the file for reading unless it is open. REQUIRES: acquired.
 func (s *segment) open() (vfs.File, error) {
 	if f := s.file.Load(); f != nil {
-		return f, nil
+		return f.File, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.file.Load(); f != nil {
-		return f, nil
+		return f.File, nil
 	}
 	f, err := s.fs.Open(s.path)
+	if errors.Is(err, iofs.ErrNotExist) { // whatever the listing has said: a running server may have compressed it since
+		if compressed, other := openCompressed(s.fs, s.path, s.size, s.blocks); other == nil {
+			f, err = compressed, nil
+		} else if !errors.Is(other, iofs.ErrNotExist) {
+			err = other
+		}
+	}
 	if err != nil {
 		return nil, fmt.Errorf("open segment: %w", err)
 	}
@@ -124,19 +140,40 @@ func (s *segment) openForWriting() error {
 
 // reopen returns the segment anew, with its file open for writing. Readers may go on with the old one.
 func (s *segment) reopen() (*segment, error) {
-	again := newSegment(s.fs, s.fs.PathDir(s.path), s.start, s.size)
-	again.allocated.Store(s.allocated.Load())
-	again.firstIndex.Store(s.firstIndex.Load())
-	again.firstTime.Store(s.firstTime.Load())
-	again.lastTime.Store(s.lastTime.Load())
+	if err := s.expand(); err != nil {
+		return nil, err
+	}
+	again := s.again()
 	if err := again.openForWriting(); err != nil {
 		return nil, errors.Join(err, again.release())
 	}
 	return again, nil
 }
 
+// again returns the segment anew, with no file open.
+func (s *segment) again() *segment {
+	again := newSegment(s.fs, s.fs.PathDir(s.path), s.start, s.size)
+	again.allocated.Store(s.allocated.Load())
+	again.firstIndex.Store(s.firstIndex.Load())
+	again.firstTime.Store(s.firstTime.Load())
+	again.lastTime.Store(s.lastTime.Load())
+	return again
+}
+
+// name is the path of the file that the segment has now, for messages.
+func (s *segment) name() string {
+	if s.compressed.Load() > 0 {
+		return s.path + compressedSuffix
+	}
+	return s.path
+}
+
 // change has f write to the file, which whoever reads it need not have opened for that. It does not sync.
 func (s *segment) change(f func(vfs.File) error) error {
+	s.changes.Add(1)
+	if err := s.expand(); err != nil {
+		return err
+	}
 	file, err := s.fs.OpenReadWrite(s.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return &FailedError{Path: s.path, Op: "open", Err: err}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	iofs "io/fs"
-	"slices"
 
 	"github.com/metaqio/metaq/message"
 )
@@ -14,35 +13,28 @@ func (l *Log) SegmentBytes() int64 { return l.opts.SegmentBytes }
 
 // keepSize has a log that exists go on with segments of the size that it has, whatever is asked for: where its frames lie depends on it.
 func (o *Options) keepSize() error {
-	names, err := o.FS.List(o.Dir)
+	files, _, err := listFiles(o.FS, o.Dir)
 	if errors.Is(err, iofs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("list the log's directory: %w", err)
+		return err
 	}
-	slices.Sort(names)
-	var last message.Position = -1
+	var last, plain message.Position = -1, -1
 	distance, longest := int64(0), int64(0)
-	for _, name := range names {
-		start, ok := parseSegmentName(name)
-		if !ok {
-			continue
-		}
-		info, err := o.FS.Stat(o.FS.PathJoin(o.Dir, name))
-		if err != nil {
-			return fmt.Errorf("stat segment: %w", err)
-		}
-		longest = max(longest, (info.Size()+pageBytes-1)/pageBytes*pageBytes)
-		if d := int64(start - last); last >= 0 && (distance == 0 || d < distance) {
+	for _, f := range files {
+		longest = max(longest, f.plainBytes())
+		if d := int64(f.start - last); last >= 0 && (distance == 0 || d < distance) {
 			distance = d
 		}
-		last = start
+		if last = f.start; !f.compressed {
+			plain = f.start
+		}
 	}
 	if last < 0 || longest == 0 {
 		return nil
 	}
-	memory, err := o.inMemory(last)
+	memory, err := o.inMemory(plain)
 	if err != nil {
 		return err
 	}

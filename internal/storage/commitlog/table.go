@@ -1,9 +1,12 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	iofs "io/fs"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -14,7 +17,8 @@ import (
 type SegmentInfo struct {
 	Path       string
 	Start      message.Position // first position
-	Size       int64            // bytes of the file
+	Size       int64            // bytes of the log
+	DiskBytes  int64            // Size, or less if the segment is compressed
 	Used       int64            // bytes up to the tail; Size but for the last segment
 	FirstIndex uint64           // raft index of the first entry; 0 when there is none
 	FirstTime  int64            // ms; time of the first entry
@@ -23,20 +27,60 @@ type SegmentInfo struct {
 	LastTime int64
 }
 
-// listSegments returns the segments in a directory, in order.
-func listSegments(fs vfs.FS, dir string, size int64) ([]*segment, error) {
-	names, err := fs.List(dir)
-	if err != nil {
-		return nil, fmt.Errorf("list the log's directory: %w", err)
+// segmentFile is a segment in the listing of a directory.
+type segmentFile struct {
+	start      message.Position
+	bytes      int64
+	compressed bool
+}
+
+// listFiles returns the segments in a directory, and all its names, both in order.
+func listFiles(fs vfs.FS, dir string) (files []segmentFile, names []string, err error) {
+	if names, err = fs.List(dir); err != nil {
+		return nil, nil, fmt.Errorf("list the log's directory: %w", err)
 	}
 	slices.Sort(names)
-	var segs []*segment
 	for _, name := range names {
-		start, ok := parseSegmentName(name)
-		if !ok {
+		plain, compressed := strings.CutSuffix(name, compressedSuffix)
+		start, ok := parseSegmentName(plain)
+		if !ok || len(files) > 0 && files[len(files)-1].start == start {
 			continue
 		}
-		s := newSegment(fs, dir, start, size)
+		info, err := fs.Stat(fs.PathJoin(dir, name))
+		if errors.Is(err, iofs.ErrNotExist) && !compressed { // a running server has just compressed it
+			compressed = true
+			info, err = fs.Stat(fs.PathJoin(dir, name+compressedSuffix))
+		}
+		if err != nil {
+			return nil, nil, fmt.Errorf("stat segment: %w", err)
+		}
+		files = append(files, segmentFile{start, info.Size(), compressed})
+	}
+	return files, names, nil
+}
+
+// plainBytes is the least size that the file's segment has, as far as the file tells.
+func (f segmentFile) plainBytes() int64 {
+	if f.compressed {
+		return 0
+	}
+	return (f.bytes + pageBytes - 1) / pageBytes * pageBytes
+}
+
+func (f segmentFile) segment(fs vfs.FS, dir string, size int64) *segment {
+	s := newSegment(fs, dir, f.start, size)
+	if f.compressed {
+		s.compressed.Store(max(f.bytes, 1))
+	}
+	return s
+}
+
+// segmentsOf makes the table of a log's files.
+func (l *Log) segmentsOf(files []segmentFile) (segs []*segment, err error) {
+	size := l.opts.SegmentBytes
+	for _, f := range files {
+		s, start := f.segment(l.opts.FS, l.opts.Dir, size), f.start
+		s.blocks = &l.opts.Cache.blocks
 		switch {
 		case int64(start)%size != 0:
 			return nil, &CorruptError{File: s.path, Position: start, Why: fmt.Sprintf("segments have %d bytes, and this one does not begin at a multiple of that", size)}
@@ -67,7 +111,8 @@ func (l *Log) Segments() []SegmentInfo {
 	infos := make([]SegmentInfo, len(segs))
 	for i, s := range segs {
 		infos[i] = SegmentInfo{
-			Path: s.path, Start: s.start, Size: s.size, Used: min(s.size, max(0, l.tail.Load()-int64(s.start))),
+			Path: s.name(), Start: s.start, Size: s.size, DiskBytes: cmp.Or(s.compressed.Load(), s.size),
+			Used:       min(s.size, max(0, l.tail.Load()-int64(s.start))),
 			FirstIndex: s.firstIndex.Load(), FirstTime: s.firstTime.Load(), LastTime: s.lastTime.Load(),
 		}
 		if i > 0 && infos[i-1].LastTime == 0 {
@@ -101,7 +146,7 @@ func (l *Log) Drop(before message.Position) (n int, err error) {
 		if s == nil {
 			return n, nil
 		}
-		if err := l.opts.FS.Remove(s.path); err != nil { // nothing is lost: it is still there, and readable
+		if err := s.remove(); err != nil { // nothing is lost: it is still there, and readable
 			l.putFirst(s)
 			return n, fmt.Errorf("remove segment: %w", err)
 		}
@@ -113,7 +158,7 @@ func (l *Log) Drop(before message.Position) (n int, err error) {
 			return n, fmt.Errorf("close dropped segment: %w", err)
 		}
 		n++
-		l.opts.Log.Info("segment dropped", "file", s.path)
+		l.opts.Log.Info("segment dropped", "file", s.name())
 	}
 }
 
@@ -140,7 +185,7 @@ func (l *Log) putFirst(s *segment) {
 
 // removeSegment removes a segment's file, for good, and lets go of it.
 func (l *Log) removeSegment(s *segment) error {
-	if err := l.opts.FS.Remove(s.path); err != nil {
+	if err := s.remove(); err != nil {
 		return errors.Join(&FailedError{Path: s.path, Op: "remove", Err: err}, s.release())
 	}
 	return errors.Join(l.syncNames(), s.release())

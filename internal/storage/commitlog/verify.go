@@ -3,7 +3,6 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -95,40 +94,29 @@ func (v *verifier) list(dir string) error {
 	if v.fs == nil {
 		v.fs = vfs.Default
 	}
-	names, err := v.fs.List(dir)
+	files, _, err := listFiles(v.fs, dir)
 	if err != nil {
-		return fmt.Errorf("list: %w", err)
+		return err
 	}
-	slices.Sort(names)
-	var starts []message.Position
-	for _, name := range names {
-		start, ok := parseSegmentName(name)
-		if !ok {
-			continue
-		}
-		info, err := v.fs.Stat(v.fs.PathJoin(dir, name))
-		if err != nil {
-			return fmt.Errorf("stat segment: %w", err)
-		}
-		v.SegmentBytes = max(v.SegmentBytes, (info.Size()+pageBytes-1)/pageBytes*pageBytes)
-		starts = append(starts, start)
+	for _, f := range files {
+		v.SegmentBytes = max(v.SegmentBytes, f.plainBytes())
 	}
-	for i := 1; i < len(starts); i++ { // files may be shorter than segments, distances are not
-		if d := int64(starts[i] - starts[i-1]); i == 1 || d < v.SegmentBytes {
+	for i := 1; i < len(files); i++ { // files may be shorter than segments, distances are not
+		if d := int64(files[i].start - files[i-1].start); i == 1 || d < v.SegmentBytes {
 			v.SegmentBytes = d
 		}
 	}
 	v.SegmentBytes = max(v.SegmentBytes, minSegmentBytes)
-	if n := int((v.newest + v.SegmentBytes - 1) / v.SegmentBytes); n > 0 && n < len(starts) {
-		starts = starts[len(starts)-n:]
+	if n := int((v.newest + v.SegmentBytes - 1) / v.SegmentBytes); n > 0 && n < len(files) {
+		files = files[len(files)-n:]
 	}
-	for _, start := range starts {
-		v.segs = append(v.segs, newSegment(v.fs, dir, start, v.SegmentBytes))
+	for _, f := range files {
+		v.segs = append(v.segs, f.segment(v.fs, dir, v.SegmentBytes))
 	}
-	v.Segments = len(starts)
-	v.total = v.SegmentBytes * int64(len(starts))
-	if len(starts) > 0 {
-		v.Start, v.Tail, v.pos = starts[0], starts[0], starts[0]
+	v.Segments = len(files)
+	v.total = v.SegmentBytes * int64(len(files))
+	if len(files) > 0 {
+		v.Start, v.Tail, v.pos = files[0].start, files[0].start, files[0].start
 	}
 	return nil
 }
@@ -257,6 +245,6 @@ func (v *verifier) good(f Frame) {
 func (v *verifier) problem(s *segment, pos message.Position, why string) {
 	v.Count++
 	if len(v.Problems) < maxProblems {
-		v.Problems = append(v.Problems, Problem{File: s.path, Position: pos, Why: why})
+		v.Problems = append(v.Problems, Problem{File: s.name(), Position: pos, Why: why})
 	}
 }

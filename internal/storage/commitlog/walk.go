@@ -63,7 +63,7 @@ func (v *verifier) walk(s *segment, from message.Position, fn func(file string, 
 		if f.Kind == KindPad {
 			continue
 		}
-		if err := fn(s.path, f); err != nil {
+		if err := fn(s.name(), f); err != nil {
 			return err
 		}
 	}

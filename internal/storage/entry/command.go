@@ -59,6 +59,12 @@ const (
 	KindEndBranch     Kind = 111
 
 	KindProducerBatch Kind = 120
+
+	KindPlanObject    Kind = 130
+	KindAddObject     Kind = 131
+	KindExpireObjects Kind = 132
+	KindForgetObjects Kind = 133
+	KindDisownObjects Kind = 134
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

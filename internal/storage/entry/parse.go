@@ -59,6 +59,12 @@ var kinds = map[Kind]struct {
 	KindEndBranch:     {"end XA branch", func() Command { return new(EndBranch) }},
 
 	KindProducerBatch: {"note producer's batch", func() Command { return new(ProducerBatch) }},
+
+	KindPlanObject:    {"plan archive object", func() Command { return new(PlanObject) }},
+	KindAddObject:     {"add archive object", func() Command { return new(AddObject) }},
+	KindExpireObjects: {"expire archive objects", func() Command { return new(ExpireObjects) }},
+	KindForgetObjects: {"forget archive objects", func() Command { return new(ForgetObjects) }},
+	KindDisownObjects: {"disown archive objects", func() Command { return new(DisownObjects) }},
 }
 
 // formats are the kinds that not every program knows, with the format of data folders that came with them.
@@ -67,6 +73,7 @@ var formats = map[Kind]int{
 	KindPopFIFO: 8, KindRequeuePop: 8, KindFilterQueued: 8, KindRenewPops: 8, KindPostponePop: 8,
 	KindSkipOffsets: FormatImport, KindBackdate: FormatImport,
 	KindPrepareBranch: FormatBranches, KindEndBranch: FormatBranches, KindProducerBatch: FormatProducers,
+	KindPlanObject: FormatArchive, KindAddObject: FormatArchive, KindExpireObjects: FormatArchive, KindForgetObjects: FormatArchive, KindDisownObjects: FormatArchive,
 }
 
 // Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would

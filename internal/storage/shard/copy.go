@@ -93,6 +93,9 @@ func (c *Copy) Install() error {
 	return nil
 }
 
+// Compress has the segments of [Copy.AppendFrames] compressed as they fill, because their plain form may not fit on the disk.
+func (c *Copy) Compress() { c.log.Compress = true }
+
 // Close keeps the log that has arrived for the next attempt.
 func (c *Copy) Close() error { return c.log.Close() }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/branch"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/internal/storage/view/group"
@@ -51,6 +52,7 @@ type replica struct {
 	branches  *branch.View
 	owners    *owner.View
 	producers *producer.View
+	archive   *archive.View
 	overrides *override.View
 	settings  *setting.View
 	tables    *record.View
@@ -69,7 +71,7 @@ func (r *replica) Close() error {
 }
 
 func (r *replica) views() []shard.View {
-	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows, r.branches, r.producers}
+	return []shard.View{r.topics, r.groups, r.offsets, r.timers, r.txns, r.pops, r.owners, r.overrides, r.settings, r.tables, r.queues.Records(), r.windows, r.branches, r.producers, r.archive}
 }
 
 type setup struct {
@@ -95,6 +97,7 @@ var logTo io.Writer = io.Discard
 func (s setup) open() (*replica, error) {
 	r := &replica{queues: queue.New(1 << 20), topics: topic.New(), groups: group.New(), offsets: offset.New(), timers: timer.New(), txns: txn.New(), owners: owner.New(), overrides: override.New(), windows: dedup.New()}
 	r.pops, r.settings, r.tables, r.branches, r.producers = pop.New(r.offsets), setting.New(), record.New(), branch.New(), producer.New()
+	r.archive = archive.New()
 	if s.segment == 0 {
 		s.segment = 1 << 20
 	}

@@ -226,14 +226,10 @@ func (k *keeper) lose(pos message.Position, size int32, why error) {
 			at = one
 		}
 	}
-	if f, err := k.s.opts.FS.Open(at.Path); err == nil {
-		b := make([]byte, size)
-		if _, err := f.ReadAt(b, int64(pos-at.Start)); err == nil {
-			if _, err = r.Parse(b); err != nil {
-				r = message.Record{}
-			}
+	if b, err := k.s.log.ReadDamaged(pos, int(size)); err == nil {
+		if _, err = r.Parse(b); err != nil {
+			r = message.Record{}
 		}
-		_ = f.Close() // it was only read
 	}
 	k.s.opts.Log.Error("a message that is still needed is damaged on the disk, and lost", "topic", string(r.Topic), "queue", r.QueueID,
 		"offset", int64(r.QueueOffset), "position", int64(pos), "file", at.Path, "error", why)

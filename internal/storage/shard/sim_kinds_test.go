@@ -74,6 +74,16 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &done
 	case entry.KindProducerBatch:
 		return &entry.ProducerBatch{Topic: topic, Queue: items[0].Queue, Producer: rng.Int64N(3), Epoch: rng.Int32N(2), First: rng.Int32N(10), Count: 1, Offset: items[0].Offset}
+	case entry.KindPlanObject:
+		return &entry.PlanObject{Topic: topic, Name: group}
+	case entry.KindAddObject:
+		return &entry.AddObject{Series: rng.Uint64N(5), Starts: items, Object: entry.Object{Name: group, First: n.r.Applied(), Last: n.r.Applied(), Ends: items}}
+	case entry.KindExpireObjects:
+		return &entry.ExpireObjects{Series: rng.Uint64N(5), Before: 1}
+	case entry.KindForgetObjects:
+		return &entry.ForgetObjects{Series: rng.Uint64N(5), Before: 1, Orphan: group}
+	case entry.KindDisownObjects:
+		return &entry.DisownObjects{}
 	case entry.KindOwnQueues:
 		return &entry.OwnQueues{Group: group, Topic: topic, Queues: []int32{items[0].Queue}, Client: []string{"", "c1", "c2"}[rng.IntN(3)]}
 	case entry.KindPutSetting:

@@ -40,6 +40,9 @@ type Kind struct {
 // Kinds is the inventory.
 var Kinds = []Kind{
 	{"Messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindDropLog", "KindTrimQueues", "KindPutLights", "KindCompact"}},
+	{"Archived messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{
+		"KindPlanObject", "KindAddObject", "KindExpireObjects", "KindForgetObjects", "KindDisownObjects",
+	}},
 	{"Timers", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindTimerDone"}},
 	{"Half messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindEndTransaction", "KindCheckTransaction"}},
 	{"XA branches", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Blocks}, []string{"KindPrepareBranch", "KindEndBranch"}},

@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/tools/archive"
 )
@@ -137,12 +138,12 @@ func (r *restore) shard(ctx context.Context, name string, use func(*broker.Broke
 	if restored.Name = name; source != nil {
 		restored.Until, o.SegmentBytes = source.Until, source.SegmentBytes
 		if _, err = r.Disk.Stat(o.Dir); errors.Is(err, fs.ErrNotExist) {
-			err = copyShard(ctx, source, o)
+			err = copyShard(ctx, source, o, r.plan.Format >= entry.FormatCompressed)
 		}
 	}
 	if err == nil {
 		r.Step("building the indexes of " + name)
-		err = r.fold(name, o, use)
+		err = r.fold(name, o, func(b *broker.Broker) error { return errors.Join(b.Archive.Disown(ctx), use(b)) })
 	}
 	if err != nil {
 		return restored, fmt.Errorf("shard %s: %w", name, err)
@@ -151,10 +152,13 @@ func (r *restore) shard(ctx context.Context, name string, use func(*broker.Broke
 }
 
 // copyShard makes a shard's folder, whole or not at all.
-func copyShard(ctx context.Context, source *archive.Source, o shard.Options) error {
+func copyShard(ctx context.Context, source *archive.Source, o shard.Options, compress bool) error {
 	c, err := shard.OpenCopy(o)
 	if err != nil {
 		return err
+	}
+	if compress {
+		c.Compress()
 	}
 	if err := errors.Join(source.Frames(ctx, c.Has.To, c.AppendFrames), c.Close()); err != nil {
 		return err

@@ -122,6 +122,8 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		Degraded:            replica(sample.Replica{Degradation: sample.Degradation{Step: 1}}),
 		LateTimers:          replica(sample.Replica{TimerOverdue: time.Minute}),
 		OldTransactions:     replica(sample.Replica{TransactionAge: time.Hour}),
+		ArchiveBehind:       replica(sample.Replica{Archive: sample.Archive{Waiting: 2 * time.Hour}}),
+		ArchiveFailing:      replica(sample.Replica{Archive: sample.Archive{Problem: "the bucket is down"}}),
 		OldBranches:         replica(sample.Replica{BranchAge: time.Hour, Branches: 1}),
 		RefusedSends:        replica(sample.Replica{RefusedRate: 0.1}),
 		AccessDenied:        replica(sample.Replica{Denial: "shop at 192.0.2.7"}),

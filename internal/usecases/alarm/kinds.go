@@ -28,6 +28,8 @@ const (
 	NoLeader             Kind = "no-leader"
 	ImportStalled        Kind = "import-stalled"
 	BackupAge            Kind = "backup-age"
+	ArchiveBehind        Kind = "archive-behind"
+	ArchiveFailing       Kind = "archive-failing"
 	RemovalStalled       Kind = "removal-stalled"
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
@@ -114,6 +116,10 @@ var kinds = []KindInfo{
 		"See `metaq import rocketmq status`; remove the cause and run `follow` or `switch` again, or abandon the import.", 600, 0, Warning},
 	{BackupAge, ofShard, "seconds", "The newest backup is old, so a disaster or a mistake would lose more than planned.",
 		"Run `metaq backup create`, and look at the job that should have done so. Disable the rule if you have stopped making backups.", 26 * 3600, 0, Warning},
+	{ArchiveBehind, ofShard, "seconds", "Messages have waited long for their upload. Their segments stay, so the disks may fill up.",
+		"See `metaq archive status`, and repair or speed up the bucket. If a disk fills first, `metaq archive give-up` deletes those messages.", 3600, 300, Warning},
+	{ArchiveFailing, ofShard, "", "The archive cannot be written or read, or an object is missing or damaged.",
+		"Remove the quoted cause. `metaq archive verify` names all broken objects.", 0, 60, Critical},
 	{RemovalStalled, ofShard, "seconds", "The removal of the shard takes long, because something is left on it.",
 		"Repeat `metaq cluster rebalance` with the same `--shards` to see what is left; give the former number to cancel it.", 7 * 24 * 3600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",

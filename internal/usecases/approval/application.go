@@ -132,7 +132,7 @@ func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, er
 	if !ok {
 		return Application{}, notFound(kind, name)
 	}
-	a := presented(r.Value)
+	a := s.withStorage(r.Value)
 	a.Usage = a.Measure(s.opts.Sample())
 	return a, nil
 }
@@ -150,7 +150,7 @@ func (s *Service) List(c *broker.Caller, q Query) (list []Application, next stri
 		if len(list) == q.limit() {
 			return list, last, nil
 		}
-		list, last = append(list, presented(r.Value)), r.Key
+		list, last = append(list, s.withStorage(r.Value)), r.Key
 	}
 	return list, "", nil
 }

@@ -142,7 +142,7 @@ func (r *Request) Check() error {
 // check is [Request.Check] with what no reviewer could grant on this server.
 func (s *Service) check(r *Request) error {
 	conf := s.b.Config()
-	switch kept := hours(conf.RetentionTime); {
+	switch kept := hours(conf.LongestRetention()); {
 	case r.Kind.check() == nil && s.reserved(r.Kind, r.Name):
 		return invalid("the %s %.255s belongs to the server or its tools, and needs no application", r.Kind, r.Name)
 	case r.Kind == Topic && r.RetentionHours > kept:
@@ -176,7 +176,7 @@ func hours(d time.Duration) int64 {
 	if d <= 0 {
 		return forEver
 	}
-	return int64(math.Ceil(d.Hours()))
+	return min(int64(math.Ceil(d.Hours())), forEver)
 }
 
 // checkRoom refuses an application that would be one record too many.
@@ -214,9 +214,8 @@ func (s *Service) factsOf(c *broker.Caller, r Request) *facts {
 	if r.Kind == Topic {
 		t, _ := s.b.CatalogTopic(r.Name)
 		t = t.Any()
-		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
 		f.Queues = cmp.Or(r.Queues, int64(t.WriteQueues), int64(s.b.Config().DefaultQueues))
-		f.RetentionHours = cmp.Or(r.RetentionHours, hours(cmp.Or(own, s.b.Config().RetentionTime)))
+		f.RetentionHours = s.retentionHours(&r)
 	}
 	return f
 }

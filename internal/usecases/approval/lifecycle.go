@@ -31,7 +31,7 @@ func (s *Service) change(ctx context.Context, c *broker.Caller, action string, k
 		return Application{}, err
 	}
 	s.opts.Settle(ctx)
-	return presented(a), nil
+	return s.withStorage(a), nil
 }
 
 func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old records.Row[Application], a *Application) error {

@@ -31,7 +31,7 @@ const (
 	Subscription Kind = "subscription" // of a consumer group to a topic of another owner
 )
 
-const retentionAttribute = "retention.time"
+const retentionAttribute = entry.AttributeRetentionTime
 
 var permitTables = map[Kind]records.Table[bool]{Topic: admission.TopicPermits, Group: admission.GroupPermits, Producer: admission.ProducerPermits}
 
@@ -199,7 +199,7 @@ func (s *Service) reconfigures(r *Request) bool {
 	case Topic:
 		t, ok := s.b.CatalogTopic(r.Name)
 		t = t.Any()
-		own, _ := time.ParseDuration(t.Attributes[retentionAttribute]) // 0 without one
+		own := entry.RetentionTime(t.Attributes)
 		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
 		limit := s.limitOf(r)
 		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && float64(limit) != limits.RateOf(t.Attributes).MessagesPerSecond())

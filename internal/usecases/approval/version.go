@@ -1,20 +1,25 @@
 package approval
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Cost is the load that a request declares. The values are floats because their products exceed 64 bits.
 type Cost struct {
-	Deliveries float64 `json:"deliveries_per_second" doc:"The rate, times the members of a group that broadcasts."`
-	Bytes      float64 `json:"bytes_per_second"`
+	Deliveries   float64 `json:"deliveries_per_second" doc:"The rate, times the members of a group that broadcasts."`
+	Bytes        float64 `json:"bytes_per_second"`
+	LogBytes     float64 `json:"log_bytes,omitempty" doc:"Of a topic: the bodies that each replica keeps, before compression."`
+	ArchiveBytes float64 `json:"archive_bytes,omitempty" doc:"Of a topic that is kept longer than the log: the bodies in the archive, before compression."`
 }
 
 // Cost computes the load that the request declares.
@@ -23,7 +28,26 @@ func (r *Request) Cost() Cost {
 	if r.Broadcast {
 		deliveries *= float64(r.Members)
 	}
-	return Cost{deliveries, deliveries * float64(r.MessageBytes)}
+	return Cost{Deliveries: deliveries, Bytes: deliveries * float64(r.MessageBytes)}
+}
+
+// withStorage adds what the retention of a topic costs. The log keeps the bytes of all topics equally long.
+func (s *Service) withStorage(a Application) Application {
+	if a = presented(a); a.Kind != Topic {
+		return a
+	}
+	conf, kept := s.b.Config(), s.retentionHours(&a.Request)
+	a.Cost.LogBytes = a.Cost.Bytes * conf.RetentionTime.Seconds()
+	if kept > hours(conf.RetentionTime) && conf.Archive != nil {
+		a.Cost.ArchiveBytes = a.Cost.Bytes * float64(kept) * time.Hour.Seconds()
+	}
+	return a
+}
+
+// retentionHours is how long the topic of a request will keep its messages.
+func (s *Service) retentionHours(r *Request) int64 {
+	t, _ := s.b.CatalogTopic(r.Name)
+	return cmp.Or(r.RetentionHours, hours(cmp.Or(entry.RetentionTime(t.Any().Attributes), s.b.Config().RetentionTime)))
 }
 
 // Difference is a field in which a request differs from an earlier one.

@@ -3,8 +3,10 @@ package approval
 import (
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/broker/sample"
 )
 
@@ -17,7 +19,7 @@ func caches(rate, members int64) Request {
 func TestADecisionIsBoundToTheVersionThatWasRead(t *testing.T) {
 	r, ctx := newRig(t)
 	seen := r.is(Pending)(r.Apply(ctx, ada, caches(200, 80)))
-	require.Equal(t, Cost{16_000, 16_000 * 1024}, seen.Cost)
+	require.Equal(t, Cost{Deliveries: 16_000, Bytes: 16_000 * 1024}, seen.Cost)
 	require.Equal(t, seen.Version, r.is(Pending)(r.Apply(ctx, ada, caches(200, 80))).Version, "the same request is the same version")
 
 	changed := r.is(Pending)(r.Apply(ctx, ada, caches(9000, 5000)))
@@ -84,4 +86,17 @@ func (r *rig) approveAsRead(kind Kind, name string) (Application, error) {
 	a, err := r.Get(root, kind, name)
 	require.NoError(r.t, err)
 	return r.Approve(r.t.Context(), root, kind, name, Verdict{Version: a.Version})
+}
+
+func TestTheCostOfATopicIncludesItsRetention(t *testing.T) {
+	r, ctx := newRig(t)
+	q := request(Topic, "audit", 10)
+	q.RetentionHours = 30 * 24
+	r.refused("retention-time")(r.Apply(ctx, ada, q))
+
+	conf := *r.b.Config()
+	conf.Archive = place.Folder(vfs.NewMem(), "archive")
+	r.b.Configure(conf)
+	const daily = 10 * 1024 * 86_400
+	require.Equal(t, Cost{Deliveries: 10, Bytes: 10 * 1024, LogBytes: 3 * daily, ArchiveBytes: 30 * daily}, r.is(Approved)(r.Apply(ctx, ada, q)).Cost)
 }

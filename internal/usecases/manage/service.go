@@ -29,6 +29,8 @@ type Options struct {
 	// ForgetShard deletes the settings of a shard that is dropped. Remaining lists what delays the removal of a shard; nil if the shard stays.
 	ForgetShard func(ctx context.Context, shard string) error
 	Remaining   func(shard string) []string
+	// Owner is that of a topic; empty if it has none.
+	Owner func(topic string) string
 }
 
 // Service has the use cases. Its methods may block, and be called by any goroutine.

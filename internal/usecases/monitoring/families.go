@@ -63,7 +63,7 @@ const (
 
 // families are all metrics, in the order of the documentation.
 var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), removalFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
-	connectionFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
+	connectionFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.
@@ -258,7 +258,8 @@ func logFamilies() []family {
 		position("metaq_log_ring_bytes", "Size of the memory that holds the newest part of the log (ring-bytes).",
 			func(_ *shard.Shard, l *commitlog.Log) float64 { return float64(l.RingBytes()) }),
 		now(aboutLog, "metaq_log_segments", "Segments of the log.", func(s *scrape) float64 { return float64(len(s.segments)) }),
-		now(aboutLog, "metaq_log_segment_bytes", "Bytes of all segments of the log.", func(s *scrape) (n float64) {
+		now(aboutLog, "metaq_log_disk_bytes", "Disk space of the log, with compression and preallocation.", func(s *scrape) float64 { return float64(s.broker.Shard().Log().DiskBytes()) }),
+		now(aboutLog, "metaq_log_segment_bytes", "Bytes of all segments of the log, before compression.", func(s *scrape) (n float64) {
 			for _, seg := range s.segments {
 				n += float64(seg.Size)
 			}

@@ -96,7 +96,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	text := ask(e).Body.String()
 	require.Contains(t, text, `metaq_takeover_unsalvaged_shards{cluster="DefaultCluster"} 1`)
 	require.Contains(t, text, `metaq_standby_lag_seconds{region="west",shard="broker-a",standby="d:10911"} 2`)
-	all := text + scrapeOfAFlood(t)
+	all := text + scrapeOfAFlood(t) + scrapeOfAnArchive(t)
 	for _, f := range families {
 		require.Contains(t, all, "# HELP "+f.name+" ")
 		require.Contains(t, all, "# TYPE "+f.name+" "+f.kind.String())

@@ -58,6 +58,16 @@ var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s
 	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
 	r := s.Sampler.Count(ctx)
 	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t })
+	archived, err := s.Archive.Topics()
+	if err != nil {
+		return c, err
+	}
+	for _, t := range archived {
+		if stored := r.Topic(t.Topic); t.Objects > 0 || stored != nil && stored.Stored > 0 {
+			c.Permanent = append(c.Permanent, "topic "+t.Topic+" is archived, and has messages there")
+		}
+	}
+	c.pend(s.Archive.Health().Expired, "%d expired objects of the archive are not deleted yet (archive-grace)")
 	c.Spools, c.Salvaged = s.Spooled.Spools(), s.Salvager.Records()
 	c.Permanent, c.Pending = shorten(c.Permanent), shorten(c.Pending)
 	return c, ctx.Err() // after the end of ctx, the reading may be an old one

@@ -141,7 +141,7 @@ def add_imports(program: str, host: str, folder: Path) -> None:
 
 
 def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12, 14 and 15, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12 and 14 to 17, keeps the administrator's password, and returns the session."""
     host = hosts[0]
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
@@ -174,6 +174,13 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         run("cluster config packed-records=on")
         time.sleep(5)  # until all nodes pack
         send_batch(host)
+    if number >= 17:
+        run("cluster config compress-after=1s")
+    if number >= 16:
+        run("topic create archived --queues 1 --broker broker-a --attribute retention.time=forever")
+        run("message send --topic archived --count 700 --body " + "a" * 50_000)  # enough to be uploaded at once
+        time.sleep(15)
+        assert "all whole" in run("archive verify")
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
@@ -229,9 +236,11 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
     sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
     kafka = [f"--kafka-port={KAFKA_PORT}"] if number >= 14 else []
+    archive = [f"--set=archive={folder / 'archive'}"] if number >= 16 else []
     (folder / hosts[0]).mkdir()
     subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
-    lines = [[program, "server", "--data", str(folder / host), "--bind", host, f"--broker-port={PORT}", *FLAGS, *kafka, *join, *sites[host]] for host in hosts]
+    flags = [f"--broker-port={PORT}", *FLAGS, *kafka, *archive, *join]
+    lines = [[program, "server", "--data", str(folder / host), "--bind", host, *flags, *sites[host]] for host in hosts]
     servers = [subprocess.Popen(line) for line in lines]
     try:
         time.sleep(15)  # until all nodes vote
@@ -253,6 +262,8 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
             server.wait()
     for host in hosts:
         subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}-{host}.tar.zst", "-C", folder / host, "."], check=True)
+    if archive:
+        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}.archive.tar.zst", "-C", folder / "archive", "."], check=True)
 
 
 with tempfile.TemporaryDirectory() as temporary:

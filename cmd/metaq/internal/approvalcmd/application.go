@@ -140,6 +140,9 @@ func describeReview(c cli.Call, a *approval.Application) {
 	}
 	cli.Done(c.Cmd, "request: %s", request)
 	cli.Done(c.Cmd, "cost: %.0f deliveries and %.1f MiB a second", cost.Deliveries, cost.Bytes/(1<<20))
+	if a.Cost.LogBytes > 0 {
+		cli.Done(c.Cmd, "retention: bodies of %.1f GiB on each replica and %.1f GiB in the archive, before compression", a.Cost.LogBytes/(1<<30), a.Cost.ArchiveBytes/(1<<30))
+	}
 	if list := a.DifferencesFrom(a.Superseded); len(list) > 0 {
 		cli.Done(c.Cmd, "changed while it waited: %s", approval.DescribeDifferences(list))
 	}

@@ -40,9 +40,9 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 		a := &archive.Archive{Place: p, Progress: func(done, total int64) {
 			switch since := time.Since(shown); {
 			case line.Live() && since > livePeriod:
-				line.Set("%s %s %s of %s", doing, cli.Bar(float64(done)/float64(max(total, 1))), size(done), size(total))
+				line.Set("%s %s %s of %s", doing, cli.Bar(float64(done)/float64(max(total, 1))), cli.Size(done), cli.Size(total))
 			case since > printPeriod:
-				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s of %s\n", doing, size(done), size(total))
+				fmt.Fprintf(cmd.ErrOrStderr(), "%s: %s of %s\n", doing, cli.Size(done), cli.Size(total))
 			default:
 				return
 			}
@@ -53,14 +53,6 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 			return run(ctx, a, line)
 		})
 	}
-}
-
-func size(bytes int64) string {
-	n, unit := float64(bytes)/(1<<10), 0
-	for ; n >= 1<<10 && unit < 4; unit++ {
-		n /= 1 << 10
-	}
-	return fmt.Sprintf("%.1f %ciB", n, "KMGTP"[unit])
 }
 
 func moment(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") }

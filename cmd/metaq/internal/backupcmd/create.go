@@ -50,7 +50,7 @@ func explain(ctx context.Context, err error, made archive.Created) error {
 	if made.Copied == 0 {
 		return err
 	}
-	return fmt.Errorf("%w\nearlier backups are unchanged, and the same command goes on behind the %s that it has copied", err, size(made.Copied))
+	return fmt.Errorf("%w\nearlier backups are unchanged, and the same command goes on behind the %s that it has copied", err, cli.Size(made.Copied))
 }
 
 // finish deletes old backups, and prints the result.
@@ -67,6 +67,6 @@ func finish(ctx context.Context, cmd *cobra.Command, format cli.Format, a *archi
 		}
 	}
 	g := cli.Grid{Header: []any{"BACKUP", "SHARDS", "SIZE", "COPIED", "UPLOADED", "OLD ONES DELETED"}}
-	g.Add(result.ID, result.Shards, size(result.Bytes), size(made.Copied), size(made.Uploaded), result.Deleted)
+	g.Add(result.ID, result.Shards, cli.Size(result.Bytes), cli.Size(made.Copied), cli.Size(made.Uploaded), result.Deleted)
 	return cli.Print(cmd, format, result, g)
 }

@@ -36,7 +36,7 @@ func newList() *cobra.Command {
 				if list = append(list, s); !s.Since.IsZero() {
 					since = moment(s.Since)
 				}
-				g.Add(id, since, moment(s.Time), s.Shards, size(s.Bytes), size(s.StoredBytes), "-")
+				g.Add(id, since, moment(s.Time), s.Shards, cli.Size(s.Bytes), cli.Size(s.StoredBytes), "-")
 			}
 			if m := a.Unfinished(ctx); m != nil && (len(ids) == 0 || m.ID() > ids[len(ids)-1]) {
 				cli.Done(cmd, "a backup of %s is unfinished: it still runs, or `metaq backup create` goes on with it", moment(m.Time))

@@ -64,3 +64,12 @@ func ParseMoment(text string, now time.Time) (ms int64, err error) {
 	}
 	return 0, Usagef("time %q: it is a date like 2026-11-30T12:00, how long ago like 90m, or milliseconds since 1970", text)
 }
+
+// Size is bytes for people, with one decimal.
+func Size(bytes int64) string {
+	n, unit := float64(bytes)/(1<<10), 0
+	for ; n >= 1<<10 && unit < 4; unit++ {
+		n /= 1 << 10
+	}
+	return fmt.Sprintf("%.1f %ciB", n, "KMGTP"[unit])
+}

@@ -77,7 +77,7 @@ func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
 	}
 	if g.Marks {
 		if _, err := conn.Write([]byte{helloUnderstood}); err == nil && keep() {
-			n.tellMarks(conn, &g)
+			n.tellMarks(conn, &g, n.b.Shard(), n.b.Leader)
 		}
 		return
 	}

@@ -16,11 +16,16 @@ import (
 // none is a position behind all records.
 const none = message.Position(math.MaxInt64)
 
-// take notes that messages are popped. The first of them lies before the others.
-func (v *View) take(places []byte) {
-	if first, rest := (entry.Place{}).Next(places); rest != nil {
-		v.taken = min(v.taken, first.Position)
+// take notes that messages of a topic are popped. The first of them lies before the others. Those in the archive need no segment.
+func (v *View) take(topic, places []byte) {
+	first, rest := (entry.Place{}).Next(places)
+	if rest == nil || first.Position >= v.taken {
+		return
 	}
+	if v.Archived != nil {
+		first.Position = max(first.Position, v.Archived(topic))
+	}
+	v.taken = min(v.taken, first.Position)
 }
 
 // Taken implements [shard.Taker].

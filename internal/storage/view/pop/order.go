@@ -61,7 +61,7 @@ func (v *View) popInOrder(q *queue, r *entry.RawPop, p *entry.Popped) bool {
 	if o != nil {
 		v.gone(o.all, o.all, o.places) // and is out again
 	} else {
-		v.take(p.Places)
+		v.take(r.Topic, p.Places)
 	}
 	q.order = n
 	q.mark()

@@ -12,7 +12,11 @@ import (
 func (*View) Lasting() []string { return []string{string([]byte{prefix})} }
 
 // Reset implements shard.Restorer.
-func (v *View) Reset() { *v = *New(v.offsets) }
+func (v *View) Reset() {
+	archived := v.Archived
+	*v = *New(v.offsets)
+	v.Archived = archived
+}
 
 // Truncate implements shard.Truncater.
 func (v *View) Truncate(end message.Position) {

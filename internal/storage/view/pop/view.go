@@ -16,6 +16,9 @@ type Offsets interface {
 
 // View is what is popped.
 type View struct {
+	// Archived, if set, gives the position before which the messages of a topic are in the archive.
+	Archived func(topic []byte) message.Position
+
 	offsets Offsets
 	groups  map[string]map[string]*table // group → topic → what is out; tables may be empty
 	out     int                          // messages, but for those popped in order
@@ -133,7 +136,7 @@ func (v *View) foldPop(r *entry.RawPop) {
 				l.first, l.popped, l.due = r.Time, r.Time, r.Time+r.Invisible
 				l.places = append(l.places[:0], p.Places...)
 				q.add(l)
-				v.take(p.Places)
+				v.take(r.Topic, p.Places)
 			}
 		}
 		if !done {

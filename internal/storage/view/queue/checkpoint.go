@@ -92,7 +92,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 }
 
 func (q *Queue) change() change {
-	c := change{q: q, end: q.end, min: q.Min(), recent: slices.Clip(q.recent), compactedTo: q.compactedTo, left: q.left}
+	c := change{q: q, end: q.end, min: q.Indexed(), recent: slices.Clip(q.recent), compactedTo: q.compactedTo, left: q.left}
 	c.from = int64(max(q.persisted, c.min) / chunkEntries) // what is given up is not written any more
 	if len(q.mem) == 0 {                                   // only its smallest offset has changed
 		return c

@@ -48,7 +48,8 @@ type Queue struct {
 	newest    *chunk  // the last of mem; nil when that is empty
 	recent    []Entry // not in the store yet, of a queue that has no chunks
 	ahead     atomic.Pointer[ahead]
-	min       atomic.Int64 // smallest offset that can be read; only grows, see raise
+	min       atomic.Int64 // smallest offset of the index; only grows, see raise
+	archived  atomic.Int64 // one more than the smallest offset in the archive; 0 if that has none
 	minFor    atomic.Int64 // start of the log that min was found for
 	bytes     int64        // of the messages that this process has indexed
 
@@ -58,6 +59,9 @@ type Queue struct {
 	next message.QueueOffset // belongs to the tail's holder: next offset to be assigned
 	term uint64              // likewise: the leadership that next is good for
 }
+
+// Topic is the queue's topic. Its name needs no lock.
+func (q *Queue) Topic() *Topic { return q.topic }
 
 // ID is the queue's number in its topic.
 func (q *Queue) ID() int32 { return q.id }
@@ -127,7 +131,7 @@ func (q *Queue) grow(no int64) error {
 		if err != nil {
 			return fmt.Errorf("index of %s queue %d, chunk %d: %w", q.topic.Name, q.id, no, err)
 		}
-		if want := int(q.end % chunkEntries); found < want && q.Min() >= q.end { // what was there is gone, and need not be in the store: see startAt
+		if want := int(q.end % chunkEntries); found < want && q.Indexed() >= q.end { // what was there is gone, and need not be in the store: see startAt
 			clear(c[:]) // all of it, because packed positions must ascend
 		} else if found < want {
 			return fmt.Errorf("%w: index of %s queue %d: chunk %d has %d entries instead of %d", kv.ErrDamaged, q.topic.Name, q.id, no, found, want)
@@ -163,6 +167,9 @@ func (q *Queue) Read(from message.QueueOffset, dst []Entry) (int, error) {
 	}
 	if q.topic.kind != dense {
 		return q.recently(from, dst)
+	}
+	if from < q.Indexed() && q.Archived() {
+		return 0, ErrCold
 	}
 	no := int64(from/chunkEntries) - q.firstNo
 	if len(q.mem) == 0 || no < 0 {

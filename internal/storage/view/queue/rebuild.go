@@ -38,7 +38,7 @@ func (v *View) Refold() {
 	v.known = nil
 	for _, t := range v.topics {
 		for _, q := range t.Queues {
-			v.known = append(v.known, known{q, q.end, q.Min(), q.compactedTo, q.left})
+			v.known = append(v.known, known{q, q.end, q.Indexed(), q.compactedTo, q.left})
 			q.end, q.persisted, q.compactedTo, q.left = 0, 0, 0, 0
 			q.min.Store(0)
 		}

@@ -15,6 +15,9 @@ type Stored struct {
 	end message.QueueOffset // entries before it are in the store
 }
 
+// Queue is the queue that is read.
+func (s Stored) Queue() *Queue { return s.q }
+
 // End is the offset up to which the store has everything.
 func (s Stored) End() message.QueueOffset { return s.end }
 
@@ -58,8 +61,27 @@ func (s Stored) scan(no int64, fn func(packed []byte) bool) error {
 	})
 }
 
-// Min is the smallest offset whose message retention has left.
-func (q *Queue) Min() message.QueueOffset { return message.QueueOffset(q.min.Load()) }
+// Min is the smallest offset whose message retention has left, in the log or in the archive. It needs no lock, nor do the next two.
+func (q *Queue) Min() message.QueueOffset {
+	if archived := q.archived.Load(); archived > 0 {
+		return min(message.QueueOffset(archived-1), q.Indexed())
+	}
+	return q.Indexed()
+}
+
+// Indexed is the smallest offset that the index has. Earlier messages are in the archive, or gone.
+func (q *Queue) Indexed() message.QueueOffset { return message.QueueOffset(q.min.Load()) }
+
+// Archived says whether the archive has messages of the queue.
+func (q *Queue) Archived() bool { return q.archived.Load() > 0 }
+
+// SetArchived says which offsets the archive has. The view does not store that.
+func (q *Queue) SetArchived(from, end message.QueueOffset) {
+	if from >= end || q.topic.kind != dense {
+		from = -1
+	}
+	q.archived.Store(int64(from) + 1)
+}
 
 // raise makes the smallest offset at least off. What is before it leaves the store with the next checkpoint.
 func (q *Queue) raise(off message.QueueOffset) {
@@ -90,8 +112,8 @@ func (v *View) dropStored(q *Queue, before int64) {
 func (v *View) Bounds() (out []Bound) {
 	for _, t := range v.topics {
 		for _, q := range t.Queues {
-			if !q.Compacted() && q.end > q.Min() && q.minFor.Load() != int64(v.start) {
-				out = append(out, Bound{q: q, start: v.start, min: q.Min(), end: q.end, stored: q.Stored()})
+			if !q.Compacted() && q.end > q.Indexed() && q.minFor.Load() != int64(v.start) {
+				out = append(out, Bound{q: q, start: v.start, min: q.Indexed(), end: q.end, stored: q.Stored()})
 			}
 		}
 	}

@@ -1,0 +1,13 @@
+package sample
+
+import "time"
+
+// Archive is how the archive of a shard gets on. Only the leader says what waits, and why.
+type Archive struct {
+	Topics         int           // that have been archived
+	Bytes, Objects int64         // that have not expired
+	Expired        int64         // objects in their grace period
+	Waiting        time.Duration // since the oldest segment with messages to upload was filled
+	Holds          bool          // retention waits for an upload
+	Problem        string        // why the last upload, deletion or read has failed
+}

@@ -1,0 +1,112 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/units"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+func (v *view) storage() (*ui.Page, error) {
+	status, err := v.Manage.ArchiveStatus(v.ctx, v.caller)
+	topics, errTopics := v.Manage.TopicSpaces(v.ctx, v.caller, v.paging())
+	if err = cmp.Or(err, errTopics); err != nil {
+		return nil, err
+	}
+	p := v.LivePage("Storage", "What topics take on the disks and in the archive.")
+	address := kit.Mono(status.Address)
+	if status.Address == "" {
+		address = kit.Text(v.T("None: no topic is kept longer than the log"))
+	}
+	if slices.ContainsFunc(status.Shards, func(s manage.ShardArchive) bool { return s.Holds }) {
+		p.Add(ui.Notice{
+			Tone: ui.Warn, Title: v.T("Old segments stay on the disks until the archive has their messages."),
+			Actions: []ui.Link{v.button(admission.RecoverShard, ui.Bad, "Give up these messages", at("storage", "give-up"))},
+		})
+	}
+	totals := ui.Facts{v.Fact("Archive", address), v.Fact("On each replica", bytesOf(status.DiskBytes)), v.Fact("In the archive", bytesOf(status.ArchiveBytes))}
+	return p.Add(v.missing(status.Missing), v.Card("Total", totals), v.Card("Shards", v.shardSpace(status.Shards)),
+		v.Card("Topics", v.Continued(v.topicSpace(topics.Items), topics.Next, topics.Total)), v.Card("Owners", v.ownerSpace(status.Owners))), nil
+}
+
+func bytesOf(n int64) ui.Cell { return kit.Figure(kit.Size(float64(n))) }
+
+func (v *view) shardSpace(list []manage.ShardArchive) *ui.Table {
+	t := v.Table("Shard", "Without compression", "On each replica", "In the archive", "Waits for upload", "State")
+	for _, s := range list {
+		state, waiting := v.Badge(ui.Neutral, "Working"), kit.Figure("")
+		if s.Problem != "" {
+			state = v.Badge(ui.Bad, "Failing").Noting(s.Problem)
+		}
+		if s.WaitingSeconds > 0 {
+			waiting = kit.Figure(v.Duration(s.WaitingSeconds))
+		}
+		t.Add(kit.Text(s.Shard), bytesOf(s.LogBytes), bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), waiting, state)
+	}
+	return t
+}
+
+func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
+	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "In the archive", "Oldest archived message")
+	t.Empty = v.Empty("No topic has messages.", "metaq archive topics")
+	for _, s := range list {
+		oldest := kit.Text("")
+		if !s.Oldest.IsZero() {
+			oldest = v.When(s.Oldest)
+		}
+		t.Add(kit.Text(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text(s.Owner), v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention})), bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
+	}
+	return t
+}
+
+func (v *view) ownerSpace(list []manage.OwnerSpace) *ui.Table {
+	t := v.Table("Owner", "Topics", "On each replica", "In the archive")
+	t.Empty = v.Empty("No topic has messages.", "metaq archive status")
+	for _, o := range kit.Paged(v.Kit, t, "owners", kit.CardRows, list) {
+		t.Add(kit.Text(cmp.Or(o.Owner, v.T("Without an owner"))), kit.Number(o.Topics), bytesOf(o.DiskBytes), optional(o.ArchiveBytes, kit.Size))
+	}
+	return t
+}
+
+func (v *view) giveUpUnarchived() (*action, error) {
+	lost, err := v.Manage.GiveUpUnarchived(v.ctx, v.caller, manage.GiveUpRequest{DryRun: true})
+	t := v.Table("Topic", "Messages")
+	t.Empty = v.Empty("No segment stays for the archive.", "metaq archive status")
+	for _, topic := range slices.Sorted(maps.Keys(lost.Messages)) {
+		t.Add(kit.Text(topic), kit.Number(lost.Messages[topic]))
+	}
+	return &action{
+		title: v.T("Give up these messages"), back: at("storage"), danger: true, preview: []ui.Block{t}, undo: v.T("This cannot be undone."),
+		effect: v.T("Deletes the old segments although the archive lacks their messages. What it has stays, and later messages are archived as before."),
+		do: func() error {
+			_, err := v.Manage.GiveUpUnarchived(v.ctx, v.caller, manage.GiveUpRequest{})
+			return err
+		},
+	}, err
+}
+
+func (v *view) retention(attributes map[string]string) ui.Cell {
+	return v.keptFor(attributes[entry.AttributeCleanup] == entry.Compaction, entry.RetentionTime(attributes))
+}
+
+// keptFor is a topic's own time if that is shorter than the server's, or if there is an archive.
+func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
+	if compacted {
+		return kit.Text(v.T("The newest of each key, for ever"))
+	}
+	kept, _ := units.ParseDuration(v.setting("retention-time").Value)
+	if own > 0 && (own < kept || v.setting("archive").Value != "") {
+		kept = own
+	}
+	if kept == entry.Forever {
+		return kit.Text(v.T("For ever"))
+	}
+	return kit.Text(v.Duration(kept.Seconds()))
+}

@@ -1,0 +1,25 @@
+package httpapi
+
+import (
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+func (a *API) archiveRoutes(r routes) {
+	m := a.opts.Manage
+	route(r, "GET /archive", "get-archive", "Show what the logs and the archive hold, and what waits for upload",
+		func(ctx context.Context, c *broker.Caller, _ *none) (manage.ArchiveStatus, error) {
+			return m.ArchiveStatus(ctx, c)
+		})
+	route(r, "GET /archive/topics", "list-topic-space", "List what topics take on the disk and in the archive", direct(m.TopicSpaces))
+	route(r, "POST /archive/verify", "verify-archive", "Read and check the next objects of the archive",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.VerifyRequest }) (manage.VerifyStep, error) {
+			return m.VerifyArchive(ctx, c, in.Body)
+		})
+	route(r, "POST /archive/give-up", "give-up-unarchived", "Delete old messages that the archive still lacks",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.GiveUpRequest }) (manage.GivenUp, error) {
+			return m.GiveUpUnarchived(ctx, c, in.Body)
+		})
+}

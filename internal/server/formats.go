@@ -1,0 +1,70 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+)
+
+// formatFeature is a way to store the log that needs a data format. With the value auto it is on if the data have that format.
+type formatFeature struct {
+	on     atomic.Bool
+	warned bool
+}
+
+// runFormats follows the settings packed-records and compress-after, the upgrades of other nodes, and the format that they have raised.
+func (n *Server) runFormats(ctx context.Context) error {
+	for period.Sleep(ctx, time.Second) {
+		n.decideFormats()
+	}
+	return nil
+}
+
+func (n *Server) decideFormats() {
+	s := n.settings()
+	n.decide(&n.packing, entry.FormatPacked, s.PackedRecords == daemon.PackingAuto, s.PackedRecords == daemon.PackingOff, "packed-records")
+	n.decide(&n.compression, entry.FormatCompressed, s.CompressAfter == daemon.CompressAuto, s.CompressAfter == 0, "compress-after")
+}
+
+func (n *Server) decide(f *formatFeature, format int, auto, off bool, setting string) {
+	allowed := n.dataFormat() >= format
+	if !allowed && !off && (!auto || n.founded) {
+		var err error
+		if n.raise != nil {
+			err = n.raise(format)
+		}
+		if allowed = err == nil; !allowed && (!auto || !errors.Is(err, shard.ErrOlderMember)) && !f.warned {
+			f.warned = true
+			n.log.Warn("a setting has no effect yet, because it needs a newer data format", "setting", setting, "error", err)
+		}
+	}
+	f.on.Store(allowed && !off)
+}
+
+// compressAfter is the age at which segments are compressed; 0 if they are not.
+func (n *Server) compressAfter(setting time.Duration) time.Duration {
+	switch {
+	case !n.compression.on.Load():
+		return 0
+	case setting == daemon.CompressAuto:
+		return time.Hour
+	}
+	return setting
+}
+
+// dataFormat is what the node's data need; 0 if there is no folder to say so.
+func (n *Server) dataFormat() int {
+	switch {
+	case n.cluster != nil:
+		return n.cluster.DataFormat()
+	case n.data != nil:
+		return n.data.Format()
+	}
+	return 0
+}

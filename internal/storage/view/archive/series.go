@@ -1,0 +1,112 @@
+package archive
+
+import (
+	"slices"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Series is the objects of one topic. Its JSON is part of the on-disk format. It must not be changed.
+type Series struct {
+	ID      uint64 `json:"id"`
+	Topic   string `json:"topic"`
+	Deleted bool   `json:"deleted,omitempty"` // the topic
+
+	// The objects from First on exist, those from Live on have not expired, and Next is the number of the next one.
+	First int64 `json:"first"`
+	Live  int64 `json:"live"`
+	Next  int64 `json:"next"`
+	// Own is the first number that this cluster may delete; earlier objects belong to the original of a restored copy.
+	Own      int64    `json:"own,omitempty"`
+	Expiries []Expiry `json:"expiries,omitempty"` // of the objects between First and Live, the oldest first
+
+	Bytes    int64            `json:"bytes"` // of the live objects
+	Messages int64            `json:"messages"`
+	Last     message.Position `json:"last"` // of the newest message
+	Queues   []Range          `json:"queues"`
+}
+
+// Range is the offsets of a queue that are read from the archive. It is empty unless From is less than End.
+type Range struct {
+	From message.QueueOffset `json:"from"`
+	End  message.QueueOffset `json:"end"`
+}
+
+// Moment is the place and time of a command.
+type Moment struct {
+	Position message.Position `json:"position"`
+	Time     int64            `json:"time"`
+}
+
+// Expiry says when the objects before a number have expired.
+type Expiry struct {
+	Moment
+	Before int64 `json:"before"`
+}
+
+// Queue is the range of a queue. s may be nil.
+func (s *Series) Queue(id int32) Range {
+	if s == nil || int(id) >= len(s.Queues) {
+		return Range{}
+	}
+	return s.Queues[id]
+}
+
+// Reaches says whether any queue reaches into an object of the series, or into one before it.
+func (s *Series) Reaches(o *entry.Object) bool {
+	return slices.ContainsFunc(o.Ends, func(end entry.QueueAt) bool { return end.Offset > s.Queue(end.Queue).From })
+}
+
+// EndOf is the offset of a queue behind its messages in an object of a series, and in those before it.
+func EndOf(o *entry.Object, queue int32) message.QueueOffset {
+	if int(queue) >= len(o.Ends) {
+		return 0
+	}
+	return o.Ends[queue].Offset
+}
+
+func (s *Series) clone() *Series {
+	next := *s
+	next.Queues, next.Expiries = slices.Clone(s.Queues), slices.Clone(s.Expiries)
+	return &next
+}
+
+// maxQueues is what the queues' view allows.
+const maxQueues = 1 << 16
+
+// queue returns a range to change, of a series that is not published yet.
+func (s *Series) queue(id int32) *Range {
+	if id < 0 || id >= maxQueues {
+		return new(Range)
+	}
+	for int(id) >= len(s.Queues) {
+		s.Queues = append(s.Queues, Range{})
+	}
+	return &s.Queues[id]
+}
+
+// add appends an object, and returns its row, which has the ends of all queues so that rows can be searched by offset.
+func (s *Series) add(c *entry.AddObject) *entry.Object {
+	for _, start := range c.Starts {
+		if r := s.queue(start.Queue); r.From >= r.End {
+			r.From = max(r.From, start.Offset)
+		}
+	}
+	for _, end := range c.Object.Ends {
+		s.queue(end.Queue).End = end.Offset
+	}
+	row := c.Object
+	row.Ends = make([]entry.QueueAt, len(s.Queues))
+	for id, r := range s.Queues {
+		row.Ends[id] = entry.QueueAt{Queue: int32(id), Offset: r.End}
+	}
+	s.Next, s.Last, s.Bytes, s.Messages = s.Next+1, row.Last, s.Bytes+row.Bytes, s.Messages+row.Messages
+	return &row
+}
+
+func (s *Series) expire(before int64, at Moment) {
+	if before > s.Live {
+		s.Live, s.Expiries = before, append(s.Expiries, Expiry{at, before})
+	}
+}

@@ -1,0 +1,261 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// Space is what messages take.
+type Space struct {
+	DiskBytes    int64 `json:"disk_bytes" doc:"On each replica, in all shards together. Topics share the log, so that of a topic is an estimate."`
+	ArchiveBytes int64 `json:"archive_bytes"`
+	Objects      int64 `json:"objects" doc:"In the archive, without expired ones."`
+}
+
+func (s *Space) add(o Space) {
+	s.DiskBytes, s.ArchiveBytes, s.Objects = s.DiskBytes+o.DiskBytes, s.ArchiveBytes+o.ArchiveBytes, s.Objects+o.Objects
+}
+
+// ArchiveStatus is the archive of a cluster.
+type ArchiveStatus struct {
+	Address string `json:"address,omitempty" doc:"Absent if the setting archive is empty."`
+	Space
+	Shards  []ShardArchive `json:"shards"`
+	Owners  []OwnerSpace   `json:"owners" doc:"The largest first. Topics without an owner have the empty name."`
+	Missing []string       `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+// ShardArchive is the archive of a shard.
+type ShardArchive struct {
+	Shard string `json:"shard"`
+	Space
+	LogBytes       int64   `json:"log_bytes" doc:"What the log would take without compression."`
+	Expired        int64   `json:"expired_objects" doc:"Objects that are deleted when archive-grace is over."`
+	WaitingSeconds float64 `json:"waiting_seconds" doc:"Since the oldest segment with messages to upload was filled."`
+	Holds          bool    `json:"holds_log,omitempty" doc:"Segments that are due stay, because the archive lacks their messages."`
+	Problem        string  `json:"problem,omitempty" doc:"Why the last upload, deletion or read has failed."`
+}
+
+// OwnerSpace is the space of an owner's topics.
+type OwnerSpace struct {
+	Owner  string `json:"owner"`
+	Topics int    `json:"topics"`
+	Space
+}
+
+// TopicSpace is the space of a topic.
+type TopicSpace struct {
+	Topic     string `json:"topic"`
+	Owner     string `json:"owner,omitempty"`
+	Retention string `json:"retention,omitempty" doc:"Its attribute retention.time."`
+	Compacted bool   `json:"compacted,omitempty"`
+	Archived  bool   `json:"archived,omitempty" doc:"It is kept longer than the log, or still has objects."`
+	Space
+	Inherited int64     `json:"inherited_objects,omitempty" doc:"Objects of the cluster that this one is a restored copy of. They are never deleted from here."`
+	Oldest    time.Time `json:"oldest,omitzero" doc:"The store time of the first message in the archive."`
+}
+
+type shardSpace struct {
+	ShardArchive
+	Topics []TopicSpace
+	Newest string
+}
+
+var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ struct{}) (out shardSpace, _ error) {
+	stored, err := s.Archive.Topics()
+	if err != nil {
+		return out, err
+	}
+	h := s.Archive.Health()
+	out.ShardArchive = ShardArchive{Shard: s.Name, Space: Space{0, h.Bytes, h.Objects}, Expired: h.Expired, WaitingSeconds: h.Waiting.Seconds(), Holds: h.Holds, Problem: h.Problem}
+	for _, segment := range s.Shard().Log().Segments() {
+		out.LogBytes, out.DiskBytes = out.LogBytes+segment.Used, out.DiskBytes+min(segment.DiskBytes, segment.Used)
+	}
+	topics, records := s.Sampler.Recent(ctx).Topics, int64(0)
+	for i := range topics {
+		records += topics[i].Size.Bytes
+	}
+	// Records count with their classic size, and the log also has commands and deleted topics.
+	share := float64(out.DiskBytes) / float64(max(records, out.LogBytes, 1))
+	for i := range topics {
+		if t := &topics[i]; t.Size.Bytes > 0 {
+			out.Topics = append(out.Topics, TopicSpace{Topic: t.Name, Space: Space{DiskBytes: int64(share * float64(t.Size.Bytes))}})
+		}
+	}
+	for _, t := range stored {
+		one := TopicSpace{Topic: t.Topic, Archived: true, Space: Space{0, t.Bytes, t.Objects}, Inherited: t.Inherited}
+		if t.Objects > 0 {
+			one.Oldest = time.UnixMilli(t.Oldest).UTC()
+		}
+		out.Topics = append(out.Topics, one)
+	}
+	out.Newest = s.Archive.Newest()
+	return out, nil
+})
+
+// topicSpaces sums the topics of all shards, the largest first.
+func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {
+	sums := map[string]TopicSpace{}
+	for i := range shards {
+		for _, t := range shards[i].Topics {
+			sum := sums[t.Topic]
+			sum.Topic, sum.Archived, sum.Inherited = t.Topic, sum.Archived || t.Archived, sum.Inherited+t.Inherited
+			if sum.add(t.Space); sum.Oldest.IsZero() || !t.Oldest.IsZero() && t.Oldest.Before(sum.Oldest) {
+				sum.Oldest = t.Oldest
+			}
+			sums[t.Topic] = sum
+		}
+	}
+	list := slices.SortedFunc(maps.Values(sums), func(a, b TopicSpace) int { return strings.Compare(a.key(), b.key()) })
+	for i := range list {
+		t, _ := m.catalog.CatalogTopic(list[i].Topic)
+		t = t.Any()
+		if list[i].Retention, list[i].Compacted = t.Attributes[entry.AttributeRetentionTime], t.Compacted(); m.opts.Owner != nil {
+			list[i].Owner = m.opts.Owner(list[i].Topic)
+		}
+	}
+	return list
+}
+
+// key orders by powers of two, so that a topic that grows a little stays on its page.
+func (t TopicSpace) key() string {
+	return fmt.Sprintf("%02d %s", 64-math.Ilogb(float64(t.DiskBytes+t.ArchiveBytes+1)), t.Topic)
+}
+
+// ArchiveStatus says what the logs and the archive hold, and how uploads get on.
+func (m *Service) ArchiveStatus(ctx context.Context, c *broker.Caller) (s ArchiveStatus, err error) {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+		return s, err
+	}
+	shards, missing, err := spaceOp.All(ctx, m, c, struct{}{})
+	if bucket := m.catalog.Config().Archive; bucket != nil {
+		s.Address = bucket.String()
+	}
+	for i := range shards {
+		s.add(shards[i].Space)
+		s.Shards = append(s.Shards, shards[i].ShardArchive)
+	}
+	owners := map[string]OwnerSpace{}
+	for _, t := range m.topicSpaces(shards) {
+		o := owners[t.Owner]
+		o.Owner, o.Topics = t.Owner, o.Topics+1
+		o.add(t.Space)
+		owners[t.Owner] = o
+	}
+	s.Missing, s.Owners = missing, slices.AppendSeq([]OwnerSpace{}, maps.Values(owners))
+	slices.SortFunc(s.Owners, func(a, b OwnerSpace) int {
+		return cmp.Or(cmp.Compare(b.DiskBytes+b.ArchiveBytes, a.DiskBytes+a.ArchiveBytes), strings.Compare(a.Owner, b.Owner))
+	})
+	return s, err
+}
+
+// TopicSpaces lists what topics take on the disk and in the archive, large ones first.
+func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p Paging) (page Page[TopicSpace], err error) {
+	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+		return page, err
+	}
+	shards, missing, err := spaceOp.All(ctx, m, c, struct{}{})
+	page = PageOf(m.topicSpaces(shards), p, TopicSpace.key)
+	page.Missing = missing
+	return page, err
+}
+
+// ArchiveInUse names a topic that needs the archive, if there is one, and the newest object of each shard. It is for the server itself.
+func (m *Service) ArchiveInUse(ctx context.Context) (topic string, newest []string, err error) {
+	shards, missing, err := spaceOp.All(ctx, m, new(broker.Caller), struct{}{})
+	if err == nil && len(missing) > 0 {
+		err = fmt.Errorf("shard %s does not answer, so its objects cannot be checked", missing[0])
+	}
+	for i := range shards {
+		if k := slices.IndexFunc(shards[i].Topics, func(t TopicSpace) bool { return t.Archived }); k >= 0 {
+			topic = shards[i].Topics[k].Topic
+		}
+		if shards[i].Newest != "" {
+			newest = append(newest, shards[i].Newest)
+		}
+	}
+	return topic, newest, err
+}
+
+// VerifyRequest asks for the next step of a verification.
+type VerifyRequest struct {
+	Topic  string `json:"topic,omitempty" maxLength:"255" doc:"Default: all."`
+	Cursor string `json:"cursor,omitempty" maxLength:"255" doc:"The field next of the previous step."`
+}
+
+// VerifyStep is what a step has read.
+type VerifyStep struct {
+	Objects  int64              `json:"objects"`
+	Messages int64              `json:"messages"`
+	Bytes    int64              `json:"bytes"`
+	Broken   []archiving.Broken `json:"broken"`
+	Next     string             `json:"next,omitempty" doc:"Absent after the last step."`
+}
+
+var verifyOp = DefineRead("verify-archive", func(ctx context.Context, s Shard, in named[archiving.Cursor]) (archiving.Verified, error) {
+	return s.Archive.Verify(ctx, in.Name, in.Request)
+})
+
+// VerifyArchive reads and checks whole objects for about a second, at the leader of one shard after the other.
+func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyRequest) (step VerifyStep, err error) {
+	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
+		return step, err
+	}
+	shards, shard, from := m.shards(), m.Control(), archiving.Cursor{}
+	if _, err := fmt.Sscanf(r.Cursor, "%d.%d.%s", &from.Series, &from.Number, &shard); r.Cursor != "" && (err != nil || !slices.Contains(shards, shard)) {
+		return step, invalid("the cursor is not from this cluster")
+	}
+	if _, ok := m.catalog.CatalogTopic(r.Topic); r.Topic != "" && !ok {
+		return step, refusal.New(refusal.TopicNotFound, "there is no topic %.255q", r.Topic)
+	}
+	v, err := verifyOp.On(ctx, m, c, shard, named[archiving.Cursor]{r.Topic, from})
+	step = VerifyStep{v.Objects, v.Messages, v.Bytes, append([]archiving.Broken{}, v.Broken...), ""}
+	if next := slices.Index(shards, shard) + 1; v.Next != nil {
+		step.Next = fmt.Sprintf("%d.%d.%s", v.Next.Series, v.Next.Number, shard)
+	} else if next < len(shards) {
+		step.Next = "0.0." + shards[next]
+	}
+	return step, err
+}
+
+// GiveUpRequest lets retention delete messages that the archive lacks.
+type GiveUpRequest struct {
+	DryRun bool `json:"dry_run,omitempty" doc:"Only count them."`
+}
+
+// GivenUp is the messages that are lost, or would be.
+type GivenUp struct {
+	Messages map[string]int64 `json:"messages" doc:"By topic."`
+	Missing  []string         `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+var giveUpOp = Define("give-up-unarchived", func(ctx context.Context, s Shard, dryRun bool) (map[string]int64, error) {
+	return s.admin().GiveUpUnarchived(ctx, dryRun)
+})
+
+// GiveUpUnarchived deletes, once, the segments that are due and stay only for the archive.
+func (m *Service) GiveUpUnarchived(ctx context.Context, c *broker.Caller, r GiveUpRequest) (GivenUp, error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+		return GivenUp{}, err
+	}
+	shards, missing, err := giveUpOp.All(ctx, m, c, r.DryRun)
+	sum := GivenUp{map[string]int64{}, missing}
+	for _, lost := range shards {
+		for topic, n := range lost {
+			sum.Messages[topic] += n
+		}
+	}
+	return sum, err
+}
