@@ -18,7 +18,6 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/time/rate"
 
@@ -113,9 +112,7 @@ type sentOrders map[client.Queue][]int32
 // sendOrders sends at a rate, or at full speed for 0, and repeats what has failed.
 func sendOrders(t testing.TB, g group, count, perSecond int, body func(number int) []byte) sentOrders {
 	c, err := client.New(g.addresses(), client.WithLogger(nil))
-	if !assert.NoError(t, err) {
-		return nil
-	}
+	require.NoError(t, err)
 	defer c.Close()
 	var mu sync.Mutex
 	sent, pace := sentOrders{}, rate.NewLimiter(rate.Limit(perSecond), 100+perSecond/10) // the burst makes up for late timers
@@ -125,9 +122,7 @@ func sendOrders(t testing.TB, g group, count, perSecond int, body func(number in
 	}
 	for len(numbers) > 0 && t.Context().Err() == nil {
 		p, err := c.Producer(client.Compress(client.NoCompression, 0))
-		if !assert.NoError(t, err) {
-			return nil
-		}
+		require.NoError(t, err)
 		var failed []int
 		for i, number := range numbers {
 			if perSecond > 0 && i%100 == 0 && pace.WaitN(t.Context(), 100) != nil {
