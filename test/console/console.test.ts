@@ -238,7 +238,7 @@ story("the console", "first", () => {
   test("dead letters: look, export, send some again", async () => {
     await admin.open("dead-letters");
     await admin.follow("mailer");
-    await admin.awaits(/All retries failed notifications 2/);
+    await admin.awaits(/All retries failed – notifications 2/);
     await admin.follow("All retries failed");
     assert.deepEqual((await admin.download("Export CSV")).match(/order-\d+/g)!.sort(), ["order-101", "order-104"]);
     await admin.follow("Send again");
