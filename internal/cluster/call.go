@@ -42,7 +42,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 	case len(own.Voters) == 0:
 		return nil, errStarting
 	case r.Op == wire.OpStatus:
-		return n.Status(ctx), nil
+		return n.currentStatus(ctx), nil
 	case r.Op == wire.OpVolunteer:
 		return "", n.volunteer()
 	case own.Leader != own.Self.ID:

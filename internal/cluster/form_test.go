@@ -17,6 +17,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster/handshake"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
@@ -191,6 +193,22 @@ func TestNobodyWaitsForAVoteWhileANodeIsDown(t *testing.T) {
 	defer cancel()
 	a.AwaitReady(ctx)
 	require.NoError(t, ctx.Err())
+}
+
+func TestANodeWithAnOldLayoutReportsAllShards(t *testing.T) {
+	current := placement.Layout{}.Grow("broker-a", 3)
+	current.Version = 1
+	all := sites(t, 3)
+	behind := all[0].start(Options{Shard: "broker-a"}, all...)
+	for _, s := range all[1:] {
+		s.start(Options{Shard: "broker-a", Layout: func() placement.Layout { return current }}, all...)
+	}
+	for _, s := range all {
+		require.NoError(t, s.form())
+	}
+	status, err := operator.Client{Address: behind.address}.Status(t.Context())
+	require.NoError(t, err)
+	require.Len(t, status.Shards, 3)
 }
 
 func TestAClusterSurvivesNothingBeforeItsShardsAreFounded(t *testing.T) {

@@ -39,7 +39,7 @@ func (n *Node) publish() {
 	n.publishing.Lock()
 	defer n.publishing.Unlock()
 	s := n.state()
-	s.Known, s.Join, s.Shared, s.Losses, s.Clock, s.layout = nil, nil, nil, nil, time.Time{}, n.opts.Layout().Version
+	s.Known, s.Join, s.Shared, s.Losses, s.Clock = nil, nil, nil, nil, time.Time{}
 	s.Takeovers = nil
 	if last := n.view.Load().peers[s.Self.ID].state; reflect.DeepEqual(last, s) {
 		s = last

@@ -8,12 +8,33 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/placement"
+	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 // Status asks all nodes how they are.
 func (n *Node) Status(ctx context.Context) health.Status {
-	own, l := n.state(), n.opts.Layout()
+	own := n.state()
+	return n.statusOf(own, n.surveyMembers(ctx, own))
+}
+
+// currentStatus is Status, but from a member with a newer layout if there is one: a node that catches up does not know all shards yet.
+func (n *Node) currentStatus(ctx context.Context) (st health.Status) {
+	own := n.state()
 	found := n.surveyMembers(ctx, own)
+	newest, version := "", n.opts.Layout().Version
+	for _, id := range own.members() {
+		if s := found[id]; s.err == nil && s.LayoutVersion > version {
+			newest, version = s.address, s.LayoutVersion
+		}
+	}
+	if newest != "" && n.at(newest).Call(ctx, wire.Request{Op: wire.OpStatus}, &st) == nil {
+		return st
+	}
+	return n.statusOf(own, found)
+}
+
+func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
+	l := n.opts.Layout()
 	control := n.shardStatus(n.control.name, own.replicaState, found)
 	for i, node := range control.Nodes {
 		control.Nodes[i].Leaving = slices.Contains(l.Leaving, node.ID)

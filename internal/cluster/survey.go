@@ -48,6 +48,8 @@ type state struct {
 	Lags    []health.StandbyLag `json:"lags,omitempty"`    // likewise
 	Foreign []string            `json:"foreign,omitempty"` // likewise
 
+	LayoutVersion uint64 `json:"layoutVersion,omitempty"`
+
 	replicaState                         // of the control shard, once that is open
 	Replicas     map[string]replicaState `json:"replicas,omitempty"` // of all shards that are open
 	Copied       map[string]int64        `json:"copied,omitempty"`
@@ -58,7 +60,6 @@ type state struct {
 	Hears    []uint64                  `json:"hears,omitempty"`    // the nodes whose states arrive, and itself
 	Encrypts []uint64                  `json:"encrypts,omitempty"` // those of them whose states arrive over TLS
 	Leaders  map[string]leaderEndpoint `json:"leaders,omitempty"`  // see relayedLeaders
-	layout   uint64                    // its version; only in this node's own view
 }
 
 // replicaState is what a node says of one of its replicas.
@@ -94,7 +95,9 @@ func (n *Node) state() *state {
 		}
 	}
 	if len(s.Voters) > 0 {
-		s.markVoteless(o.Layout())
+		l := o.Layout()
+		s.markVoteless(l)
+		s.LayoutVersion = l.Version
 	}
 	s.Failed, s.Hears, s.Leaders = n.Failures(), n.heard(), n.view.Load().relayedLeaders(s.Shards)
 	s.Encrypts, s.Snapshots = n.view.Load().encryptedPeers(), n.snapshots.Progress()

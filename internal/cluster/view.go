@@ -63,7 +63,7 @@ func news(a, b *state) bool {
 			slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) && slices.Equal(a.Outgoing, b.Outgoing) &&
 			slices.Equal(a.Trailing, b.Trailing)
 	}
-	return a.Stopping != b.Stopping || a.layout != b.layout || !same(a.replicaState, b.replicaState) || !maps.EqualFunc(a.Replicas, b.Replicas, same) ||
+	return a.Stopping != b.Stopping || a.LayoutVersion != b.LayoutVersion || !same(a.replicaState, b.replicaState) || !maps.EqualFunc(a.Replicas, b.Replicas, same) ||
 		!maps.Equal(a.Shards, b.Shards) || !maps.Equal(a.Failed, b.Failed) || !maps.Equal(a.Leaders, b.Leaders) || !slices.Equal(a.Hears, b.Hears)
 }
 
