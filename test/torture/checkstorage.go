@@ -42,6 +42,9 @@ func (c *checker) bounds(m *message) (least, most int) {
 // keyExpired reports whether retention may have deleted the first copy of a message, and so its key. Not all clients see places.
 func (c *checker) keyExpired(m *message) bool {
 	unplaced := slices.ContainsFunc(m.find(sent, nil, succeeded, unknown), func(e *event) bool { return !e.place.known() })
+	if sends := m.find(sent, nil); m.topic.archived() && len(sends) > 1 { // the archive keeps the copy, but not its key
+		return c.disturbed(sends[0].start, sends[len(sends)-1].end, having(Expires))
+	}
 	return slices.ContainsFunc(m.places(), m.topic.expired) || unplaced && len(m.copies) < 2 && c.disturbed(0, forever, having(Expires))
 }
 
