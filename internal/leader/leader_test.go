@@ -215,6 +215,22 @@ func TestAFrozenLeaderIsGivenUpWithItsConnection(t *testing.T) {
 	})
 }
 
+func TestAnInterruptEndsTheCallsThatWait(t *testing.T) {
+	for name, hold := range map[string]func(*pair){"for a leader": func(p *pair) { p.elect(0, 0) }, "for an answer": func(p *pair) { p.frozen.Store(true) }} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(t *testing.T, p *pair) {
+				Handle(p.far, echo, serveEcho)
+				hold(p)
+				time.AfterFunc(time.Second, p.near.Interrupt)
+				began := time.Now()
+				_, err := Op[values, values]{Name: echo.Name, Repeatable: true}.Call(t.Context(), p.near, onShard, values{})
+				require.Error(t, err)
+				require.Equal(t, time.Second, time.Since(began).Round(time.Second))
+			})
+		})
+	}
+}
+
 func TestAnOperationAsksItsCallerAndEndsWithTheCall(t *testing.T) {
 	bubble(t, func(t *testing.T, p *pair) {
 		op, heard := Op[int, int]{Name: "ask"}, make(chan int, 2)

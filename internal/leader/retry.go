@@ -94,7 +94,7 @@ func (r *Router) Do(ctx context.Context, shard string, repeatable bool, attempt 
 		case refusal.OutcomeUnknown(err):
 			unknown = err
 		}
-		if waited += time.Since(began) + pause; waited > electionTime || r.down(shard) {
+		if waited += time.Since(began) + pause; waited > electionTime || r.down(shard) || r.life.Err() != nil {
 			return r.giveUp(shard, unknown, err)
 		}
 		if !period.Sleep(ctx, pause) {

@@ -54,11 +54,16 @@ func New(o Options) *Router {
 	return r
 }
 
-// Close closes all connections, and waits for the operations of other nodes to end. It may be called twice.
-func (r *Router) Close() error {
+// Interrupt closes all connections, which ends the calls between nodes. From then on no call waits for a leader. It does not block.
+func (r *Router) Interrupt() {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	r.end()
-	r.mu.Unlock()
+}
+
+// Close is Interrupt, and waits for the operations of other nodes to end. It may be called twice.
+func (r *Router) Close() error {
+	r.Interrupt()
 	r.running.Wait()
 	return nil
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// resignTime is how long a leader that is to stop waits for another one. The rest of daemon.GracePeriod is for requests and the last sync.
+// resignTime is how long a leader that is to stop waits for another one. It is part of stopRequestsTime.
 const resignTime = 3 * time.Second
 
 // firstVoteTime bounds [Server.AwaitFirstVote]: a node that hangs, or a long copy, must not keep a program from starting.

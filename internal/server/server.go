@@ -133,6 +133,9 @@ type Server struct {
 	spool       *spooling.Service
 	monitor
 
+	requests    context.Context // see limitStop
+	endRequests context.CancelFunc
+
 	closers []func() error // of what is open, in the order in which it was opened
 }
 
@@ -174,6 +177,7 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 		o.Reload = daemon.NewReload(o.Settings, nil, nil, o.Log)
 	}
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
+	n.requests, n.endRequests = context.WithCancel(context.Background())
 	n.memory = memory.New(o.Settings.RequestMemory())
 	n.budget, n.pacer = budget.New(budget.Options{}), pagecache.NewPacer()
 	n.archive.cache = archiveread.NewCache()
@@ -393,6 +397,7 @@ func (n *Server) run(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
+	defer n.limitStop(ctx)()
 	var g daemon.Group
 	g.Add("broker", n.broker.Run)
 	g.Add("settings", n.runOverrides)
@@ -409,16 +414,13 @@ func (n *Server) run(ctx context.Context) error {
 	}
 	g.Add("http", n.http.Run)
 	g.Add("monitor", n.runMonitor)
-	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.remote, n.log) })
+	g.Add("connections", func(ctx context.Context) error { return shards.Serve(ctx, n.requests, n.remote, n.log) })
 	if n.cluster != nil {
 		g.Add("cluster", n.cluster.Run)
 		g.Add("shards", n.host.Run)
 		g.Add("spool", n.spool.Run)
 	}
-	g.Add("grpc", n.grpc.Run) // it stops while the shards still serve its last calls
-	if n.port(daemon.ListenerKafka) != 0 {
-		g.Add("kafka", n.kafka.Run)
-	}
+	g.Add("grpc and kafka", n.runGateways) // they stop while the shards still serve their last calls
 	if n.cluster != nil {
 		g.Add("readiness", n.attend)
 	}

@@ -19,7 +19,7 @@ func (n *Server) openShards(folder string) {
 	n.host = shards.New(shards.Options{
 		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
 		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardDoor,
-		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Refresh: n.followOverrides, Log: n.log,
+		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Refresh: n.followOverrides, Requests: n.requests, Log: n.log,
 	})
 	n.closers = append(n.closers, n.host.Close)
 }

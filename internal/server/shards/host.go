@@ -30,6 +30,7 @@ type Options struct {
 	Door     *classic.Door   // of the control shard
 	Settings daemon.Settings // with the ports that are open
 	Listen   func(network, address string) (net.Listener, error)
+	Requests context.Context // ends when a stop waits for requests no longer
 
 	// How the parts of a shard are made. The host adds what connects them.
 	Broker      func(shard string) broker.Options

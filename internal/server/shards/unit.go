@@ -159,11 +159,12 @@ func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 		node.Handle(purpose, func(_ uint64, c net.Conn) { door.Accept(c, srv) })
 		defer node.Handle(purpose, nil)
 	}
-	return Serve(ctx, srv, u.log)
+	return Serve(ctx, u.opts.Requests, srv, u.log)
 }
 
 // Serve runs a server until ctx ends; then nothing more is accepted or read, and requests under way are answered before their connections are closed.
-func Serve(ctx context.Context, srv *remoting.Server, log *slog.Logger) error {
+// That takes drainTime at most, and ends with requests.
+func Serve(ctx, requests context.Context, srv *remoting.Server, log *slog.Logger) error {
 	ended := make(chan error, 1)
 	go func() { ended <- srv.Serve(context.WithoutCancel(ctx)) }()
 	select {
@@ -171,7 +172,7 @@ func Serve(ctx context.Context, srv *remoting.Server, log *slog.Logger) error {
 		return err
 	case <-ctx.Done():
 	}
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
+	drain, cancel := context.WithTimeout(requests, drainTime)
 	defer cancel()
 	if err := srv.Shutdown(drain); err != nil {
 		log.Debug("requests were still under way when the server stopped", "limit", drainTime.String())
