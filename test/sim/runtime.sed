@@ -29,6 +29,8 @@ s/startingStackSize = uint32(round2(int32(avg)))/&; startingStackSize = fixedSta
 s/randomizeHeapBase = /&false \&\& /
 s/\(hash = memHash64[A-Za-z]*\)(\(.*\), m.seed)/\1(\2*min(\2>>36^0xc, 1), m.seed)/
 s/\(return maps.MemHash64\)(\(.*\), seed)/\1(\2*min(\2>>36^0xc, 1), seed)/
+# The same holds for a pointer inside a larger key, such as that of an IP address.
+s/^\treturn maps.MemHash(p, h, s)/for ; s >= 8; p, s = add(p, 8), s-8 { h = memhash64(p, h) }; if s == 0 { return h }; &/
 
 # The heap gets huge pages, which saves a sixth of the time.
 /^func sysMapOS/,/^}/s/setVMAName(p, n, vmaName)/&; sysHugePageOS(v, n)/

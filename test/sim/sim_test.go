@@ -45,7 +45,7 @@ func TestClustersKeepWhatTheyAcknowledge(t *testing.T) {
 		}
 		var again func() result
 		if repeated < *repeats {
-			again = spawn(t, seed)
+			again = spawnShifted(t, seed)
 			repeated++
 		}
 		r := ahead[0]()
@@ -91,6 +91,11 @@ func enter(t *testing.T, prepare, story func(*world)) {
 		story(w)
 		w.finish()
 	})
+}
+
+// spawnShifted is spawn with other addresses in the heap, on which no run may depend.
+func spawnShifted(t *testing.T, seed uint64) (wait func() result) {
+	return spawnProgram(t, os.Args[0], t.Name(), seed, *with, "PADDING="+strings.Repeat("x", 9000))
 }
 
 // spawn plays the test's story in a new process, so that no run depends on an earlier one.

@@ -38,7 +38,7 @@ func TestAllFeaturesTogether(t *testing.T) {
 		}
 		var again func() result
 		if int(i) < *repeats {
-			again = spawn(t, seed)
+			again = spawnShifted(t, seed)
 		}
 		r := ahead[0]()
 		ahead = ahead[1:]
