@@ -131,10 +131,25 @@ func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 	for _, p := range in.Protocols {
 		r.Protocols = append(r.Protocols, coordinator.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
 	}
+	r.Queues = c.countQueues(in)
 	c.memory.Give(c.memory.Bytes()) // the coordinator counts what it keeps, and the wait may be long
 	ctx, cancel := c.waiting()
 	defer cancel()
 	return groups.Join(ctx, r)
+}
+
+// countQueues adds up the read queues of the topics that a static member subscribes to.
+func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {
+	if in.InstanceID == nil || len(in.Protocols) == 0 {
+		return 0
+	}
+	for _, name := range subscribedTopics(in.ProtocolType, in.Protocols[0].Metadata) {
+		t, _ := c.server.catalog.CatalogTopic(name)
+		for _, config := range t.Configs(c.server.opts.Gateway.Shards()) {
+			count += int(config.ReadQueues)
+		}
+	}
+	return count
 }
 
 // keepsOldPartitions reports whether an evicted member returns with its partitions, as franz-go does. Its next commit would undo a reset.

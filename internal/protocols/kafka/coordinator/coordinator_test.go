@@ -73,6 +73,7 @@ func play(t *testing.T, f func(*testing.T, *rig)) {
 
 // consumer is a member's side.
 type consumer struct {
+	queues    int
 	r         *rig
 	ref       Ref
 	protocols []string
@@ -87,7 +88,7 @@ func (r *rig) consumer(instance string, protocols ...string) *consumer {
 // join begins a join, and returns when it waits or has ended.
 func (c *consumer) join(ctx context.Context) *consumer {
 	request := &JoinRequest{Group: "g", ProtocolType: "consumer", CanSkip: true, Member: Member{
-		ID: c.ref.MemberID, InstanceID: c.ref.InstanceID, SessionTimeout: session, RebalanceTimeout: rebalanceTime,
+		ID: c.ref.MemberID, InstanceID: c.ref.InstanceID, SessionTimeout: session, RebalanceTimeout: rebalanceTime, Queues: c.queues,
 	}}
 	for _, name := range c.protocols {
 		request.Protocols = append(request.Protocols, Protocol{name, []byte(name)})
@@ -221,6 +222,16 @@ func TestAStaticMemberRestartsWithoutARebalance(t *testing.T) {
 			require.NoError(t, r.Heartbeat(again.ref))
 		}
 		require.NoError(t, r.Leave(Ref{Group: "g", InstanceID: "a"}))
+		require.Equal(t, PreparingRebalance, r.Describe("g").State)
+	})
+}
+
+func TestAStaticMemberThatReturnsToMorePartitionsStartsARebalance(t *testing.T) {
+	play(t, func(t *testing.T, r *rig) {
+		r.pair(r.consumer("a"), r.consumer("b"))
+		again := r.consumer("a")
+		again.queues = 4
+		again.join(t.Context())
 		require.Equal(t, PreparingRebalance, r.Describe("g").State)
 	})
 }

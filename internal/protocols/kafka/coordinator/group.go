@@ -46,6 +46,7 @@ type Member struct {
 	RebalanceTimeout time.Duration `json:"rebalance_timeout"`
 	Protocols        []Protocol    `json:"protocols"`
 	Assignment       []byte        `json:"assignment"`
+	Queues           int           `json:"queues,omitempty"` // of its topics, when it joined
 }
 
 // Metadata returns what the member has said for a protocol.

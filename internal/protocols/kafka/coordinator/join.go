@@ -107,7 +107,8 @@ func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joi
 	}
 	g.protocolType = r.ProtocolType
 	m, leader := old, g.leader
-	unchanged := old != nil && slices.EqualFunc(old.Protocols, r.Protocols, func(a, b Protocol) bool {
+	// A restarted member knows of added partitions from its start, and so would never ask for a rebalance.
+	unchanged := old != nil && (!fresh || old.Queues == r.Queues) && slices.EqualFunc(old.Protocols, r.Protocols, func(a, b Protocol) bool {
 		return a.Name == b.Name && (fresh || bytes.Equal(a.Metadata, b.Metadata)) // a restarted member no longer lists its partitions
 	})
 	if old != nil {
