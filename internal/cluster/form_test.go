@@ -211,6 +211,13 @@ func TestANodeWithAnOldLayoutReportsAllShards(t *testing.T) {
 	require.Len(t, status.Shards, 3)
 }
 
+func TestADamagedReplicaWithoutALeaderIsKeptForAnotherAttempt(t *testing.T) {
+	a, _, _ := three(t)
+	discarded, err := a.DiscardDamaged(t.Context(), "", shard.Options{}, shard.ErrNeedsSnapshot)
+	require.NoError(t, err)
+	require.False(t, discarded)
+}
+
 func TestAClusterSurvivesNothingBeforeItsShardsAreFounded(t *testing.T) {
 	a, b, c := three(t)
 	for _, s := range []*site{a, b, c} {

@@ -92,7 +92,7 @@ func (n *Server) openControl(ctx context.Context, folder string) error {
 		case !errors.Is(err, shard.ErrNeedsSnapshot):
 			return err
 		default:
-			if err := n.cluster.DiscardDamaged(ctx, n.opts.Settings.Shard, o, err); err != nil {
+			if _, err := n.cluster.DiscardDamaged(ctx, n.opts.Settings.Shard, o, err); err != nil {
 				return err
 			}
 		}

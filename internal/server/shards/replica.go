@@ -16,9 +16,6 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// leaderSearchTime is how long a damaged replica looks for a leader to copy from, before it counts as failed.
-const leaderSearchTime = 3 * time.Second
-
 // replica is the open data of a shard.
 type replica struct {
 	link    *cluster.Replica
@@ -47,9 +44,7 @@ func (u *unit) obtain(ctx context.Context, place *placement.Shard) error {
 		return err
 	case len(files) > 0 || node.Founds(place):
 		if err = u.open(place); errors.Is(err, shard.ErrNeedsSnapshot) {
-			ctx, cancel := context.WithTimeout(ctx, leaderSearchTime)
-			defer cancel()
-			if node.DiscardDamaged(ctx, u.name, o, err) == nil {
+			if discarded, failed := node.DiscardDamaged(ctx, u.name, o, err); discarded && failed == nil {
 				return nil
 			}
 		}
