@@ -344,6 +344,7 @@ func (b *Broker) Run(ctx context.Context) error {
 	duties := b.leaderDuties()
 	if b.replica != nil {
 		duties = []func(context.Context) error{b.follow, b.Records.Follow}
+		defer b.abandonAfter(ctx)()
 	}
 	for _, run := range append(duties, b.store.Shard.Run, b.store.Shard.Check, b.polls.Run, b.popping.Run, b.delays.Run, b.transactions.Run, b.retention.Run, b.tidy) {
 		g.Go(func() error { return run(ctx) })

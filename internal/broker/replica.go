@@ -3,11 +3,13 @@ package broker
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
@@ -111,6 +113,24 @@ func (b *Broker) follow(ctx context.Context) error {
 		case <-r.wake:
 		case <-changed:
 		}
+	}
+}
+
+// lastCommitTime is how long the duties of a leader that stops may wait for their last entries.
+const lastCommitTime = time.Second
+
+// abandonAfter ends all waits for commits lastCommitTime after ctx, or when done is called.
+func (b *Broker) abandonAfter(ctx context.Context) (done func()) {
+	running, end := context.WithCancel(context.Background())
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		<-ctx.Done()
+		period.Sleep(running, lastCommitTime)
+		b.store.Shard.Abandon()
+	})
+	return func() {
+		end()
+		waiting.Wait()
 	}
 }
 

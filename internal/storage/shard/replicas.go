@@ -146,6 +146,15 @@ func (s *Shard) Resign(ctx context.Context) error {
 	}
 }
 
+// Abandon answers what is not committed, and all later batches, with [ErrStopped]. It is for a replica whose Run has ended: without a clock it would
+// never notice that it has lost its majority. It does not block.
+func (s *Shard) Abandon() {
+	s.do(func() {
+		s.tail.abandoned = true
+		s.failProposals(ErrStopped)
+	})
+}
+
 // leaveReplicas ends the work of the tail, and answers what is not committed: the others may still do that. REQUIRES: the caller holds the tail.
 func (s *Shard) leaveReplicas() {
 	s.tail.failed = true

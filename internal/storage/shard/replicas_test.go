@@ -84,6 +84,19 @@ func TestCloseAnswersWhatIsNotCommitted(t *testing.T) {
 	require.ErrorIs(t, b.Err, shard.ErrStopped)
 }
 
+func TestAnAbandonedLeaderAnswersAllBatchesWithoutItsClock(t *testing.T) {
+	_, r := calmWorld(t)
+	proposed, _ := r.begin()
+	require.NoError(t, r.MoveLead(2))
+	waiting, _ := r.begin()
+	r.Abandon()
+	later, _ := r.begin()
+	for _, b := range []*shard.Batch{proposed, waiting, later} {
+		require.ErrorIs(t, b.Err, shard.ErrStopped)
+	}
+	require.NoError(t, r.Close())
+}
+
 // Replicas with their own goroutines elect a leader, which resigns; the next one is stopped without a word.
 func TestRunningReplicasPassTheLeadOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -18,6 +18,7 @@ type tail struct {
 	spare     []*Batch
 	groups    []group
 	proposals []proposal // proposed, still to be committed, in the order of their index
+	abandoned bool       // see Shard.Abandon
 	slowness  time.Duration
 	lazy      bool // nothing of what is being proposed needs a sync
 	watched   bool // somebody wants to be told when the holder is stuck
@@ -245,7 +246,7 @@ func (s *Shard) hold(mayWait bool) {
 
 // crammed says that what waits has to wait until other replicas have taken more, or the lead. Tail's holder only.
 func (s *Shard) crammed() bool {
-	return !s.alone() && !s.tail.failed && (s.node.Moving() || s.unfolded() > int64(s.opts.RingBytes/2)) && s.node.Leading()
+	return !s.alone() && !s.tail.failed && !s.tail.abandoned && (s.node.Moving() || s.unfolded() > int64(s.opts.RingBytes/2)) && s.node.Leading()
 }
 
 // unfolded is how much of the log is not committed yet.
@@ -279,7 +280,9 @@ func (s *Shard) process(batches []*Batch) {
 		s.refuse(batches, s.Failure())
 		return
 	}
-	if batches = s.fitting(s.possible(batches)); len(batches) > 0 {
+	if s.tail.abandoned {
+		s.refuse(batches, ErrStopped)
+	} else if batches = s.fitting(s.possible(batches)); len(batches) > 0 {
 		if err := s.mayPropose(); err != nil {
 			s.refuse(batches, err)
 		} else {
