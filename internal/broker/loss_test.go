@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -108,6 +110,49 @@ func TestACommitThatTheGuardShortensIsNotAcknowledged(t *testing.T) {
 		require.Equal(t, pulling.CommitLate, commit(5))
 		require.EqualValues(t, 4, v.seek("A", 4))
 		require.Equal(t, pulling.CommitPending, commit(5))
+	})
+}
+
+func TestAConsumerThatPullsBeforeItsHeartbeatIsSentBackToWhatItHasConsumed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewCrashableMem()
+		v := startSoleVoter(t, startSoleVoter(t, disk, true).crashAfter(6, disk), true)
+		v.send(10)
+		res, _, err := v.Pull(t.Context(), &Caller{}, &pulling.Request{
+			Group: []byte("A"), Topic: []byte("T"), Offset: 9, Max: 1, Commit: 2, HasExpression: true, Expression: []byte("*"),
+		})
+		require.NoError(t, err)
+		require.Equal(t, pulling.OffsetReset, res.Status)
+		require.EqualValues(t, 2, res.Next)
+
+		_, err = v.Commit(t.Context(), &Caller{}, &pulling.CommitRequest{Group: []byte("B"), Topic: []byte("T"), Offset: 3})
+		require.NoError(t, err)
+		require.EqualValues(t, 3, v.seek("B", 9), "the pull carries no commit")
+	})
+}
+
+func TestTheEndOfAQueueAtALossIsFoundInTheArchivesCatalog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := startSoleVoter(t, vfs.NewMem(), false)
+		v.send(12)
+		w, _ := v.store.Window("T", 0)
+		index, err := v.store.Entries(w.Queue, 0, make([]queue.Entry, 12))
+		require.NoError(t, err)
+		require.NoError(t, v.store.Do(t.Context(), &entry.TrimQueues{Topic: "T", Items: []entry.QueueAt{{Offset: 9}}}))
+		for first := 0; first < 9; first += 3 {
+			name := strconv.Itoa(first)
+			require.NoError(t, v.store.Do(t.Context(), &entry.PlanObject{Topic: "T", Name: name}))
+			require.NoError(t, v.store.Do(t.Context(), &entry.AddObject{Series: v.store.Archive.Of("T").ID, Object: entry.Object{
+				Name: name, First: index[first].Position, Last: index[first+2].Position, Ends: []entry.QueueAt{{Offset: index[first+3].Offset}},
+			}}))
+		}
+		w, _ = v.store.Window("T", 0)
+		require.EqualValues(t, 9, w.Logged())
+		var ends []message.QueueOffset
+		for _, e := range index {
+			ends = append(ends, w.EndAt(e.Position))
+		}
+		require.Equal(t, []message.QueueOffset{0, 0, 0, 3, 3, 3, 6, 6, 6, 9, 10, 11}, ends)
 	})
 }
 

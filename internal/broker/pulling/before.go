@@ -256,7 +256,8 @@ func (k *before) sendBack(r *Request, q *pull, at message.QueueOffset) (to messa
 		return 0, false
 	}
 	q.reader.back.Store(&sentBack{r.Offset, r.Client})
-	if consumed := max(r.Commit, at); consumed >= 0 && (q.role.Divides() || q.member != "") { // it will drop what it has fetched and not consumed
+	// The consumer will drop what it has fetched and not consumed. Its first pull may arrive before the heartbeat that tells its role.
+	if consumed := max(r.Commit, at); consumed >= 0 {
 		to = max(min(to, consumed), q.Queue.Min())
 	}
 	return to, true

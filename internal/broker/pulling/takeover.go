@@ -62,7 +62,7 @@ func (s *Service) guardFrom(lost message.Position) *before {
 	k := newBefore()
 	k.ends, k.earlier = nil, map[*queue.Queue]message.QueueOffset{}
 	for _, w := range s.windows {
-		k.earlier[w.Queue], _ = w.Since(lost) // a read error gives a lower offset, which skips no message
+		k.earlier[w.Queue] = w.EndAt(lost)
 	}
 	return k
 }

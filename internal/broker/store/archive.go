@@ -86,3 +86,18 @@ func (w *Window) Around(ms int64) (from, until message.QueueOffset) {
 	}
 	return from, until
 }
+
+// EndAt is at most where a queue ended when the log ended at a position. Of the archive it reads only the catalog.
+func (w *Window) EndAt(at message.Position) message.QueueOffset {
+	end, _ := w.Since(at) // a read error gives a lower offset
+	view, series := w.s.Archive, w.s.Archive.Of(w.Queue.Topic().Name)
+	if series == nil || end > w.Logged() {
+		return end
+	}
+	if n, _, err := view.Search(series, series.Live, func(o *entry.Object) bool { return o.Last >= at }); err == nil && n > series.Live {
+		if o, err := view.Object(series, n-1); err == nil {
+			return min(max(w.Low, archive.EndOf(o, w.Queue.ID())), end)
+		}
+	}
+	return w.Low
+}
