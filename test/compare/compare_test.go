@@ -2,9 +2,11 @@ package main
 
 import (
 	"encoding/json"
+	"encoding/xml"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,9 +71,28 @@ func TestRatiosAreTakenWithinRounds(t *testing.T) {
 		"- kafka failed in round 4 of together-1k: refused",
 		"| metaq-async | 3,000 (1,000 to 9,000) | 1.50 (0.50 to 2.00) |",
 		"| metaq-async to kafka | 1.50 (0.50 to 2.00) | ≥ 1.3, met | 3 |",
+		"| Producers and a consumer, 1 KiB | Kafka | 2,000 | 4,000 | 1.50 (0.50 to 2.00) |",
 		"| classic-async to wire | 5.00 (5.00 to 5.00) | ≤ 4, missed | 1 |",
 	} {
 		require.Contains(t, printed.String(), want)
+	}
+}
+
+func TestAChartShowsTheMedianAndTheRange(t *testing.T) {
+	var records []record
+	for round, rate := range []float64{50, 200, 400} {
+		records = append(records,
+			record{Round: round + 1, Load: "together-1k", Target: "kafka-async", measurement: measurement{Rate: rate}},
+			record{Round: round + 1, Load: "together-1k", Target: "kafka", measurement: measurement{Rate: 100}})
+	}
+	dir := t.TempDir()
+	require.NoError(t, writeCharts(dir, records))
+	require.NoFileExists(t, filepath.Join(dir, "latency.svg"))
+	svg, err := os.ReadFile(filepath.Join(dir, "throughput.svg"))
+	require.NoError(t, err)
+	require.NoError(t, xml.Unmarshal(svg, new(struct{})))
+	for _, want := range []string{`<text x="460" y="50" text-anchor="middle">1</text>`, `<rect x="460.0" y="63" width="80.0"`, `d="M380.0 70H620.0"`, ">2.00<"} {
+		require.Contains(t, string(svg), want)
 	}
 }
 
@@ -84,6 +105,13 @@ func TestEveryGoalHasItsTurns(t *testing.T) {
 	}
 	for _, g := range goals {
 		require.Subset(t, turns, []string{g.load + " " + g.target, g.load + " " + g.against})
+	}
+	c, err = newComparison(options{targets: "all", loads: "all"}, t.Output())
+	require.NoError(t, err)
+	for _, p := range pairs {
+		for _, name := range []string{p.target, p.against} {
+			require.True(t, slices.ContainsFunc(c.turns, func(t turn) bool { return t.load.name == p.load && t.target.name == name }), "%s on %s", p.load, name)
+		}
 	}
 	_, err = newComparison(options{targets: "kafak", loads: "all"}, t.Output())
 	require.ErrorContains(t, err, `unknown target "kafak"`)

@@ -26,6 +26,7 @@ type options struct {
 	metaq, baseline string
 	against         string
 	json, read      string
+	charts          string
 }
 
 func parseFlags(args []string) (options, error) {
@@ -46,10 +47,13 @@ func parseFlags(args []string) (options, error) {
 	f.StringVar(&o.against, "against", "metaq-async", "the target to which the tables of loads give ratios")
 	f.StringVar(&o.json, "json", time.Now().Format("bin/compare-20060102-150405.jsonl"), "new `file` for the raw results")
 	f.StringVar(&o.read, "read", "", "run nothing, and print the tables of this `file` of raw results")
+	f.StringVar(&o.charts, "charts", "", "with -read, draw the headline loads into this `folder`")
 	_ = f.Parse(args) // exits on an error
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q", f.Arg(0))
+	case o.charts != "" && o.read == "":
+		return o, errors.New("-charts needs -read")
 	case o.rounds < 1 || min(o.duration, o.sustained) < time.Millisecond || o.window < 1 || o.size < 1 || o.queues < 1 || o.warm < 0:
 		return o, errors.New("-rounds, -duration, -sustained, -window, -size and -queues must be positive, and -warm must not be negative")
 	}
@@ -99,10 +103,13 @@ func run(args []string) error {
 	}
 	if o.read != "" {
 		records, err := readRecords(o.read)
-		if err == nil {
-			report(os.Stdout, records, o.against)
+		if err != nil {
+			return err
 		}
-		return err
+		if report(os.Stdout, records, o.against); o.charts == "" {
+			return nil
+		}
+		return writeCharts(o.charts, records)
 	}
 	c, err := newComparison(o, os.Stderr)
 	if err != nil {

@@ -133,6 +133,7 @@ func report(w io.Writer, records []record, against string) {
 	for _, l := range loads {
 		table(w, l.title, loadRows(records, l, against))
 	}
+	table(w, "Summary", summaryRows(records))
 	table(w, "Goals", goalRows(records))
 }
 
