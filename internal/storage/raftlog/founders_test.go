@@ -5,6 +5,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // emptyTrio has had no election yet.
@@ -24,6 +25,21 @@ func TestFoundersNeedOnlyAMajority(t *testing.T) {
 		require.Equal(t, founder, leader(c.nodes) != nil)
 		c.requireAgreement()
 	}
+}
+
+func TestAFirstLeaderThatCommitsNothingLeavesNoLoss(t *testing.T) {
+	c := emptyTrio(t, nil)
+	c.drops = func(m Message) bool {
+		return m.raft.GetType() == raftpb.MsgAppResp || m.raft.GetType() == raftpb.MsgHeartbeatResp
+	}
+	require.NoError(t, c.nodes[0].Campaign())
+	c.run(2, c.nodes)
+	require.EqualValues(t, 1, c.nodes[1].st.last())
+	c.run(100, nil)
+	c.drops = nil
+	c.requireAgreement()
+	require.Greater(t, c.nodes[0].Term(), uint64(1))
+	require.Empty(t, c.recordedLosses(leader(c.nodes)))
 }
 
 func TestAShardThatBeginsAnewRecordsTheLoss(t *testing.T) {

@@ -23,8 +23,10 @@ type Loss struct {
 // Fresh says that the node's folder had no file of members when the node was opened.
 func (n *Node) Fresh() bool { return n.fresh }
 
-// founding says whether an election in a term is the first of a new shard, which has nothing to lose.
-func (n *Node) founding(term uint64) bool { return n.st.last() == 0 && (n.fresh || term == 1) }
+// founding says whether an election in a term is for a new shard, which has nothing to lose. Its first leader may have failed before any commit.
+func (n *Node) founding(term uint64) bool {
+	return n.fresh && n.rn.BasicStatus().GetCommit() == 0 || term == 1 && n.st.last() == 0
+}
 
 // appendFirst appends the entry with which a leader begins its term. After a loss that entry records the loss, so nothing is committed without the
 // record. A sole voter in doubt counts no votes and finds the loss here.
