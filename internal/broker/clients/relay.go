@@ -58,6 +58,13 @@ func (t *Table) replace(c *Client) []string {
 	return t.leaveLocked(c, "", "", true)
 }
 
+// MayBeAbandoned reports whether a connection has sent no heartbeat since another one replaced it, or since a node replayed its last one.
+func (t *Table) MayBeAbandoned(c *Client) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return c.relay != nil && (c.relay.replayed || c.replaced && !c.distinct)
+}
+
 // inheritSubscriptions completes a heartbeat that omits its subscriptions with those of the replaced connection.
 func inheritSubscriptions(h *Heartbeat, from *Client) {
 	for _, n := range h.Consumers {

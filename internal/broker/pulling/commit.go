@@ -108,6 +108,9 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	if c != nil && role.Consumer == nil {
 		m = c.member // it has left the group
 	}
+	if c == nil && role.Consumer == nil && r.Client != nil && p.clients.MayBeAbandoned(r.Client) {
+		early = true // it may be a former member's commit that a frozen node or a broken link has delayed
+	}
 	f := factsOf(p.table(m.name, o), q)
 	at := f.at
 	off := p.before.Load().credible(o, q, r.Client, r.Offset, at)

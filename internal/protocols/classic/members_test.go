@@ -90,3 +90,28 @@ func TestProcessesWithOneClientIDAreStillReported(t *testing.T) {
 		require.Len(t, c.leader().b.Clients.Conflicts("G"), 1)
 	})
 }
+
+func TestALateCommitOfAFormerMemberDoesNotMoveTheOffsetBack(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		commit := func(r *rawClient, offset string) (remark string) {
+			return r.ok(protocol.ReqUpdateConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "commitOffset", offset).Remark
+		}
+		offset := func(r *rawClient) string {
+			at, _ := r.ok(protocol.ReqQueryConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0").Ext.Get("offset")
+			return string(at)
+		}
+		abandoned := c.raw(c.leader()).join("a", "*")
+		for range 3 {
+			abandoned.succeeds(abandoned.later(sendOf("T", "x")))
+		}
+		c.moveTo(c.follower())
+		require.Equal(t, []string{"a"}, c.members())
+		r := c.raw(c.leader()).join("a", "*")
+		require.Empty(t, commit(r, "3"))
+		r.ok(protocol.ReqUnregisterClient, "", "clientID", "a", "consumerGroup", "G")
+		require.Contains(t, commit(abandoned, "1"), "not stored")
+		require.Equal(t, "3", offset(r))
+		require.Empty(t, commit(r, "1"))
+		require.Equal(t, "1", offset(r))
+	})
+}

@@ -44,7 +44,7 @@ func updateConsumerOffset(w *worker, conn *conn, c *protocol.Command) error {
 
 var commitRemarks = map[pulling.Committed]string{
 	pulling.CommitLate:    "the offset was not stored: another member reads the queue now, or the offset was reset, or messages before it may have been lost",
-	pulling.CommitUnknown: "the offset was not stored: the broker has just started or the group's members differ, and this connection has sent no heartbeat; reset the offset instead",
+	pulling.CommitUnknown: "the offset was not stored: the broker has just started or begun to lead, or the group's members differ, and this connection has sent no heartbeat since; reset the offset instead",
 }
 
 // Committed implements broker.Conn.
