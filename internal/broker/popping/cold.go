@@ -35,12 +35,14 @@ func (s *Service) Warm(ctx context.Context, r *Request) error {
 	if look.unplaced {
 		return p.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
 	}
-	found := make([]queue.Entry, min(aheadEntries, int(look.high-look.scan.Offset)))
-	n, err := s.store.ReadStored(turn, look.stored, look.scan.Offset, found, false)
-	if err != nil {
-		return err
+	if look.coldIndex {
+		n, err := s.store.ReadStored(turn, look.stored, look.scan.Offset, look.found[:cap(look.found)], false)
+		if err != nil {
+			return err
+		}
+		look.found, look.high = look.found[:n], look.stored.End()
 	}
-	a, err := p.chooseAhead(look, found[:n], r)
+	a, err := p.chooseAhead(look, r)
 	if err != nil {
 		return err
 	}
@@ -92,6 +94,9 @@ type coldPop struct {
 	high     message.QueueOffset
 	stored   queue.Stored
 	unplaced bool // the group has no offset, and its first one depends on how old the queue's first message is
+
+	found     []queue.Entry // from the offset on
+	coldIndex bool          // they are yet to be read; otherwise the disk may not have them
 }
 
 // lookColdPop finds the first queue that a pop cannot look at in memory, and gives the views back; nil: there is none any more.
@@ -134,6 +139,9 @@ func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
 			}
 			var one [1]queue.Entry
 			if _, err := from.Read(start, one[:]); err != nil || !q.filter.All() {
+				found := make([]queue.Entry, min(aheadEntries, int(look.high-start)))
+				n, err := from.Read(start, found)
+				look.found, look.coldIndex = found[:n], err != nil
 				return look, nil
 			}
 		}
@@ -146,13 +154,13 @@ func (a *ahead) covers(from *queue.Queue, start message.QueueOffset, q *attempt)
 }
 
 // chooseAhead picks what a pop wants of index entries, which may take the disk.
-func (p *Pass) chooseAhead(look *coldPop, found []queue.Entry, r *Request) (*ahead, error) {
-	start := look.scan.Offset
+func (p *Pass) chooseAhead(look *coldPop, r *Request) (*ahead, error) {
+	start, found := look.scan.Offset, look.found
 	a := &ahead{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
 	if len(found) > 0 {
 		a.next = found[len(found)-1].Offset + 1
 	} else if look.scan.Queue.Sparse() {
-		a.next = look.stored.End()
+		a.next = look.high
 	} else if look.scan.Queue.Archived() { // an operator has given up the messages between
 		a.next = max(start, look.scan.Queue.Indexed())
 	}

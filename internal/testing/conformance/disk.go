@@ -3,6 +3,7 @@ package conformance
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -331,3 +332,18 @@ func (s suite) TestADamagedMessageHoldsUpNoOther(t *testing.T) {
 	eventually(t, func() bool { return len(c.read("C", 0, 21)) < 19 }, "they can be read until the checkpoint that follows")
 	require.Equal(t, []string{"36", "37", "38", "39"}, bodies(c.read("C", 0, 21)))
 }
+
+// uncachedFS has no page cache: its files seem to be on a disk, and cannot be mapped.
+type uncachedFS struct{ vfs.FS }
+
+type uncachedFile struct{ vfs.File }
+
+func (fs uncachedFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.OpenReadWrite(name, category, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return uncachedFile{f}, nil
+}
+
+func (uncachedFile) Fd() uintptr { return math.MaxInt32 }

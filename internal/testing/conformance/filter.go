@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
 // Filters by tag, exactly: a hash that two tags share lets nothing wrong through.
@@ -262,6 +263,20 @@ func (s suite) TestAColdPullBySQLIsAnsweredLikeAHotOne(t *testing.T) {
 		require.Equal(t, want, got)
 	}
 	require.Greater(t, r.b.Stats.ColdPulls.Load(), before)
+}
+
+// A record leaves the memory before a checkpoint has stored its index entry.
+func (s suite) TestAPopFiltersRecordsThatOnlyTheDiskHas(t *testing.T) {
+	r, c := s.start(t, options{
+		queues: 1, broker: func(o *broker.Options) { o.Shard.FS = uncachedFS{o.Shard.FS} },
+		shard: func(o *shard.Options) { o.RingBytes, o.CheckpointBytes, o.CheckpointInterval = 1<<20, 1<<30, time.Hour },
+	})
+	r.makeTopic("Filler", 1)
+	c.mustSend("T", 0, "wanted", props("TAGS", "a"))
+	for range 64 {
+		c.mustSend("Filler", 0, strings.Repeat("x", 32<<10), "")
+	}
+	require.Equal(t, []string{"wanted"}, bodiesOf(c.pop("G", "T", popTags("a"))))
 }
 
 // quirk 1: a pull that overtakes the heartbeat of a changed condition neither gets what is not wanted nor passes anything over: it waits for the heartbeat.
